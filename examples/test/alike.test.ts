@@ -55,7 +55,7 @@ describe.each(Object.entries(STORES))("in the %s", (_, open) => {
     await expect(view(z.any().refine(async () => true)).put("k", 1)).rejects.toThrow(
       "asynchronous",
     );
-    await expect(view().put("k", new Set([1]))).rejects.toThrow("no form for Set");
+    await expect(view().put("k", new Set([1]))).rejects.toThrow("cannot represent Set");
     expect(await view().has("k")).toBe(false);
     await view(z.coerce.date()).put("k", new Date(7));
     expect(await view(z.coerce.date()).get("k")).toEqual(new Date(7));

@@ -176,7 +176,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       () => db.cas(key, { expected: "absent", value: bad.value }),
       () => db.update(key, () => bad.value, PATIENT),
     ]) {
-      await expect(write()).rejects.toThrow("list[0].tags: JSON has no form for Set");
+      await expect(write()).rejects.toThrow("list[0].tags: JSON cannot represent Set");
     }
     expect(await db.has(key)).toBe(false);
   });

@@ -288,7 +288,7 @@ class FakeLock implements Lock {
   }
 
   lose(): void {
-    this.#end.abort(new Error("the lock is lost: somebody took it away"));
+    this.#end.abort(new Error("the lock is lost: its key was deleted or overwritten"));
   }
 
   async release(): Promise<void> {

@@ -166,11 +166,11 @@ describe("an import that fails", () => {
   test.each([
     ["{", "line 1: not JSON"],
     ["[1]", "line 1, entry 1: expected an object"],
-    ['{"type":"delete","key":"k"}', 'line 1: "type" is "put", not "delete"'],
+    ['{"type":"delete","key":"k"}', 'line 1: "type" must be "put", not "delete"'],
     ['{"key":"k"}', 'line 1: "value" is missing'],
     ['{"key":"","value":"v"}', "line 1: the key is empty"],
     ['{"key":"k","value":"v","ttl":1}', 'line 1: a "put" has no field "ttl"'],
-    ['{"key":"k","value":"v","ttlMs":0}', 'line 1: "ttlMs" is a whole number'],
+    ['{"key":"k","value":"v","ttlMs":0}', 'line 1: "ttlMs" must be a whole number'],
     ['{"key":{"base64":"*"},"value":""}', "line 1: the key"],
     ["\xff", "line 1 is not UTF-8"],
   ])("at %s names the line and sends nothing of it", async (bad, message) => {

@@ -44,7 +44,7 @@ test.each([
   ['key,value\na,"x\nb,y', "", /line 2: a quoted cell is not closed/],
   ['key,value\na,"x\nb,"y"', "", /line 2: text follows a closing quote/],
   ["key,value,ttl\na,b,60", "", /unit of the column "ttl"/],
-  ["key,value,ttlMs\na,b,60.000", "", /line 2: "ttlMs" is a whole number/],
+  ["key,value,ttlMs\na,b,60.000", "", /line 2: "ttlMs" must be a whole number/],
   ["key,value,Value\na,b,c", "", /occurs twice/],
   ["{}", "--format object --delimiter ;", /CSV and TSV only/],
   ["{}", "--encoding ansi", /--encoding takes/],

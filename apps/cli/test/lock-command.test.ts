@@ -123,7 +123,9 @@ describe("a lock that is lost", () => {
     system.end({ code: 0 });
     const { code, stdout, stderr } = await ended;
     expect([code, stdout]).toEqual([122, ""]);
-    expect(stderr).toContain("the lock is lost: somebody took it away; the command was ended");
+    expect(stderr).toContain(
+      "the lock is lost: its key was deleted or overwritten; the command was ended",
+    );
     expect(stderr).toContain("TITAN_LOCK_TOKEN");
     expect(system.clock.nextInMs).toBeUndefined();
   });

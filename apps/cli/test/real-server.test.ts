@@ -229,7 +229,7 @@ test("a lock that is taken away ends the command with it", async () => {
   await once(child.stdout, "data");
   await titan(["delete", "taken"]);
   expect(await ended).toEqual([122, null]);
-  expect(stderr).toContain("somebody took it away; the command was ended");
+  expect(stderr).toContain("its key was deleted or overwritten; the command was ended");
 });
 
 test("SIGINT and SIGTERM reach the command, whose answer to them is the exit code", async () => {

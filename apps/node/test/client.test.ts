@@ -169,11 +169,11 @@ describe("transactions, keyspaces and stale reads", () => {
     withTitan(async ({ client }) => {
       const good = { type: "put", key: "k", value: "v" };
       const bad: readonly [object, RegExp][] = [
-        [{ if: [{ key: "", exists: true }] }, /if\[0\]: a key has at least one byte/],
-        [{ if: [{ key: "k" }] }, /if\[0\]: a condition has/],
+        [{ if: [{ key: "", exists: true }] }, /if\[0\]: a key must not be empty/],
+        [{ if: [{ key: "k" }] }, /if\[0\]: a condition must have/],
         [{ if: [{ key: "k", value: "v", is: "like" }] }, /if\[0\]: is must be one of equal/],
         [{ then: [good, { type: "no", key: "k" }] }, /then\[1\]/],
-        [{ then: "all" }, /then is a list/],
+        [{ then: "all" }, /then must be an array/],
       ];
       for (const [request, message] of bad) {
         await expect(client.txn(request)).rejects.toThrow(message);
@@ -204,7 +204,7 @@ describe("transactions, keyspaces and stale reads", () => {
         code: "CLIENT_NOT_FOUND",
         reason: "KEYSPACE_UNKNOWN",
       });
-      expect(() => client.keyspace("")).toThrow("name is missing");
+      expect(() => client.keyspace("")).toThrow("name is required");
     }));
 
   test("a read may be stale, within bounds that make sense", () =>
@@ -215,9 +215,9 @@ describe("transactions, keyspaces and stale reads", () => {
       const found: string[] = [];
       for await (const { key } of client.scan({ consistency: "stale" })) found.push(key);
       expect(found).toEqual(["k"]);
-      await expect(client.get("k", { maxStalenessMs: 1 })).rejects.toThrow("goes with");
+      await expect(client.get("k", { maxStalenessMs: 1 })).rejects.toThrow("requires consistency");
       const loose = { consistency: "loose" } as never;
-      await expect(client.get("k", loose)).rejects.toThrow("consistency is");
+      await expect(client.get("k", loose)).rejects.toThrow("consistency must be");
     }));
 });
 

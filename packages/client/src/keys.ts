@@ -31,18 +31,18 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 export function keyToBytes(key: Key): Uint8Array {
   const bytes = boundToBytes(key, "key");
-  if (bytes.length === 0) throw new RangeError("a key has at least one byte; this one is empty");
+  if (bytes.length === 0) throw new RangeError("a key must not be empty");
   return bytes;
 }
 
 /** As {@link keyToBytes} for a prefix or a bound of a range, which may be empty. */
 export function boundToBytes(bound: Key, what: string): Uint8Array {
   if (typeof bound !== "string" && !isBytes(bound)) {
-    throw new TypeError(`a ${what} is a string or a Uint8Array, not ${typeof bound}`);
+    throw new TypeError(`a ${what} must be a string or a Uint8Array, not ${typeof bound}`);
   }
   const bytes = typeof bound === "string" ? utf8ToBytes(bound) : copyOf(bound);
   if (bytes.length > MAX_KEY_BYTES) {
-    throw new RangeError(`a ${what} has at most ${MAX_KEY_BYTES} bytes; this has ${bytes.length}`);
+    throw new RangeError(`a ${what} must have at most ${MAX_KEY_BYTES} bytes, got ${bytes.length}`);
   }
   return bytes;
 }
@@ -111,7 +111,7 @@ export function toBoundedRange(
 ): KeyRange | undefined {
   const { prefix, gt, gte, lt, lte } = bounds ?? {};
   if ((prefix ?? gt ?? gte ?? lt ?? lte) === undefined) {
-    throw new TypeError(`${call} needs a prefix or a bound; { prefix: "" } stands for all keys`);
+    throw new TypeError(`${call} needs a prefix or a bound; { prefix: "" } selects all keys`);
   }
   return toKeyRange({ prefix, gt, gte, lt, lte });
 }

@@ -383,6 +383,6 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
 /** "" would mean the default keyspace, and hide a mistake. */
 function checkName(name: string): string {
-  if (typeof name !== "string" || name === "") throw new TypeError("a keyspace's name is missing");
+  if (typeof name !== "string" || name === "") throw new TypeError("a keyspace name is required");
   return name;
 }

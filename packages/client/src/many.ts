@@ -18,7 +18,7 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   call: (item: Item, options: Options) => Promise<Result>,
   options: Options,
 ): Promise<Result[]> {
-  if (!Array.isArray(items)) throw new TypeError("a list is missing");
+  if (!Array.isArray(items)) throw new TypeError("expected an array");
   caller.checkCallable(options);
   const { clock } = caller.context;
   const { timeoutMs, maxConcurrentCalls: width } = caller.options;
@@ -57,7 +57,7 @@ export async function writeMany<Item, Prepared, Options extends CallOptions>(
   },
   options: Options,
 ): Promise<void> {
-  if (!Array.isArray(items)) throw new TypeError("a list is missing");
+  if (!Array.isArray(items)) throw new TypeError("expected an array");
   const all = Array.from(items, (item: Item) => steps.prepare(item));
   const writes = new Writes();
   try {
@@ -125,5 +125,5 @@ export async function deleteEach<K extends Key>(
 
 /** Gives the outcome "unknown" to the failure of one write among several. */
 export function partlyDone(error: unknown): unknown {
-  return asUncertain(error, "others of the same call may have been written");
+  return asUncertain(error, "other entries of this call may have been written");
 }

@@ -42,7 +42,7 @@ import type {
   TxnResult,
 } from "./requests.js";
 
-const NO_RESULT = "the server answers a part of the transaction with nothing";
+const NO_RESULT = "the server returned no result for an operation of the transaction";
 export const OPERATORS = {
   equal: CompareOperator.EQUAL,
   "not-equal": CompareOperator.NOT_EQUAL,
@@ -122,7 +122,7 @@ export class MessageCodec<V, K extends Key> {
       throw new TypeError(`the value cannot be stored as ${this.values.name}: ${why}`, { cause });
     }
     if (!isBytes(bytes)) {
-      throw new TypeError(`the ${this.values.name} codec made something other than a Uint8Array`);
+      throw new TypeError(`the ${this.values.name} codec did not return a Uint8Array`);
     }
     if (bytes.length > this.#maxMessageBytes) {
       throw new RangeError(
@@ -167,7 +167,7 @@ export class MessageCodec<V, K extends Key> {
   }
 
   batch(operations: readonly BatchOperation<V>[], allowNonAtomic = false): BatchRequest {
-    if (!Array.isArray(operations)) throw new TypeError("a batch is a list of operations");
+    if (!Array.isArray(operations)) throw new TypeError("a batch must be an array of operations");
     const messages = convertEach(operations, "operations", (operation) => ({
       operation: this.#writeOperation(operation),
     }));
@@ -212,7 +212,7 @@ export class MessageCodec<V, K extends Key> {
       writeId: undefined,
     };
     if (initialTtlMs === undefined) return request;
-    if (ttlMs !== undefined) throw new TypeError("give ttlMs or initialTtlMs, not both");
+    if (ttlMs !== undefined) throw new TypeError("specify ttlMs or initialTtlMs, not both");
     return { ...request, ttlMs: checkOptional(initialTtlMs, "initialTtlMs"), keepTtl: true };
   }
 
@@ -304,7 +304,7 @@ export class MessageCodec<V, K extends Key> {
       case "delete":
         return { $case: "delete", value: { key: keyToBytes(operation.key) } } as const;
       default:
-        throw new TypeError('an operation has the type "put" or "delete"');
+        throw new TypeError('an operation must have the type "put" or "delete"');
     }
   }
 }
@@ -337,10 +337,10 @@ function toExpected(condition: Condition): CompareAndSetRequest["expected"] {
 export function freshness(options: ReadOptions): WireReadOptions | undefined {
   const { consistency, maxStalenessMs } = options;
   if (consistency !== undefined && consistency !== "linearizable" && consistency !== "stale") {
-    throw new TypeError('consistency is "linearizable" or "stale"');
+    throw new TypeError('consistency must be "linearizable" or "stale"');
   }
   if (maxStalenessMs !== undefined && consistency !== "stale") {
-    throw new TypeError('maxStalenessMs goes with consistency "stale"');
+    throw new TypeError('maxStalenessMs requires consistency "stale"');
   }
   if (consistency !== "stale") return undefined;
   const boundMs = checkOptional(maxStalenessMs, "maxStalenessMs");
@@ -353,7 +353,7 @@ function convertEach<Item, Message>(
   name: string,
   convert: (item: Item) => Message,
 ): Message[] {
-  if (!Array.isArray(list)) throw new TypeError(`${name} is a list`);
+  if (!Array.isArray(list)) throw new TypeError(`${name} must be an array`);
   return Array.from(list, (item: Item, index) => {
     try {
       return convert(item);

@@ -142,7 +142,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const keys = checkKeysOption(options.keys ?? DEFAULTS.keys);
   const flag = (name: Flag): boolean => {
     const value = options[name] ?? DEFAULTS[name];
-    if (typeof value !== "boolean") throw new TypeError(`${name} is true or false`);
+    if (typeof value !== "boolean") throw new TypeError(`${name} must be true or false`);
     return value;
   };
   const number = (name: Limit, min: number, max?: number, fallback: number = DEFAULTS[name]) =>
@@ -190,9 +190,10 @@ function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {
  * @throws TypeError for what is not a number, RangeError unless it is an integer in `[min, max]`
  */
 export function checkInteger(value: number, name: string, min: number, max = MAX_INTEGER): number {
-  if (typeof value !== "number") throw new TypeError(`${name} is a number, not ${typeof value}`);
+  if (typeof value !== "number")
+    throw new TypeError(`${name} must be a number, not ${typeof value}`);
   if (!Number.isSafeInteger(value) || value < min || value > max) {
-    throw new RangeError(`${name} is an integer from ${min} to ${max}, not ${value}`);
+    throw new RangeError(`${name} must be an integer from ${min} to ${max}, not ${value}`);
   }
   return value;
 }
@@ -205,19 +206,19 @@ export function checkOptional(value: number | undefined, name: string, max?: num
 function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Interceptor[] {
   const isList = Array.isArray(interceptors);
   if (!isList || interceptors.some((each) => typeof each !== "function")) {
-    throw new TypeError("interceptors is a list of functions");
+    throw new TypeError("interceptors must be an array of functions");
   }
   return [...interceptors];
 }
 
 function resolveLogger(logger: Logger = () => {}): Logger {
-  if (typeof logger !== "function") throw new TypeError("logger is a function");
+  if (typeof logger !== "function") throw new TypeError("logger must be a function");
   return guardListener("the logger", logger);
 }
 
 function resolveEndpoints(texts: readonly string[]): readonly Endpoint[] {
-  if (!Array.isArray(texts)) throw new TypeError("endpoints is a list of strings");
-  if (texts.length === 0) throw new RangeError("endpoints has at least one entry");
+  if (!Array.isArray(texts)) throw new TypeError("endpoints must be an array of strings");
+  if (texts.length === 0) throw new RangeError("endpoints must have at least one entry");
   const endpoints = texts.map(parseEndpoint);
   const byAddress = new Map(endpoints.map((endpoint) => [endpoint.address, endpoint]));
   return [...byAddress.values()];

@@ -155,7 +155,7 @@ export async function take<V, K extends Key>(
     },
     decode: (entry: KeyValue) => view.codec.entry(entry),
     failure: (error, taken) =>
-      afterCall(error, "all that was taken is in this error's `taken`", {
+      afterCall(error, "the entries that were taken are in this error's `taken`", {
         outcome: "unknown",
         taken,
       }),
@@ -166,7 +166,7 @@ async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {
   const { caller, keyspace } = view;
   const range = toBoundedRange(options, "take()");
   const { reverse = false, limit = 1, holdMs } = options;
-  if (typeof reverse !== "boolean") throw new TypeError("reverse is true or false");
+  if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
   const request = {
     range,
     keyspace,

@@ -14,7 +14,7 @@ import { type CallScope, nothing } from "./retry/call-scope.js";
 import { connectionLost } from "./retry/failure-mapping.js";
 import type { Route } from "./routing/endpoint-pool.js";
 
-const LATE = "the next page did not come in time";
+const LATE = "timed out waiting for the next page";
 /** How long a server may take to end a stream after its last page. */
 const END_MS = 1_000;
 
@@ -45,7 +45,7 @@ export class Scanner {
     const scope = this.#caller.openScope(options);
     try {
       if (this.#open >= this.#caller.options.maxConcurrentScans) {
-        const message = `${this.#open} scans are open already (maxConcurrentScans)`;
+        const message = `${this.#open} scans are already open (maxConcurrentScans)`;
         throw notApplied("CLIENT_OVERLOADED", message);
       }
       this.#open += 1;
@@ -172,7 +172,7 @@ class ScanRun {
   #assertProgress({ cursor, route }: OpenStream): void {
     if (Buffer.compare(this.#cursor, cursor) !== 0) return;
     const endpoint = route.link.endpoint.address;
-    throw notApplied("CLIENT_PROTOCOL", "the server ends the scan without a last page", {
+    throw notApplied("CLIENT_PROTOCOL", "the server ended the scan without a final page", {
       endpoint,
     });
   }

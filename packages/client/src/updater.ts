@@ -82,7 +82,7 @@ export class Updater {
   async update(request: UpdateRequest, options: CallOptions | undefined): Promise<Value> {
     const { maxConcurrentCalls, maxQueuedCalls } = this.#caller.options;
     if (this.#count >= maxConcurrentCalls + maxQueuedCalls) {
-      const message = `${this.#count} updates are under way already (maxQueuedCalls)`;
+      const message = `${this.#count} updates are already in flight (maxQueuedCalls)`;
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     const scope = this.#caller.openScope(options);

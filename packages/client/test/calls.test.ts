@@ -121,7 +121,7 @@ describe("batches", () => {
       { type: "put", key: "a", value: "1" },
       { type: "delete", key: "" },
     ]);
-    await expect(failed).rejects.toThrow("operations[1]: a key has at least one byte");
+    await expect(failed).rejects.toThrow("operations[1]: a key must not be empty");
     await expect(failed).rejects.toBeInstanceOf(RangeError);
     expect(node.calls).toEqual([]);
   });

@@ -3,8 +3,8 @@ import { type ClientOptions, optionsFromEnv, TitanClient } from "../src/index.js
 import { Credentials } from "../src/transport/credentials.js";
 
 test.each([
-  [{ endpoints: ["https://a", "http://b"] }, /asks for plaintext/],
-  [{ endpoints: ["https://a"], tls: false }, /TLS is turned off/],
+  [{ endpoints: ["https://a", "http://b"] }, /requires plaintext/],
+  [{ endpoints: ["https://a"], tls: false }, /TLS is disabled/],
   [{ tls: { servername: "a" } }, /use serverName/],
   [{ tls: { ca: "ca.crt" } }, /use tls.caFile/],
   [{ tls: { caFile: "missing.crt" } }, /cannot read .*missing.crt \(ENOENT/],

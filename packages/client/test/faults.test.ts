@@ -35,9 +35,7 @@ describe("a node that is down", () => {
     const client = clientOf([endpoint], { timeoutMs: 20_000, retry: { maxAttempts: 1 } });
     const error = await failureOf(client.put("k", "v"));
     expect(error).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied" });
-    expect(error.message).toBe(
-      `cannot connect to ${endpoint} (what listens there does not speak gRPC)`,
-    );
+    expect(error.message).toBe(`cannot connect to ${endpoint} (the endpoint is not a gRPC server)`);
   });
 
   test("a name that does not resolve is such a node", async () => {

@@ -66,7 +66,7 @@ describe("a cluster that was made anew at the same addresses", () => {
       };
       const error = await passing(failureOf(calls[kind]() as Promise<unknown>));
       expect(error).toMatchObject(WRONG);
-      expect(error.message).toContain("make a new client");
+      expect(error.message).toContain("create a new client");
       expect(transport.sent).toEqual([]);
       // A new one finds nothing wrong.
       await clientOf({ endpoints: ["n1"] }).get("a");

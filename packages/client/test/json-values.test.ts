@@ -55,7 +55,7 @@ test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, 
         );
         assert.throws(
           () => json.encode({ root }),
-          (error: Error) => error.message.startsWith(`root${path}: JSON has no form`),
+          (error: Error) => error.message.startsWith(`root${path}: JSON cannot represent`),
         );
       }
     },
@@ -82,7 +82,7 @@ test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
     try {
       back = roundTrip(value);
     } catch (error) {
-      assert.match(String(error), /^TypeError: .*JSON has no form/s);
+      assert.match(String(error), /^TypeError: .*JSON cannot represent/s);
       return;
     }
     assert.deepEqual(back, value);
@@ -96,7 +96,7 @@ test("holes, undefined items and cycles are refused, but shared parts are not", 
   const list: unknown[] = [];
   expect(roundTrip([list, list])).toEqual([[], []]);
   list.push({ list });
-  expect(() => json.encode(list)).toThrow("[0].list: JSON has no form for a circular reference");
+  expect(() => json.encode(list)).toThrow("[0].list: JSON cannot represent a circular reference");
 });
 
 test("toJSON, omitted fields, negative zero and other realms work", () => {

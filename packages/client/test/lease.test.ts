@@ -138,7 +138,7 @@ describe("a lease", () => {
   test("keeps a key whose unanswered renewal arrives just before the next one", async () => {
     await lease.put("a", "1");
     store.fates.push("before");
-    const { getEntry } = store.calls;
+    const getEntry = store.calls.getEntry.bind(store.calls);
     store.calls.getEntry = async (key) => {
       store.calls.getEntry = getEntry;
       const entry = await getEntry(key);

@@ -39,7 +39,7 @@ class Store {
     return {
       cas: (_key, request, options) => this.#cas(request, options?.signal),
       watch: () => this.#watch(),
-    } as LockCalls;
+    };
   }
 
   async #cas(
@@ -256,7 +256,7 @@ describe("a lock", () => {
     const lock = await take(store, 1);
     store.remove();
     await store.clock.advance(TTL_MS / 2);
-    expect(String(lock.signal.reason)).toContain("somebody took it away");
+    expect(String(lock.signal.reason)).toContain("its key was deleted or overwritten");
     const other = await take(store, 2);
     store.fates.push("closed");
     await store.clock.advance(TTL_MS / 2);

@@ -41,7 +41,7 @@ test("a failure ends it, and says that others may have been written", async () =
     code: "CLIENT_INVALID_ARGUMENT",
     outcome: "unknown",
     reason: "VALUE_TOO_LARGE",
-    message: expect.stringContaining("others of the same call"),
+    message: expect.stringContaining("other entries of this call"),
   });
   expect(node.count("put")).toBeLessThan(20);
 });

@@ -16,7 +16,9 @@ test("options by the names that other stores have are refused, with the right on
   const cas = { expected: "absent", value: "v", ttl: 5 };
   await expect(titan.cas("k", other(cas))).rejects.toThrow(/use ttlMs/);
   await expect(titan.txn(other({ then: [{ ...put, expires: 5 }] }))).rejects.toThrow(/use ttlMs/);
-  await expect(titan.txn(other({ else: [] }))).rejects.toThrow(/there are if, then, otherwise/);
+  await expect(titan.txn(other({ else: [] }))).rejects.toThrow(
+    /valid options are if, then, otherwise/,
+  );
   await expect(titan.get("k", other({ timeout: 5 }))).rejects.toThrow(/use timeoutMs/);
   await expect(titan.lock("k", other({ ttl: 5 }))).rejects.toThrow(/use ttlMs/);
   expect(() => titan.scan("sess:" as never)).toThrow(/such as { prefix }/);

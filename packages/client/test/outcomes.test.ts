@@ -114,6 +114,6 @@ test("a write that was applied is in doubt when its answer is too large to be ta
   const client = clientOf([node.endpoint], { maxMessageBytes: 65_536 });
   const error = await failureOf(client.batch([{ type: "put", key: "k", value: "v" }]));
   expect(error).toMatchObject({ code: "CLIENT_RESOURCE_EXHAUSTED", outcome: "unknown" });
-  expect(error.message).toContain("the answer is too large");
+  expect(error.message).toContain("the response is too large");
   expect(node.read(Buffer.from("k"))).toBeDefined();
 });

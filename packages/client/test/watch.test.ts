@@ -173,7 +173,7 @@ describe("what is told", () => {
   });
 
   for (const [options, message] of [
-    [{ key: "k", prefix: "p" }, "key goes without"],
+    [{ key: "k", prefix: "p" }, "key cannot be combined"],
     [{ from: [{ shard: -1, revision: 0 }] }, "from: shard"],
     [{ progressIntervalMs: 99 }, "progressIntervalMs"],
     [{ giveUpAfterMs: 0 }, "giveUpAfterMs"],

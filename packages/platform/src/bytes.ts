@@ -42,7 +42,7 @@ export class ByteReader {
 
   flag(): boolean {
     const byte = this.u8();
-    if (byte > 1) throw new MalformedBytes(`${byte} is no flag`);
+    if (byte > 1) throw new MalformedBytes(`${byte} is not a valid flag`);
     return byte === 1;
   }
 
@@ -58,7 +58,7 @@ export class ByteReader {
         return value;
       }
     }
-    throw new MalformedBytes("a number too large");
+    throw new MalformedBytes("number out of range");
   }
 
   signed(): number {
@@ -68,7 +68,8 @@ export class ByteReader {
   /** Reads a count of items of `leastBytes` or more each. A false count cannot exhaust memory. */
   count(leastBytes: number): number {
     const count = this.varint();
-    if (count * leastBytes > this.remaining) throw new MalformedBytes("a count beyond the end");
+    if (count * leastBytes > this.remaining)
+      throw new MalformedBytes("count exceeds the remaining input");
     return count;
   }
 

@@ -31,7 +31,8 @@ const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true };
  * @throws TypeError for unknown, missing or contradictory fields; RangeError for a bad revision
  */
 export function parseCondition(given: unknown, context: ConditionContext): Condition[] {
-  if (!isRecord(given)) throw new TypeError("a condition is an object, such as { key, value }");
+  if (!isRecord(given))
+    throw new TypeError("a condition must be an object, such as { key, value }");
   const { exists, value, revision, is = "equal", as } = given;
   if (isEntry(given, context)) {
     checkOptions(given, ENTRY_FIELDS, "a condition with both a value and a revision");
@@ -40,19 +41,20 @@ export function parseCondition(given: unknown, context: ConditionContext): Condi
   checkOptions(given, context.hasRevisions ? FIELDS_WITH_REVISION : FIELDS, "a condition");
   if ([exists, value, revision].filter((field) => field !== undefined).length !== 1) {
     const targets = context.hasRevisions ? "a value, a revision" : "a value";
-    throw new TypeError(`a condition has ${targets} or exists, and only one of them`);
+    throw new TypeError(`a condition must have ${targets} or exists, and only one of them`);
   }
   const operator = COMPARISONS.find((name) => name === is);
   if (operator === undefined) throw new TypeError(`is must be one of ${COMPARISONS.join(", ")}`);
   if (as !== undefined) {
-    if (as !== "json" || value === undefined) throw new TypeError('as is "json", with a value');
+    if (as !== "json" || value === undefined)
+      throw new TypeError('as must be "json" and requires a value');
     const { kind } = context.codec;
     if (kind === "bytes" || kind === "custom") return [onJson(context.encode(value), operator)];
   }
   if (value !== undefined) return [onValue(value, operator, context)];
   if (revision !== undefined) return [onRevision(revision, operator)];
-  if (typeof exists !== "boolean") throw new TypeError("exists is true or false");
-  if (operator !== "equal") throw new TypeError(`exists does not go with is: "${operator}"`);
+  if (typeof exists !== "boolean") throw new TypeError("exists must be true or false");
+  if (operator !== "equal") throw new TypeError(`exists cannot be combined with is: "${operator}"`);
   return [{ type: "exists", operator, exists }];
 }
 
@@ -64,7 +66,7 @@ export function casCondition(request: unknown, context: ConditionContext): objec
   if (!isRecord(request)) throw new TypeError("cas() takes a request: { expected, value }");
   checkOptions(request, CAS_FIELDS, "the request of cas()");
   const { expected, value, ttlMs, remove = false } = request;
-  if (typeof remove !== "boolean") throw new TypeError("remove is true or false");
+  if (typeof remove !== "boolean") throw new TypeError("remove must be true or false");
   if (remove ? value !== undefined || ttlMs !== undefined : value === undefined) {
     throw new TypeError("cas() takes either a value (and perhaps ttlMs) or remove: true");
   }

@@ -103,7 +103,7 @@ class JsonCheck {
 
   #refuse(what: string, name: string | number): never {
     const path = formatPath([...this.#names, name].slice(1));
-    throw new TypeError(`${path && `${path}: `}JSON has no form for ${what}`);
+    throw new TypeError(`${path && `${path}: `}JSON cannot represent ${what}`);
   }
 }
 

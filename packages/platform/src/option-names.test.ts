@@ -10,11 +10,11 @@ test.each([
   [{ TTLMS: 5 }, PUT, 'put() has no option "TTLMS": use ttlMs, in milliseconds'],
   [{ start: "a" }, SCAN, 'put() has no option "start": use gte'],
   [{ end: "b" }, SCAN, 'put() has no option "end": use lt'],
-  [{ colour: 1 }, PUT, 'put() has no option "colour": there are sync, ttlMs, expiresAtMs'],
-  ["sess:", SCAN, "the options of put() are an object, such as { prefix }, not a string"],
-  [/^sess/, SCAN, "the options of put() are an object, such as { prefix }, not a RegExp"],
-  [new Date(0), PUT, "the options of put() are an object, not a Date"],
-  [5, PUT, "the options of put() are an object, not a number"],
+  [{ colour: 1 }, PUT, 'put() has no option "colour": valid options are sync, ttlMs, expiresAtMs'],
+  ["sess:", SCAN, "the options of put() must be an object, such as { prefix }, not a string"],
+  [/^sess/, SCAN, "the options of put() must be an object, such as { prefix }, not a RegExp"],
+  [new Date(0), PUT, "the options of put() must be an object, not a Date"],
+  [5, PUT, "the options of put() must be an object, not a number"],
 ])("%j is refused with what is meant", (given, known, message) => {
   expect(() => checkOptions(given, known, "put()")).toThrow(new TypeError(message));
 });

@@ -46,7 +46,7 @@ export function checkOptions(given: unknown, known: object, call: string): void 
   const kind = kindOf(given);
   if (kind !== "object") {
     const example = "prefix" in known ? ", such as { prefix }" : "";
-    throw new TypeError(`the options of ${call} are an object${example}, not a ${kind}`);
+    throw new TypeError(`the options of ${call} must be an object${example}, not a ${kind}`);
   }
   for (const name in given) {
     if (name in known || (given as Record<string, unknown>)[name] === undefined) continue;
@@ -91,6 +91,8 @@ export function unknownOption(name: string, known: object, call: string): TypeEr
   const meant = meantOption(name, known);
   const unit = meant?.endsWith("Ms") === true ? ", in milliseconds" : "";
   const advice =
-    meant === undefined ? `there are ${Object.keys(known).join(", ")}` : `use ${meant}${unit}`;
+    meant === undefined
+      ? `valid options are ${Object.keys(known).join(", ")}`
+      : `use ${meant}${unit}`;
   return new TypeError(`${call} has no option "${name}": ${advice}`);
 }

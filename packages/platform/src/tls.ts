@@ -39,12 +39,12 @@ export function parseCertificates({ text, source }: Pem): Chain {
     try {
       return new X509Certificate(restoreLines(block));
     } catch (cause) {
-      throw new RangeError(`${source} holds a damaged certificate: copy it again`, { cause });
+      throw new RangeError(`${source} contains a corrupt certificate: copy it again`, { cause });
     }
   });
   if (first !== undefined) return [first, ...others];
   throw new RangeError(
-    `${source} holds no certificate: expected PEM ("BEGIN CERTIFICATE")${describeContent(text)}`,
+    `${source} contains no certificate: expected PEM ("BEGIN CERTIFICATE")${describeContent(text)}`,
   );
 }
 
@@ -78,7 +78,7 @@ export function parseKeyPair(cert: Pem, key: Pem): { readonly chain: Chain; read
   const own = all.find((one, at) => (at === 0 || !one.ca) && one.checkPrivateKey(parsed));
   if (own === undefined) {
     throw new RangeError(
-      `${key.source} does not fit ${cert.source}: use the key that the certificate was issued for`,
+      `${key.source} does not match ${cert.source}: use the key that the certificate was issued for`,
     );
   }
   return {
@@ -108,7 +108,7 @@ export function parseKey({ text, source }: Pem): KeyObject {
   try {
     return createPrivateKey(restoreLines(text));
   } catch (cause) {
-    const message = `${source} holds no private key: expected PEM ("BEGIN PRIVATE KEY")`;
+    const message = `${source} contains no private key: expected PEM ("BEGIN PRIVATE KEY")`;
     throw new RangeError(message + describeContent(text), { cause });
   }
 }

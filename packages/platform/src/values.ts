@@ -162,7 +162,7 @@ export function checkUntouched(argument: unknown, decode: () => unknown): void {
   const fresh = decode();
   // A codec whose results never equal each other tells nothing.
   if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
-  throw new TypeError("the function of update() changed its argument but did not return it");
+  throw new TypeError("the update() callback changed its argument but did not return it");
 }
 
 function kindOf(value: unknown): string {
@@ -182,7 +182,7 @@ interface MaybeWellFormed {
  */
 export function utf8ToBytes(text: string): Uint8Array {
   if (!(text as unknown as MaybeWellFormed).isWellFormed()) {
-    throw new RangeError("the string has a lone surrogate and so no form in UTF-8");
+    throw new RangeError("the string has a lone surrogate and cannot be encoded as UTF-8");
   }
   return Buffer.from(text, "utf8");
 }

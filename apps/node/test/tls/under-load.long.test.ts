@@ -91,7 +91,7 @@ test("certificates and then the CA are replaced, and no call fails", async () =>
     const [node, client] = [await issuer.node(), await issuer.client("alice")];
     copyFileSync(node.tlsCertFile, files.tlsCertFile);
     copyFileSync(client.certFile, alice.certFile);
-    await rig.logged(/previous ones stay in use.*does not fit/, 3);
+    await rig.logged(/previous ones stay in use.*does not match/, 3);
     copyFileSync(node.tlsKeyFile, files.tlsKeyFile);
     copyFileSync(client.keyFile, alice.keyFile);
     await reloaded();

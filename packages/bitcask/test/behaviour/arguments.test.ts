@@ -67,7 +67,7 @@ test("options by the names that other stores have are refused, with the right on
     await expect(db.put("k", "v", other({ ttl: 5 }))).rejects.toThrow(/"ttl": use ttlMs/);
     const put = { type: "put", key: "k", value: "v" } as const;
     await expect(db.batch([other({ ...put, expires: 5 })])).rejects.toThrow(/use ttlMs/);
-    await expect(db.merge(other({ full: true }))).rejects.toThrow(/there are all/);
+    await expect(db.merge(other({ full: true }))).rejects.toThrow(/valid options are all/);
     await expect(db.delete("k", other({ ttlMs: 5 }))).rejects.toThrow(/no option "ttlMs"/);
     expect(db.has("k")).toBe(false);
     expect(() => db.entries(other({ start: "a" }))).toThrow(/"start": use gte/);

@@ -200,7 +200,7 @@ describe.runIf(canBeApart)("in containers", () => {
     await kill(child);
     const { said } = await startApart({ host: "app" });
     expect(said).toContain(`process ${child.pid} on`);
-    expect(said).toContain(`Look there: if it has ended`);
+    expect(said).toContain(`still running. If it has exited`);
     expect(said).toContain(`remove the file ${join(directory, "lock")}`);
   });
 });

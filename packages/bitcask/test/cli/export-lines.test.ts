@@ -34,9 +34,9 @@ test("progress is shown and then removed", async () => {
 });
 
 test.each([
-  ['"value":"v","ttlMs":0', '"ttlMs" is a whole number'],
-  ['"value":"v","ttlMs":1,"expiresAtMs":1', 'give "ttlMs" or "expiresAtMs", not both'],
-  ['"value":"v","type":"delete"', '"type" is "put", not "delete"'],
+  ['"value":"v","ttlMs":0', '"ttlMs" must be a whole number'],
+  ['"value":"v","ttlMs":1,"expiresAtMs":1', 'specify "ttlMs" or "expiresAtMs", not both'],
+  ['"value":"v","type":"delete"', '"type" must be "put", not "delete"'],
   ['"value":{"hex":"6"}', 'the value "6" is not hex'],
 ])("%s is refused", async (fields, message) => {
   await expect(loaded(`{"key":"k",${fields}}`)).rejects.toThrow(`line 1: ${message}`);

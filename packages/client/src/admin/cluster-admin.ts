@@ -76,7 +76,7 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
     },
     async transferLeader(shard, nodeId, options) {
       if (!Number.isInteger(shard) || shard < 0 || shard > 0xffff_ffff) {
-        throw new RangeError(`a shard has a number of 0 or more, not ${shard}`);
+        throw new RangeError(`a shard number must be 0 or greater, not ${shard}`);
       }
       const request = { shard, nodeId: checkNodeId(nodeId) };
       await caller.call("transferLeader", request, options, REPEATABLE_WRITE);

@@ -44,7 +44,7 @@ const NO_LIMITS = { maxBytes: null, maxKeys: null, maxRate: null };
 export function createQuotaAdmin(caller: Caller): QuotaAdmin {
   const set: QuotaAdmin["set"] = async (keyspace, limits, options) => {
     if (typeof keyspace !== "string" || keyspace === "") {
-      throw new TypeError("the name of a keyspace is missing");
+      throw new TypeError("a keyspace name is required");
     }
     checkOptions(limits, NO_LIMITS, "quotas.set()");
     const maxBytes = toLimit(limits, "maxBytes");
@@ -71,5 +71,5 @@ function toLimit(limits: QuotaLimits, name: keyof QuotaLimits): number | undefin
   const limit = limits[name];
   if (limit === null) return 0;
   if (limit === undefined || (Number.isSafeInteger(limit) && limit >= 1)) return limit;
-  throw new RangeError(`${name} is a whole number of at least 1, or null for no limit: ${limit}`);
+  throw new RangeError(`${name} must be a positive integer, or null for no limit: ${limit}`);
 }

@@ -121,7 +121,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
 }
 
 const DIFFERENCES = [
-  ["clusterId", "is of another cluster"],
+  ["clusterId", "belongs to another cluster"],
   ["selection", "covers other keyspaces or another prefix"],
   ["baseId", "has another base"],
   ["stale", "differs in --stale"],
@@ -242,7 +242,7 @@ class Pins {
     if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
     const message =
       `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
-      "keeps them, or give up their keys with --allow-missing-shards";
+      "hosts them, or omit their keys with --allow-missing-shards";
     throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
   }
 

@@ -63,13 +63,14 @@ export class Frames {
     const refusal = (problem: string) => new BackupError("BACKUP_KEY", `${name} ${problem}`);
     if (header.readUInt16BE(AT.cipher) === 0) {
       // Otherwise anybody could replace an encrypted backup with a plain one of their own.
-      if (secret !== undefined) throw refusal("is not encrypted: if you expect that, give no key");
+      if (secret !== undefined)
+        throw refusal("is not encrypted: if that is expected, omit the key");
       return new Frames(header, undefined);
     }
-    if (secret === undefined) throw refusal("is encrypted: give its encryption key");
+    if (secret === undefined) throw refusal("is encrypted: provide its encryption key");
     const { key, check } = await deriveKey(secret, header);
     if (check.equals(header.subarray(AT.keyCheck, AT.checksum))) return new Frames(header, key);
-    throw refusal("was encrypted with another key: give the key that it was made with");
+    throw refusal("was encrypted with another key: provide the key that it was created with");
   }
 
   get isEncrypted(): boolean {
@@ -134,7 +135,7 @@ export class Frames {
 
 function checkHeader(header: Buffer, name: string): void {
   if (!header.subarray(0, MAGIC.length).equals(MAGIC.subarray(0, header.length))) {
-    const message = `${name} is not a backup of a Titan cluster: name one made by \`titan backup\``;
+    const message = `${name} is not a backup of a Titan cluster: specify one created by \`titan backup\``;
     throw new BackupError("BACKUP_FORMAT", message);
   }
   if (header.length < HEADER_BYTES) throw incomplete(name);
@@ -158,7 +159,7 @@ async function deriveKey(secret: string | Uint8Array, header: Buffer) {
   }
   if (Buffer.byteLength(secret) < MIN_SECRET_BYTES) {
     const message = `an encryption key needs at least ${MIN_SECRET_BYTES} bytes`;
-    throw new BackupError("BACKUP_KEY", `${message}: make one with \`openssl rand -hex 32\``);
+    throw new BackupError("BACKUP_KEY", `${message}: generate one with \`openssl rand -hex 32\``);
   }
   const salt = header.subarray(AT.salt, AT.keyCheck);
   const bytes = await new Promise<Buffer>((resolve, reject) => {

@@ -54,7 +54,7 @@ export async function planAccess(
   } else if (original === undefined && isOpen) {
     // Whoever brings an administrator's credentials from the backup has been using them.
     if (obstacle === undefined) mode = "on";
-    const effect = mode ? "it is enabled, because you call as an administrator" : EXPOSED;
+    const effect = mode ? "it is enabled, because the caller is an administrator" : EXPOSED;
     warnings.push(`this backup does not record whether access control was on: ${effect}`);
   }
   return { rules, mode, warnings };
@@ -78,7 +78,7 @@ async function obstacleToEnabling(
   const { lockout } = await calls.read("importAccess", { rules: NOTHING, checkRules });
   if (lockout !== "") return lockout ?? "the cluster runs an older release";
   const down = cluster?.nodes.find(({ reachable }) => !reachable);
-  return down && `node ${down.node?.nodeId} does not answer, and would stay open`;
+  return down && `node ${down.node?.nodeId} is not responding and would remain unprotected`;
 }
 
 /** May be repeated. @returns the users and roles that the cluster has with another definition */

@@ -64,7 +64,7 @@ export class RestoreTarget {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
       if (!isResumed && (saved || this.#plan.isWholeCluster)) await this.#checkEmpty(name);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
-      const difference = `keyspace "${name}" has another default TTL than in the backup`;
+      const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       if (!isResumed && this.#plan.prefix.length === 0) throw mismatch(`${difference}: drop it`);
       this.warnings.push(`${difference}, and keeps it`);
     }

@@ -87,7 +87,7 @@ function planOf(manifest: BackupManifest, options: RestoreOptions): RestorePlan 
   const selection = toSelection(options);
   const [wider = "", narrower = ""] = [selection.prefix, manifest.selection.prefix].sort();
   if (!narrower.startsWith(wider)) {
-    throw mismatch("the backup was taken of another prefix: restore it without one");
+    throw mismatch("the backup covers a different prefix: restore it without one");
   }
   return {
     backupId: manifest.id,

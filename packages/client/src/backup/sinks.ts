@@ -58,12 +58,13 @@ export function openDirectorySink(directory: string, resume: boolean): Promise<S
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const names = (await readdir(directory)).filter((name) => name !== "lost+found");
     const refusal = (why: string) => new BackupError("BACKUP_NOT_EMPTY", `${directory} ${why}`);
-    if (names.includes(MANIFEST_FILE)) throw refusal("holds a finished backup: name a new one");
+    if (names.includes(MANIFEST_FILE))
+      throw refusal("contains a finished backup: specify a new directory");
     if (names.includes(DATA_FILE)) {
-      if (!resume) throw refusal("holds an unfinished backup: continue it with --resume");
+      if (!resume) throw refusal("contains an unfinished backup: continue it with --resume");
       return new DirectorySink(directory, await open(join(directory, DATA_FILE), "r+"));
     }
-    if (names.length > 0) throw refusal("is not empty: name a new directory");
+    if (names.length > 0) throw refusal("is not empty: specify a new directory");
     return new DirectorySink(directory, undefined);
   });
 }
@@ -121,7 +122,7 @@ class DirectorySink implements Sink {
   async #ownFile(): Promise<FileHandle> {
     this.#file ??= await open(this.#path, this.#found === undefined ? "ax" : "a", 0o600);
     if ((await this.#file.stat()).size === this.#size) return this.#file;
-    const message = `another process writes to ${this.#path}: run one backup at a time`;
+    const message = `another process is writing to ${this.#path}: run one backup at a time`;
     throw new BackupError("BACKUP_IO", message);
   }
 }

@@ -49,7 +49,7 @@ async function manifestIn(directory: string): Promise<BackupManifest> {
   const path = join(directory, MANIFEST_FILE);
   if (names.includes(MANIFEST_FILE)) return parseManifest(await readFile(path), path);
   if (names.includes(DATA_FILE)) throw incomplete(directory);
-  const message = `${directory} holds no backup: name a directory made by \`titan backup\``;
+  const message = `${directory} contains no backup: specify a directory created by \`titan backup\``;
   throw new BackupError("BACKUP_FORMAT", message);
 }
 
@@ -98,7 +98,7 @@ async function openStream(
         if (rest.length === 0) {
           const next = await io(`read ${name}`, () => chunks.next());
           if (next.done === true) break;
-          if (typeof next.value === "string") throw new TypeError("the stream must give bytes");
+          if (typeof next.value === "string") throw new TypeError("the stream must produce bytes");
           rest = next.value;
         }
         const part = rest.subarray(0, count - filled);

@@ -139,7 +139,7 @@ function checkLinks(backups: readonly Verified[]): void {
     const { baseId } = backup.manifest;
     const { name } = backup.source;
     if (baseId !== null && !backups.some(({ manifest }) => manifest.id === baseId)) {
-      throw mismatch(`${name} is incremental: also name its base, the backup with id ${baseId}`);
+      throw mismatch(`${name} is incremental: also specify its base, the backup with id ${baseId}`);
     }
     if (previous !== undefined && previous.manifest.id !== baseId) {
       throw mismatch(`${name} does not build on ${previous.source.name}: leave one of them out`);

@@ -113,7 +113,7 @@ export class Attempts {
     this.#underWay = undefined;
     if (scope.end !== undefined) {
       if (scope.end.kind === "timeout" && this.#metSilence(route)) {
-        this.#dropConnection(route, "silent until the deadline of a call");
+        this.#dropConnection(route, "no response before the deadline of a call");
       }
       throw this.ended("sent", endpoint);
     }
@@ -156,7 +156,7 @@ export class Attempts {
     this.#uncertain ||= this.#nature.writes;
     // With another endpoint at hand this connection can stay, and is probed now and then.
     if (pool.besides(route.link.endpoint.address) === undefined) {
-      this.#dropConnection(route, `silent for ${Math.round(silentMs)} ms`);
+      this.#dropConnection(route, `no response for ${Math.round(silentMs)} ms`);
     }
     return true;
   }
@@ -215,7 +215,7 @@ export class Attempts {
   #timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
     const within = `within ${this.#scope.timeoutMs} ms`;
     if (phase === "sent") {
-      const before = this.#last === undefined ? "" : `; the try before: ${this.#last.message}`;
+      const before = this.#last === undefined ? "" : `; previous attempt: ${this.#last.message}`;
       const message = `${init.endpoint ?? "the server"} did not answer ${within}${before}`;
       const { reason, metadata } = this.#last ?? {};
       const why = { reason, ...(metadata && { metadata }) };
@@ -223,7 +223,7 @@ export class Attempts {
     }
     const why = this.#context.pool.problemSuffix();
     if (phase === "queued") {
-      const message = `no turn ${within}: too many calls at once${why}`;
+      const message = `not started ${within}: too many concurrent calls${why}`;
       return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
     }
     if (this.#last !== undefined) return this.#last;

@@ -330,7 +330,7 @@ export class Caller {
 
   async #queue(scope: CallScope, attempts: Attempts): Promise<void> {
     if (!this.#limiter.hasRoom()) {
-      const message = `${this.options.maxQueuedCalls} calls wait in line already (maxQueuedCalls)`;
+      const message = `${this.options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     try {

@@ -57,7 +57,9 @@ export class KeyvTitan extends EventEmitter {
   constructor(client: AnyClient | KeyvTitanOptions = {}) {
     super();
     if (typeof client !== "object" || client === null) {
-      throw new TypeError('give a client or its options, such as { endpoints: ["host:7420"] }');
+      throw new TypeError(
+        'expected a client or client options, such as { endpoints: ["host:7420"] }',
+      );
     }
     this.ownsClient = !isClient(client);
     this.client = isClient(client)
@@ -205,7 +207,7 @@ async function getIfReadable(client: Api, key: string): Promise<string | undefin
 function toEntry({ key, value, ttl }: KeyvTitanEntry): PutEntry<string> | undefined {
   if (typeof value !== "string") {
     throw new TypeError(
-      `the adapter stores strings, not ${typeof value}; give Keyv a serializer that makes them`,
+      `the adapter stores strings, not ${typeof value}; configure a Keyv serializer that returns strings`,
     );
   }
   if (ttl === undefined || ttl === null || ttl === Number.POSITIVE_INFINITY) return { key, value };

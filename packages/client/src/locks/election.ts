@@ -72,7 +72,7 @@ export function createElection(
   const { calls } = deps;
   return {
     async campaign(name, options = {}) {
-      if (typeof name !== "string") throw new TypeError("a candidate's name is a string");
+      if (typeof name !== "string") throw new TypeError("a candidate name must be a string");
       const ttlMs = leaseTtlOf(options);
       const { timeoutMs = MAX_TIMER_MS, signal } = options;
       const scope = caller.openScope({ timeoutMs, signal });

@@ -138,7 +138,10 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     this.#checkLive();
     const leased = this.#held.get(name) ?? this.#admit(newKey(key, name));
     if (leased.puts >= MAX_LEASE_PUTS) {
-      throw notApplied("CLIENT_OVERLOADED", `${MAX_LEASE_PUTS} puts of this key wait already`);
+      throw notApplied(
+        "CLIENT_OVERLOADED",
+        `${MAX_LEASE_PUTS} puts are already queued for this key`,
+      );
     }
     leased.puts += 1;
     try {
@@ -156,7 +159,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     return this.#inTurn(leased, async () => {
       this.#drop(leased);
       return this.#remove(leased, options).catch((error: unknown) => {
-        throw asUncertain(error, "the key has left the lease and will expire");
+        throw asUncertain(error, "the key was detached from the lease and will expire");
       });
     });
   }
@@ -316,7 +319,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
 
   #admit(leased: LeasedKey): LeasedKey {
     if (this.#held.size >= MAX_LEASE_KEYS) {
-      throw notApplied("CLIENT_OVERLOADED", `a lease keeps at most ${MAX_LEASE_KEYS} keys`);
+      throw notApplied("CLIENT_OVERLOADED", `a lease can hold at most ${MAX_LEASE_KEYS} keys`);
     }
     this.#held.set(leased.name, leased);
     return leased;

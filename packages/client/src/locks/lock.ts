@@ -288,7 +288,7 @@ export class HeldLock implements Lock, Holding {
       const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
       if (this.#lost.signal.aborted) return;
       if (applied) this.#trust(asked, ttlMs);
-      else this.#lose("somebody took it away");
+      else this.#lose("its key was deleted or overwritten");
     } catch (error) {
       if (isClientError(error) && error.code === "CLIENT_CLOSED")
         this.#lose("the client is closed");
@@ -325,8 +325,8 @@ function waitError(scope: CallScope, cause?: unknown): unknown {
     code: "CLIENT_TIMEOUT",
     outcome: "unknown",
     message:
-      `the lock was not free within ${scope.timeoutMs} ms; ` +
-      "if it became so just then, it is free again when its lease is over",
+      `the lock was not acquired within ${scope.timeoutMs} ms; ` +
+      "if the last attempt did acquire it, it is released when its lease expires",
     cause,
   });
 }

@@ -76,8 +76,8 @@ describe("outcomes", () => {
   });
 
   test.each([
-    ["Received message larger than max (5 vs 4)", false, "the answer is too large"],
-    ["Attempted to send message with a size larger than 4", true, "send less at once"],
+    ["Received message larger than max (5 vs 4)", false, "the response is too large"],
+    ["Attempted to send message with a size larger than 4", true, "send a smaller request"],
   ])("a message over gRPC's limit: what to do is said (%s)", (message, neverSent, advice) => {
     const refused = oversized(message, neverSent);
     const where = { endpoint: "n:1", attempts: 1 };

@@ -156,12 +156,12 @@ const BODY_TOO_LARGE = /HTTP status code 413/;
 
 /** Adds advice where gRPC's message only says what is wrong. */
 function adviceOn(failure: RpcFailure): string {
-  if (isRequestTooLarge(failure)) return "; send less at once, or raise maxMessageBytes";
+  if (isRequestTooLarge(failure)) return "; send a smaller request, or raise maxMessageBytes";
   if (isBareExhaustion(failure) && ANSWER_TOO_LARGE.test(failure.message)) {
-    return "; the answer is too large: ask for less at once, or raise maxMessageBytes";
+    return "; the response is too large: request less data, or raise maxMessageBytes";
   }
   if (!isCutByProxy(failure)) return "";
-  return "; a proxy on the way takes no request of this size: raise its limit";
+  return "; a proxy rejected the request as too large: raise its limit";
 }
 
 function isCutByProxy({ info, message }: RpcFailure): boolean {

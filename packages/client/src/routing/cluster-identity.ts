@@ -75,8 +75,8 @@ export class ClusterIdentity {
       this.#id,
       clusterId,
       `${address} belongs to cluster ${clusterId}, and this client to ${this.#id}: ` +
-        "if the cluster was made anew on purpose, make a new client or start the program again; " +
-        "else an address is wrong, or a node has lost its data",
+        "if the cluster was recreated on purpose, create a new client or restart the program; " +
+        "otherwise an address is wrong, or a node has lost its data",
     );
   }
 
@@ -102,7 +102,7 @@ export class ClusterIdentity {
         clusterId,
         otherId,
         `the endpoints belong to different clusters, ${address} to ${clusterId} ` +
-          `and ${other.address} to ${otherId}: give those of one`,
+          `and ${other.address} to ${otherId}: specify endpoints of one cluster`,
       );
     }
   }

@@ -12,14 +12,15 @@ const SHAPE = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(?:\[([^\]]+)\]|([^:/?#@[\]\s]+))(?
  * @throws RangeError when it has another form, a port outside `[1, 65535]` or another scheme
  */
 export function parseEndpoint(text: string): Endpoint {
-  if (typeof text !== "string") throw new TypeError(`an endpoint is a string, not ${typeof text}`);
+  if (typeof text !== "string")
+    throw new TypeError(`an endpoint must be a string, not ${typeof text}`);
   const match = SHAPE.exec(text);
   if (match === null) {
-    throw new RangeError(`an endpoint looks like "127.0.0.1:${DEFAULT_PORT}", not "${text}"`);
+    throw new RangeError(`an endpoint must look like "127.0.0.1:${DEFAULT_PORT}", not "${text}"`);
   }
   const [, scheme, bracketed, plain, portText] = match;
   if (scheme !== undefined && !/^https?$/i.test(scheme)) {
-    const why = "only http:// and https:// are known";
+    const why = "only http:// and https:// are supported";
     throw new RangeError(`the endpoint "${text}" has the scheme ${scheme}://: ${why}`);
   }
   const port = portText === undefined ? DEFAULT_PORT : Number(portText);

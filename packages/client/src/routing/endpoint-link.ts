@@ -123,7 +123,7 @@ export class EndpointLink {
     }
     this.#backOff(problem);
     this.#drop();
-    this.#log("warn", "connection-lost", `the connection is lost: ${problem}`);
+    this.#log("warn", "connection-lost", `connection lost: ${problem}`);
   }
 
   #log(level: LogEntry["level"], event: LogEntry["event"], message: string): void {

@@ -88,7 +88,7 @@ export class LeaderRoutes {
     this.#topology.learn(map);
     this.#pool.learn(this.#topology.endpoints);
     const names = this.#topology.endpoints.map((endpoint) => endpoint.address);
-    const message = `learned the cluster's nodes: ${names.join(", ")}`;
+    const message = `discovered cluster nodes: ${names.join(", ")}`;
     logger({ level: "debug", event: "map-learned", endpoint: address, message });
   }
 

@@ -60,7 +60,12 @@ export class FaultPlan {
     const isKnown = outcome === "not-applied";
     const refusal =
       reason &&
-      new Refusal(reason, `${reason}, as the test asked`, {}, isKnown ? "not-applied" : "unknown");
+      new Refusal(
+        reason,
+        `${reason} (injected by the test)`,
+        {},
+        isKnown ? "not-applied" : "unknown",
+      );
     return {
       isApplied: outcome === "applied",
       error: refusal ? failureOf(refusal, isWrite(method)) : disconnected(isKnown),

@@ -136,7 +136,10 @@ export class MemoryConnection implements Connection {
 }
 
 function notImplemented(): never {
-  throw new Refusal("NOT_IMPLEMENTED", "the test server does not have this call; use a real node");
+  throw new Refusal(
+    "NOT_IMPLEMENTED",
+    "the test server does not implement this call; use a real node",
+  );
 }
 
 interface CodecsOf<M extends keyof UnaryCalls> {

@@ -34,15 +34,15 @@ export class MemoryKeyspaces {
   create(name: string, defaultTtlMs: number): void {
     checkTtl(defaultTtlMs);
     if (!NAME.test(name)) {
-      const problem = '1 to 64 of a-z, 0-9, "-", "_", beginning with a letter';
+      const problem = 'must be 1 to 64 characters from a-z, 0-9, "-", "_", starting with a letter';
       throw invalidField("keyspace.name", problem);
     }
     if (this.#byName.has(name)) {
-      const message = `there is a keyspace ${name} already`;
+      const message = `keyspace ${name} already exists`;
       throw new Refusal("KEYSPACE_EXISTS", message, { keyspace: name });
     }
     if (this.#byName.size >= MOST) {
-      throw new Refusal("CLUSTER_STATE", `there are ${MOST} keyspaces already`);
+      throw new Refusal("CLUSTER_STATE", `the maximum of ${MOST} keyspaces has been reached`);
     }
     this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs });
     this.#nextNumber += 1;

@@ -42,11 +42,11 @@ export class MemorySessions {
     const session = this.#use(writeId);
     if (session.results.has(sequence)) return replay(session, sequence) as Result;
     if (sequence < session.acknowledgedBelow) {
-      const message = "the answer to this write has been acknowledged before, and is forgotten";
+      const message = "the result of this write was already acknowledged and discarded";
       throw new Refusal("ALREADY_ANSWERED", message, {}, "unknown");
     }
     if (sequence >= Math.max(1, session.acknowledgedBelow) + WINDOW) {
-      const message = `more than ${WINDOW} writes of the session wait to be acknowledged`;
+      const message = `more than ${WINDOW} writes of the session are unacknowledged`;
       throw new Refusal("OVERLOADED", message);
     }
     try {
@@ -63,7 +63,7 @@ export class MemorySessions {
     const session = this.#sessions.get(name);
     if (session === undefined || session.usedAtMs + session.idleTimeoutMs <= this.#nowMs()) {
       this.#sessions.delete(name);
-      const message = "the session was closed, or not used for too long: this write was not done";
+      const message = "the session was closed or has expired: this write was not applied";
       throw new Refusal("SESSION_EXPIRED", message);
     }
     session.usedAtMs = this.#nowMs();

@@ -110,7 +110,7 @@ function checkResponse(results: readonly StepResult[], limit: number): void {
   const gets = results.filter((result) => result.type === "get");
   const bytes = gets.map(({ entry }) => RESULT_OVERHEAD_BYTES + (entry?.value.length ?? 0));
   if (bytes.reduce((sum, size) => sum + size, 0) <= limit) return;
-  const message = `the values read are more than ${limit} bytes together`;
+  const message = `the values read exceed ${limit} bytes in total`;
   throw new Refusal("RESPONSE_TOO_LARGE", message, { limit: String(limit) });
 }
 
@@ -139,7 +139,9 @@ function toCondition(compare: Compare, index: number): KeyCondition {
   if (operator === undefined)
     throw invalidField(`compares[${index}].operator`, `${code} is not known`);
   if (jsonValue !== undefined) {
-    const problem = target ? "does not go with a target" : jsonOperandProblem(jsonValue, operator);
+    const problem = target
+      ? "cannot be combined with a target"
+      : jsonOperandProblem(jsonValue, operator);
     if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
     return { type: "value", key, operator, value: jsonValue, json: true };
   }

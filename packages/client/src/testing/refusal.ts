@@ -59,7 +59,7 @@ export interface Part {
 }
 
 export function checkKey(key: Uint8Array, { maxKeyBytes }: RequestLimits): void {
-  if (key.length === 0) throw new Refusal("KEY_EMPTY", "a key has at least 1 byte");
+  if (key.length === 0) throw new Refusal("KEY_EMPTY", "a key must have at least 1 byte");
   if (key.length > maxKeyBytes) throw tooLarge("KEY_TOO_LARGE", "the key", key.length, maxKeyBytes);
 }
 
@@ -96,8 +96,10 @@ export function checkMessage(bytes: number, limits: RequestLimits): void {
   const { maxBatchBytes, maxBatchOperations } = limits;
   const limit = Math.max(1024 * 1024, 2 * maxBatchBytes + maxBatchOperations * 32 + 65_536);
   if (bytes <= limit) return;
-  const message = `the request has more than ${limit} bytes, which is all that the server reads`;
-  throw new Refusal("REQUEST_TOO_LARGE", `${message}; nothing was done`, { limit: String(limit) });
+  const message = `the request has more than ${limit} bytes, the server's maximum`;
+  throw new Refusal("REQUEST_TOO_LARGE", `${message}; nothing was applied`, {
+    limit: String(limit),
+  });
 }
 
 function tooLarge(
@@ -120,7 +122,7 @@ export function crossShard(what: string, shards: Iterable<{ readonly number: num
   const numbers = [...shards].map(({ number }) => number).sort((a, b) => a - b);
   const names = numbers.join(", ");
   const message =
-    `the keys of ${what} are on several shards (${names}): give them one {hash tag}, ` +
-    'as in "{user:7}:name" and "{user:7}:mail", and they are kept together';
+    `the keys of ${what} are on several shards (${names}): use a common {hash tag}, ` +
+    'as in "{user:7}:name" and "{user:7}:mail", to keep them on one shard';
   return new Refusal("CROSS_SHARD", message, { shards: names });
 }

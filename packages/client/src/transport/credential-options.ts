@@ -59,13 +59,15 @@ export function resolveCredentials(
   const { token, tokenFile } = options;
   const tls = options.tls ?? secure !== undefined;
   if (tls === false && secure !== undefined) {
-    throw new RangeError(`the endpoint "${secure}" asks for TLS, but TLS is turned off`);
+    throw new RangeError(`the endpoint "${secure}" requires TLS, but TLS is disabled`);
   }
   if (tls !== false && plain !== undefined) {
-    throw new RangeError(`the endpoint "${plain}" asks for plaintext, but TLS is on: use https://`);
+    throw new RangeError(
+      `the endpoint "${plain}" requires plaintext, but TLS is enabled: use https://`,
+    );
   }
   if (token !== undefined && tokenFile !== undefined) {
-    throw new TypeError("give a token or a token file, not both");
+    throw new TypeError("specify a token or a token file, not both");
   }
   checkLine(tokenFile, "tokenFile");
   if (tls !== false) return { tls: tls === true ? {} : checkTls(tls), token, tokenFile };
@@ -78,17 +80,17 @@ function checkTls(tls: TlsOptions): TlsOptions {
     const [content, file] = [tls[name], tls[`${name}File`]];
     checkLine(file, `tls.${name}File`);
     if (content === undefined) continue;
-    if (file !== undefined) throw new TypeError(`give tls.${name} or tls.${name}File, not both`);
+    if (file !== undefined) throw new TypeError(`specify tls.${name} or tls.${name}File, not both`);
     if (typeof content === "string" ? !content.includes("-----BEGIN") : !isBytes(content)) {
-      throw new TypeError(`tls.${name} is PEM as text or bytes; for a path use tls.${name}File`);
+      throw new TypeError(`tls.${name} must be PEM text or bytes; for a path use tls.${name}File`);
     }
   }
   if (((tls.cert ?? tls.certFile) === undefined) !== ((tls.key ?? tls.keyFile) === undefined)) {
-    throw new TypeError("give a client certificate together with its key");
+    throw new TypeError("specify a client certificate together with its key");
   }
   checkLine(tls.serverName, "tls.serverName");
   if (typeof (tls.insecureSkipVerify ?? false) !== "boolean") {
-    throw new TypeError("tls.insecureSkipVerify is true or false");
+    throw new TypeError("tls.insecureSkipVerify must be true or false");
   }
   return { ...tls };
 }
@@ -96,7 +98,7 @@ function checkTls(tls: TlsOptions): TlsOptions {
 /** A key that was given in place of its path must not end up in an error message. */
 function checkLine(value: unknown, name: string): void {
   if (value === undefined || (typeof value === "string" && /^(?!-----).+$/.test(value))) return;
-  throw new TypeError(`${name} is a name: one line of text, not the content of a file`);
+  throw new TypeError(`${name} must be a name on one line, not the content of a file`);
 }
 
 /**
@@ -111,7 +113,7 @@ export function optionsFromEnv(
   const flag = (name: string): boolean | undefined => {
     const value = text(name);
     if (value === undefined) return undefined;
-    if (!/^(true|false|1|0)$/.test(value)) throw new RangeError(`${name} is true or false`);
+    if (!/^(true|false|1|0)$/.test(value)) throw new RangeError(`${name} must be true or false`);
     return value === "true" || value === "1";
   };
   const tls = {

@@ -155,7 +155,7 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
 /** Extracts why a channel could not connect from the long message of a call on it. */
 function reasonIn(details: string): string {
   const reason = connectionProblem(details);
-  if (reason === "Protocol error") return "what listens there does not speak gRPC";
+  if (reason === "Protocol error") return "the endpoint is not a gRPC server";
   return explainHandshake(reason) ?? reason;
 }
 

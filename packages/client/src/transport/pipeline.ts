@@ -235,7 +235,7 @@ export class Pipeline {
     if (answer?.$case === "failure") waiting.reject(failureOf(answer.value));
     else if (answer?.$case === "tooLarge") waiting.reject(new UseUnaryCall("too-large"));
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
-    else waiting.reject(new Error("the answer is not of the kind of the call"));
+    else waiting.reject(new Error("the response type does not match the request"));
   }
 
   /** Fails the unsent calls when the server is stopping, so that they are retried elsewhere. */

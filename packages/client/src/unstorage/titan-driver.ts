@@ -146,7 +146,7 @@ function toBytes(value: unknown): Uint8Array {
   if (isAnyArrayBuffer(value)) return new Uint8Array(value);
   if (ArrayBuffer.isView(value))
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  throw new TypeError("a raw value is a string, an ArrayBuffer or a view of one");
+  throw new TypeError("a raw value must be a string, an ArrayBuffer or a view of one");
 }
 
 /** Resolves once the watch has begun, with a function that stops it. */
@@ -158,7 +158,7 @@ async function watchKeys(
 ) {
   const stop = new AbortController();
   const { signal } = stop;
-  const notify = guardListener("a watch callback of unstorage", callback);
+  const notify = guardListener("an unstorage watch callback", callback);
   // A key that is not UTF-8 cannot be one of unstorage's.
   const onError = (): void => {};
   const begin = () =>
@@ -195,7 +195,7 @@ async function watchKeys(
         if (signal.aborted || code === "CLIENT_CLOSED") return;
         // unstorage has no way to report missed changes, so the watch begins again from now.
         if (code === "CLIENT_COMPACTED") {
-          process.emitWarning("a watch of unstorage fell behind and missed changes", WARNING);
+          process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
           continue;
         }
         process.emitWarning(isError(error) ? error : String(error));

@@ -45,7 +45,7 @@ export class MirrorContents<V> {
     });
     if (this.#bytes <= this.#maxBytes) return notices;
     const [limit, actual] = [String(this.#maxBytes), String(this.#bytes)];
-    const message = `the mirror needs more than maxBytes (${limit}): raise it or mirror less`;
+    const message = `the mirror needs more than maxBytes (${limit}): raise it or mirror a smaller range`;
     throw notApplied("CLIENT_RESOURCE_EXHAUSTED", message, { metadata: { limit, actual } });
   }
 

@@ -96,7 +96,7 @@ export class LiveMirror<V> implements Mirror<V> {
   static async open<V>(view: View<V, string>, options: MirrorOptions): Promise<Mirror<V>> {
     checkOptions(options, MIRROR_OPTIONS, "mirror()");
     if (options.onError !== undefined && typeof options.onError !== "function") {
-      throw new TypeError("onError is a function");
+      throw new TypeError("onError must be a function");
     }
     const mirror = new LiveMirror(view, options);
     try {

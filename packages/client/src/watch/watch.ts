@@ -190,9 +190,9 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     const bounds = watchBounds(this.#options, request, this.#view.caller);
     const from = checkPosition(this.#options.from, request);
     const { initial = false, onError } = this.#options;
-    if (typeof initial !== "boolean") throw new TypeError("initial is true or false");
+    if (typeof initial !== "boolean") throw new TypeError("initial must be true or false");
     if (onError !== undefined && typeof onError !== "function") {
-      throw new TypeError("onError is a function");
+      throw new TypeError("onError must be a function");
     }
     const places = new HistoryPlaces(from, nameOf(request));
     const { signal } = this.#end;
@@ -313,7 +313,7 @@ function rangeOf(options: WatchOptions): WatchRequest["range"] {
   const { key, prefix, start, end, gt, gte, lt, lte } = options;
   if (key === undefined) return toKeyRange(options) ?? NO_KEYS;
   if ([prefix, start, end, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
-    throw new TypeError("key goes without prefix, start and end, and without gt, gte, lt and lte");
+    throw new TypeError("key cannot be combined with prefix, start, end, gt, gte, lt or lte");
   }
   const only = keyToBytes(key);
   return { prefix: NO_BYTES, start: only, end: keyAfter(only) };
@@ -321,7 +321,7 @@ function rangeOf(options: WatchOptions): WatchRequest["range"] {
 
 function checkPosition(from: WatchPosition | undefined, request: WatchSpec): WatchPosition {
   if (from === undefined) return [];
-  if (!Array.isArray(from)) throw new TypeError("from is the position of a watch");
+  if (!Array.isArray(from)) throw new TypeError("from must be the position of a watch");
   // The default keyspace has two names, and so its ranges have two fingerprints.
   const names = isDefault(request.keyspace) ? ["", "default"] : [];
   const aliases = new Set<unknown>(names.map((keyspace) => nameOf({ ...request, keyspace })));
@@ -348,6 +348,6 @@ function nameOf({ range, keyspace }: WatchSpec): string {
 }
 
 function unknownChange(): ClientError {
-  const message = "the server tells of a change of a kind that this version does not know";
+  const message = "the server sent a change type that this version does not support";
   return notApplied("CLIENT_PROTOCOL", message);
 }

@@ -70,7 +70,7 @@ export class Watcher {
    */
   reserve(): () => void {
     if (this.#open >= this.#caller.options.maxConcurrentWatches) {
-      const message = `${this.#open} watches are open already (maxConcurrentWatches)`;
+      const message = `${this.#open} watches are already open (maxConcurrentWatches)`;
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     this.#open += 1;
@@ -171,7 +171,7 @@ class WatchRun {
         }
         if (clock.monotonicMs() - this.#heardAtMs >= this.#bounds.giveUpAfterMs) {
           throw (
-            failure ?? notApplied("CLIENT_UNAVAILABLE", "the servers end the watch again and again")
+            failure ?? notApplied("CLIENT_UNAVAILABLE", "the servers repeatedly ended the watch")
           );
         }
         this.#bounds.onBreak?.();
@@ -213,7 +213,7 @@ class WatchRun {
           result = await scope.race(frames.next());
         } catch (error) {
           if (scope.end?.kind === "timeout") {
-            route.link.broke(route.connection, `silent for ${silenceMs} ms on a watch`);
+            route.link.broke(route.connection, `no response for ${silenceMs} ms on a watch`);
           }
           // Recovering may wait, and the stream is already gone.
           if (scope.end === undefined) this.#bounds.onBreak?.();
@@ -274,8 +274,12 @@ export function isDefault(keyspace: string): boolean {
 
 function compactedError(oldest: readonly ShardRevision[]): ClientError {
   const shards = oldest.map(({ shard }) => shard).join(", ");
-  const problem = `the history behind the watch's position is gone (shard ${shards})`;
-  return notApplied("CLIENT_COMPACTED", `${problem}: read what there is, and watch from now on`, {
-    metadata: { oldest: JSON.stringify(oldest, ["shard", "revision"]) },
-  });
+  const problem = `the history at the watch position has been compacted (shard ${shards})`;
+  return notApplied(
+    "CLIENT_COMPACTED",
+    `${problem}: read the current state and start a new watch`,
+    {
+      metadata: { oldest: JSON.stringify(oldest, ["shard", "revision"]) },
+    },
+  );
 }

@@ -222,8 +222,8 @@ class LockAttempt {
     const doubt = isByNumber ? `, or, if that is another program, remove the file ${record}` : "";
     const advice =
       state === "unknown"
-        ? "; it is on another machine or in another container, and nobody here can tell whether it " +
-          `still runs. Look there: if it has ended, or if this directory is a copy, remove the file ${record}`
+        ? "; it is on another machine or in another container, so it is unknown whether it " +
+          `is still running. If it has exited, or if this directory is a copy, remove the file ${record}`
         : `; close the ${noun} there first${doubt}`;
     throw this.#inUse(`${this.#describe(holder)} holds it${advice}`);
   }
@@ -282,7 +282,7 @@ class LockAttempt {
     const holder = decodeRecord(bytes, this.subject.isChecked);
     if (holder !== undefined) return holder;
     const { noun } = this.subject;
-    const why = `the file ${path} names no holder; when no process uses the ${noun}, remove it`;
+    const why = `the file ${path} does not identify a holder; if no process is using the ${noun}, remove it`;
     throw this.#inUse(why, path);
   }
 

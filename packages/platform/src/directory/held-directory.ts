@@ -88,7 +88,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 
   #refuse(name: PropertyKey): unknown {
-    const error = failure("EBADF", `${this.path} is not held any more`);
+    const error = failure("EBADF", `${this.path} is no longer held`);
     if (/Sync$|^hold/.test(String(name))) throw error;
     return Promise.reject(error);
   }

@@ -20,7 +20,7 @@ export function checkImportOptions(options: ImportOptions): void {
   const { format = "json", encoding, valueField, wholeRecord } = options;
   if (encoding !== undefined) resolveEncoding(encoding);
   if (wholeRecord && valueField !== undefined) {
-    throw new InputError("give --value-field or --whole-record, not both");
+    throw new InputError("specify --value-field or --whole-record, not both");
   }
   if (new RecordDecoder(options).selectsFields && ["object", "etcd", "consul"].includes(format)) {
     throw new InputError(`--format ${format} has no fields to select`);

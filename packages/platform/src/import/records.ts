@@ -162,7 +162,7 @@ export class RecordDecoder {
     const ttlMs = milliseconds(record.ttlMs, "ttlMs", at);
     const expiresAtMs = milliseconds(record.expiresAtMs, "expiresAtMs", at);
     if (ttlMs !== undefined) {
-      if (expiresAtMs) throw new InputError('give "ttlMs" or "expiresAtMs", not both', at);
+      if (expiresAtMs) throw new InputError('specify "ttlMs" or "expiresAtMs", not both', at);
       this.warn('"ttlMs" counts from now, not from when the file was written', at);
     } else if (expiresAtMs !== undefined && expiresAtMs >= 1e9 && expiresAtMs < 1e11) {
       this.warn('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
@@ -175,7 +175,7 @@ export class RecordDecoder {
       const name = normalizeName(given);
       if (name === this.keyName || name === this.valueName) continue;
       if (name === "type" && (JSON.parse(json) ?? "put") !== "put") {
-        throw new InputError(`"type" is "put", not ${json.slice(0, 40)}`, at);
+        throw new InputError(`"type" must be "put", not ${json.slice(0, 40)}`, at);
       }
       if (OWN_FIELDS.includes(name)) continue;
       const advice = name === "flags" ? `use --format consul, or ${FIELD_ADVICE}` : FIELD_ADVICE;
@@ -239,7 +239,9 @@ export class RecordDecoder {
     const bytes = decodeBytes(text, encoding);
     if (bytes !== undefined) return bytes;
     const fault = encoding === "utf8" ? "has half of a surrogate pair" : `is not ${encoding}`;
-    const why = this.origin ? `; if this is no ${this.origin} export, use --value-field value` : "";
+    const why = this.origin
+      ? `; if this was not exported from ${this.origin}, use --value-field value`
+      : "";
     throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
   }
 }
@@ -255,5 +257,5 @@ function milliseconds(json: string | undefined, name: string, at: Position): num
   const number = Number(json);
   if (Number.isSafeInteger(number) && number >= 1) return number;
   const expected = "a whole number of milliseconds, at least 1";
-  throw new InputError(`"${name}" is ${expected}, not ${json.slice(0, 40)}`, at);
+  throw new InputError(`"${name}" must be ${expected}, not ${json.slice(0, 40)}`, at);
 }

@@ -34,7 +34,7 @@ export class SystemClock implements Clock {
 export class SystemRandom implements Random {
   nextInt(bound: number): number {
     if (!Number.isSafeInteger(bound) || bound < 1 || bound > 2 ** 32) {
-      throw new RangeError(`not a bound in [1, 2^32]: ${bound}`);
+      throw new RangeError(`the bound must be in [1, 2^32]: ${bound}`);
     }
     return randomInt(bound);
   }

@@ -13,7 +13,7 @@ export class FakeMachine {
 
   /** Starts a process. A number that ran before may run again, with another start token. */
   start(pid: number): ProcessTable {
-    if (this.running.has(pid)) throw new RangeError(`process ${pid} runs already`);
+    if (this.running.has(pid)) throw new RangeError(`process ${pid} is already running`);
     this.starts += 1;
     const startToken = `start-${this.starts}`;
     this.running.set(pid, startToken);

@@ -77,7 +77,7 @@ export class ManualClock extends VirtualClock implements Clock {
   /** Moves time forward by a finite span. Each callback that falls due runs at its time. */
   override advance(milliseconds: number): void {
     if (!(milliseconds >= 0 && milliseconds < Number.POSITIVE_INFINITY)) {
-      throw new RangeError(`time moves by a finite span forward, not by ${milliseconds}`);
+      throw new RangeError(`the time step must be finite and not negative, got ${milliseconds}`);
     }
     super.advance(milliseconds);
   }

@@ -20,7 +20,7 @@ export class SeededRandom implements Random {
 
   /** @param seed an integer; its low 32 bits count */
   constructor(seed: number) {
-    if (!Number.isSafeInteger(seed)) throw new RangeError(`a seed is an integer, not ${seed}`);
+    if (!Number.isSafeInteger(seed)) throw new RangeError(`a seed must be an integer, not ${seed}`);
     this.seed = seed;
     let state = seed | 0;
     const next = (): number => {
@@ -38,7 +38,7 @@ export class SeededRandom implements Random {
 
   nextInt(bound: number): number {
     if (!Number.isInteger(bound) || bound < 1 || bound > TWO_TO_32) {
-      throw new RangeError(`a bound is an integer from 1 to 2^32, not ${bound}`);
+      throw new RangeError(`a bound must be an integer from 1 to 2^32, not ${bound}`);
     }
     // Words past the last whole multiple of the bound are thrown away, or low results would be favoured.
     const limit = TWO_TO_32 - (TWO_TO_32 % bound);
@@ -77,6 +77,7 @@ export function seedFrom(
   const text = environment["TITAN_SEED"];
   if (text === undefined || text === "") return fallback;
   const seed = Number(text);
-  if (!Number.isSafeInteger(seed)) throw new RangeError(`TITAN_SEED is an integer, not "${text}"`);
+  if (!Number.isSafeInteger(seed))
+    throw new RangeError(`TITAN_SEED must be an integer, not "${text}"`);
   return seed;
 }
