@@ -120,7 +120,7 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   transferLeader({ store }, { shard, nodeId }) {
     checkNode(nodeId);
     if (shard < store.shards.length) return {};
-    throw invalidField("shard", `there are shards 0 to ${store.shards.length - 1}`);
+    throw invalidField("shard", `must be from 0 to ${store.shards.length - 1}`);
   },
   setBalancer(state, { paused }) {
     state.isBalancerPaused = paused;
@@ -236,5 +236,5 @@ function checkNode(nodeId: string): void {
 function checkRead(read: ReadOptions | undefined): void {
   const known: readonly number[] = Object.values(Consistency);
   if (read === undefined || known.includes(read.consistency)) return;
-  throw invalidField("read.consistency", `${String(read.consistency)} is not known`);
+  throw invalidField("read.consistency", `${String(read.consistency)} is not a known value`);
 }

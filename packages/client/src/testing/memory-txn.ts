@@ -137,7 +137,7 @@ function toCondition(compare: Compare, index: number): KeyCondition {
     (name) => OPERATORS[name] === code,
   );
   if (operator === undefined)
-    throw invalidField(`compares[${index}].operator`, `${code} is not known`);
+    throw invalidField(`compares[${index}].operator`, `${code} is not a known value`);
   if (jsonValue !== undefined) {
     const problem = target
       ? "cannot be combined with a target"

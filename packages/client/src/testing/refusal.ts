@@ -96,8 +96,8 @@ export function checkMessage(bytes: number, limits: RequestLimits): void {
   const { maxBatchBytes, maxBatchOperations } = limits;
   const limit = Math.max(1024 * 1024, 2 * maxBatchBytes + maxBatchOperations * 32 + 65_536);
   if (bytes <= limit) return;
-  const message = `the request has more than ${limit} bytes, the server's maximum`;
-  throw new Refusal("REQUEST_TOO_LARGE", `${message}; nothing was applied`, {
+  const message = `the request exceeds the maximum of ${limit} bytes`;
+  throw new Refusal("REQUEST_TOO_LARGE", `${message}; the request was not applied`, {
     limit: String(limit),
   });
 }
