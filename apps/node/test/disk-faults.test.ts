@@ -107,7 +107,7 @@ test("a failed read that stops the meta group ends the node, and is not called a
     await expect(partsOf(node).cluster.meta.change(change, { timeoutMs: 5_000 })).rejects.toThrow();
     const { code, message } = await node.storeFailed;
     expect(code).toBe("NODE_STORE_FAILED");
-    expect(message).toMatch(/^a disk error stopped the group that keeps the cluster map/);
+    expect(message).toMatch(/^a disk error stopped the group that stores the cluster map/);
     await expect(kv.get({ key })).rejects.toMatchObject({ details: message });
   });
 });
@@ -238,7 +238,9 @@ test("where the names of files cannot be made durable a node serves, and says so
   try {
     await kv.put({ key, value });
     expect(await kv.get({ key })).toMatchObject({ found: true });
-    expect(warnings).toContainEqual(expect.stringContaining("names of files"));
+    expect(warnings).toContainEqual(
+      expect.stringContaining("does not support syncing directories"),
+    );
   } finally {
     channel.close();
     await node.close();

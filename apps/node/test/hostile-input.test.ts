@@ -44,7 +44,7 @@ test("bytes that are no message are an invalid argument, not a failure of the se
     for (const method of METHODS) {
       const error = await callRaw(client.node.address, `/titan.v1.KvService/${method}`, truncated);
       expect(error?.code, method).toBe(status.INVALID_ARGUMENT);
-      expect(error?.details).toContain("not this message");
+      expect(error?.details).toContain("malformed message");
     }
     await expectServing(client);
   }));

@@ -110,7 +110,7 @@ test("calls under way are cut off after the shutdown timeout, and the end is sti
         await holdOpen(client);
         child.kill("SIGTERM");
         expect(await ended).toEqual({ code: 0, signal: null });
-        expect(output().stdout).toContain("calls were cut off");
+        expect(output().stdout).toContain("requests in flight were aborted");
       });
     });
   }));
@@ -146,7 +146,7 @@ test("an address in use ends with 7 and says so, and lets go of the data", () =>
       expect(code).toBe(7);
       expect(stderr).toBe(
         `titan-node: cannot listen on ${address}: listen EADDRINUSE: address already in use ` +
-          `${address}; another server runs there: stop it, or choose another address with --grpc-addr\n`,
+          `${address}; another server is using the address: stop it, or choose another address with --grpc-addr\n`,
       );
       expect(JSON.parse(stdout)).toMatchObject({ level: "error", code: "NODE_ADDRESS" });
       const pretty = await endOf([...second, "--grpc-addr", address, "--log-format", "pretty"]);

@@ -38,12 +38,12 @@ export class NodeError extends Error {
 
 const ELSEWHERE = "or choose another --data-dir";
 const NEWER = `run a newer titan-node, ${ELSEWHERE}`;
-const RIGHTS = `give this user the right to read and write it, ${ELSEWHERE}`;
+const RIGHTS = `give this user read and write permission on it, ${ELSEWHERE}`;
 const SPACE = `free space on its disk, ${ELSEWHERE}`;
 const CHECK = `check the path and the disk, ${ELSEWHERE}`;
 const REPLACE =
-  "nothing was changed. If the node belongs to a cluster with others, replace it: take it out (titan leave) and " +
-  "start it with an empty --data-dir and --join; if it is alone, restore the directory from a copy";
+  "nothing was changed. If the node belongs to a multi-node cluster, replace it: remove it (titan leave) and " +
+  "start it with an empty --data-dir and --join; if it is the only node, restore the directory from a copy";
 
 const HINTS: ReadonlyMap<string, readonly [NodeErrorCode, string]> = new Map([
   ["BITCASK_LOCKED", ["NODE_DATA_IN_USE", ELSEWHERE]],
@@ -51,7 +51,7 @@ const HINTS: ReadonlyMap<string, readonly [NodeErrorCode, string]> = new Map([
   ["BITCASK_NEWER_FORMAT", ["NODE_DATA_NEWER", NEWER]],
   ["BITCASK_ACCESS_DENIED", ["NODE_DISK", RIGHTS]],
   ["BITCASK_DISK_FULL", ["NODE_DISK", SPACE]],
-  ["BITCASK_TOO_MANY_FILES", ["NODE_DISK", "raise the limit of open files (ulimit -n)"]],
+  ["BITCASK_TOO_MANY_FILES", ["NODE_DISK", "raise the open file limit (ulimit -n)"]],
   ["BITCASK_WRITE_FAILED", ["NODE_DISK", "check the disk"]],
   ["BITCASK_SYNC_FAILED", ["NODE_DISK", "check the disk"]],
   ["BITCASK_READ_FAILED", ["NODE_DISK", CHECK]],
@@ -71,8 +71,8 @@ const DISK_HINTS: ReadonlyMap<string, string> = new Map([
   ["EROFS", RIGHTS],
   ["ENOSPC", SPACE],
   ["EDQUOT", SPACE],
-  ["EMFILE", "raise the limit of open files (ulimit -n)"],
-  ["ENFILE", "raise the limit of open files (ulimit -n)"],
+  ["EMFILE", "raise the open file limit (ulimit -n)"],
+  ["ENFILE", "raise the open file limit (ulimit -n)"],
   ["EIO", "check the disk"],
   ["ENOTDIR", CHECK],
   ["EISDIR", CHECK],

@@ -5,7 +5,7 @@ import { KvError, type Outcome } from "./kv/kv-error.js";
 import { type Timers, waitFor } from "./waiting.js";
 
 export function timedOut(outcome: Outcome): KvError {
-  const message = "the shard did not answer in the time that was given";
+  const message = "the shard did not respond before the deadline";
   return new KvError({ code: "TIMED_OUT", message, outcome });
 }
 

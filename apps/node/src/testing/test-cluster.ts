@@ -119,7 +119,7 @@ export class TestCluster implements AsyncDisposable {
   /** A node that runs. @throws RangeError when it does not, or there is none of that id */
   node(id: string): RunningNode {
     const { running } = this.#member(id);
-    if (running === undefined) throw new RangeError(`node ${id} does not run`);
+    if (running === undefined) throw new RangeError(`node ${id} is not running`);
     return running;
   }
 
@@ -170,7 +170,7 @@ export class TestCluster implements AsyncDisposable {
   /** Starts a node again that was stopped or has crashed. @throws NodeError, RangeError */
   async start(id: string): Promise<void> {
     const member = this.#member(id);
-    if (member.running !== undefined) throw new RangeError(`node ${id} runs already`);
+    if (member.running !== undefined) throw new RangeError(`node ${id} is already running`);
     await this.#run(member);
   }
 
@@ -185,7 +185,7 @@ export class TestCluster implements AsyncDisposable {
   /** Gives a node that does not run an empty disk. @throws RangeError */
   async wipe(id: string): Promise<void> {
     const member = this.#member(id);
-    if (member.running !== undefined) throw new RangeError(`node ${id} runs: stop it first`);
+    if (member.running !== undefined) throw new RangeError(`node ${id} is running: stop it first`);
     await member.disk.wipe();
   }
 
@@ -201,7 +201,7 @@ export class TestCluster implements AsyncDisposable {
 
   shardOf(key: string | Uint8Array): number {
     const [first] = this.#parts();
-    if (first === undefined) throw new RangeError("no node runs");
+    if (first === undefined) throw new RangeError("no node is running");
     const bytes = typeof key === "string" ? Buffer.from(key) : key;
     return new ShardTable({ map: first.cluster.map.current }).shardOf(bytes);
   }
@@ -240,7 +240,7 @@ export class TestCluster implements AsyncDisposable {
     // eslint-disable-next-line typescript/strict-boolean-expressions -- any kind of yes
     while (!(await condition())) {
       if (performance.now() > endMs) {
-        throw new Error(`waited ${waitTimeoutMs} ms in vain until ${what}`);
+        throw new Error(`timed out after ${waitTimeoutMs} ms waiting until ${what}`);
       }
       await pause(LOOK_MS);
     }

@@ -169,7 +169,7 @@ async function serve(
   io.tellParent({ type: "listening", address: node.address, dataDir: settings.dataDir });
   const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
   if (why === "left")
-    logger.info({}, "the node has left the cluster: its data is not needed any more");
+    logger.info({}, "the node has left the cluster: its data is no longer needed");
   try {
     await node.close();
   } catch (error) {
@@ -187,7 +187,7 @@ function whenAskedToStop(io: ProcessIo, logger: Logger, clock: Clock): Promise<"
       const nowMs = clock.monotonicMs();
       firstAtMs ??= nowMs;
       if (nowMs - firstAtMs >= SAME_REQUEST_MS) {
-        logger.warn({ signal: name }, "second signal: ending at once");
+        logger.warn({ signal: name }, "second signal: exiting immediately");
         io.exit(EXIT_SIGNAL_BASE + SIGNAL_NUMBERS[name]);
       }
       resolve("asked");

@@ -234,7 +234,8 @@ async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSign
     const isAlone = presentNodes(cluster.map.current).length === 1;
     if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
     if (disk.hasFailed) throw await disk.happened;
-    if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
+    if (signal.aborted)
+      throw new NodeError("NODE_STOPPED", "startup was cancelled by a stop request");
     await sleep(clock, LOOK_MS);
   }
   // Raising the level needs every node, so a new cluster does it while all founders are there.
@@ -256,7 +257,9 @@ function departure(directory: NodeDirectory, logger: Logger) {
   const onLeft = (): void => {
     noting ??= directory
       .writeLeft()
-      .catch((error: unknown) => logger.warn({ error }, "that it has left could not be noted"))
+      .catch((error: unknown) =>
+        logger.warn({ error }, "could not record on disk that this node left the cluster"),
+      )
       .finally(() => resolve("left"));
   };
   return { left, onLeft };

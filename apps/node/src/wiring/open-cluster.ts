@@ -76,7 +76,7 @@ const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
-const META_STOPPED = "a disk error stopped the group that keeps the cluster map";
+const META_STOPPED = "a disk error stopped the group that stores the cluster map";
 const MESSAGE_DELAYS = {
   /** How much later a follower that nobody reads from or watches may apply a write. */
   commitNoticeDelayMs: 50,
@@ -187,8 +187,10 @@ function replicaInit(
     committed: () => committedIn(log, group),
     commands: (through: number) => latestCommands(log.storage(group), through),
     group: { ...MESSAGE_DELAYS, maxEntryBytes: maxEntryBytes(settings) },
-    onStalled: (error: unknown) => logger.error({ error, shard }, "a full disk holds up a replica"),
-    onCloseFailed: (error: unknown) => logger.warn({ error, shard }, "a replica closed uncleanly"),
+    onStalled: (error: unknown) =>
+      logger.error({ error, shard }, "a replica is blocked by a full disk"),
+    onCloseFailed: (error: unknown) =>
+      logger.warn({ error, shard }, "a replica did not close cleanly"),
   };
 }
 
@@ -215,7 +217,7 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
     keep: (reading) => {
       directory.writeClock(reading).catch((error: unknown) => {
         // The file only tells how long a stop of this machine took, which other nodes know too.
-        logger.warn({ error }, "the cluster's time could not be saved beside the data");
+        logger.warn({ error }, "the cluster's time could not be saved in the data directory");
       });
     },
   });
@@ -291,7 +293,7 @@ async function startWork(
     if (nodeOf(next, self)?.state === "left") setup.onLeft();
     data.directory.writeMap(next).catch((error: unknown) => {
       // The saved map only tells the next start where to look for the others.
-      logger.warn({ error }, "the cluster map could not be saved beside the data");
+      logger.warn({ error }, "the cluster map could not be saved in the data directory");
     });
   });
   const balancer = new Balancer(new ClusterPort(loggingAs("balancer", deps)), {

@@ -59,8 +59,8 @@ export async function openData(
     if (!(await syncNames(ports.fileSystem, path))) {
       logger.warn(
         { dataDir: path },
-        "the file system of the data directory cannot be asked to make the names of files durable: where it does not do so by " +
-          "itself, a power cut may take new files with the writes in them. Crashes of the process alone lose nothing",
+        "the file system of the data directory does not support syncing directories: unless it makes file names durable by " +
+          "itself, a power failure can lose new files and the writes in them. A process crash loses nothing",
       );
     }
     held = new HeldDirectory(ports.fileSystem, path);

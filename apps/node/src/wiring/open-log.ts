@@ -41,7 +41,7 @@ export async function openLog(
     rewriteLiveShare: REWRITE_LIVE_SHARE,
     ...(keys && { maxBatchBytes: (SEALED_GROWTH * segmentBytes) / BATCHES_PER_SEGMENT }),
     observer: {
-      onCollectFailed: (error) => logger.warn({ error }, "old parts of the log were not removed"),
+      onCollectFailed: (error) => logger.warn({ error }, "could not remove old log segments"),
     },
   });
   return { wal, logs: keys === undefined ? wal : sealedLog(wal, keys) };

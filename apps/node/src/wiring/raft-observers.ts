@@ -34,30 +34,32 @@ export function hostObserver(
     onGroupFailed: (group, error) => {
       logger.error(
         { ...nameOf(group), error },
-        "a replica has stopped on this node, and others go on without it; see docs/raft/operations.md",
+        "a replica has stopped on this node, and the others continue without it; see docs/raft/operations.md",
       );
       told.onGroupFailed(group, error);
     },
     onSpace: (isShort) => {
       if (isShort)
-        logger.error({}, "the disk is nearly full: this node leads nothing until there is room");
-      else logger.info({}, "the disk has room again");
+        logger.error(
+          {},
+          "the disk is nearly full: this node gives up leadership until space is freed",
+        );
+      else logger.info({}, "the disk has enough free space again");
     },
     onDiskStall: (isStalled) => {
       if (isStalled)
-        logger.warn({}, "the disk does not answer: this node leads nothing until it does");
-      else logger.info({}, "the disk answers again");
+        logger.warn(
+          {},
+          "the disk is not responding: this node gives up leadership until it recovers",
+        );
+      else logger.info({}, "the disk is responding again");
     },
     onStall: (lateMs) => {
-      if (lateMs >= LATE_MS)
-        logger.warn({ lateMs: Math.round(lateMs) }, "this process stood still");
+      if (lateMs >= LATE_MS) logger.warn({ lateMs: Math.round(lateMs) }, "this process was paused");
     },
     onSnapshotFailed: (group, error) => {
       metrics.onSnapshotFailed?.(group, error);
-      logger.warn(
-        { ...nameOf(group), error },
-        "a snapshot was not made or sent; it is tried again",
-      );
+      logger.warn({ ...nameOf(group), error }, "could not create or send a snapshot; retrying");
     },
   };
 }
@@ -74,12 +76,12 @@ export function transportObserver(logger: Logger, clock: Clock): TcpTransportObs
       if (fault === "wrong-cluster") {
         logger.error(
           fields,
-          "a node of another cluster was refused: two were founded, or an address is wrong",
+          "a node of another cluster was refused: two clusters were created, or an address is wrong",
         );
       } else if (fault === "wrong-node") {
-        logger.error(fields, "another node answers at an address than the cluster map says");
-      } else if (ORDINARY.has(fault)) logger.debug(fields, "a connection of a node ended");
-      else logger.warn(fields, "something that is no node of this cluster was refused");
+        logger.error(fields, "the node at an address does not match the cluster map");
+      } else if (ORDINARY.has(fault)) logger.debug(fields, "a peer connection closed");
+      else logger.warn(fields, "refused a connection that is not from a node of this cluster");
     },
   };
 }

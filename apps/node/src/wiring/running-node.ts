@@ -106,14 +106,14 @@ export class RunningNode {
     const { clock } = cluster;
     const { shutdownTimeout } = settings;
     const cutMs = clock.monotonicMs() + shutdownTimeout;
-    logger.info({}, "stopping: calls under way may finish");
+    logger.info({}, "stopping: waiting for requests in flight");
     front.health.set("not-serving");
     front.health.close();
     const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
     await cluster.resign(Math.min(resignMs, shutdownTimeout));
     front.stop();
     const isDrained = await front.server.close(Math.max(0, cutMs - clock.monotonicMs()));
-    if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "calls were cut off");
+    if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "requests in flight were aborted");
     await cluster.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
     try {
       await cluster.close();

@@ -92,7 +92,7 @@ test("permissive mode allows what it would deny, and logs it", async () => {
 test("switching on is refused if it would lock the caller out or leave a node open", async () => {
   await expect(client({}).access.setMode("on")).rejects.toThrow("lock you out");
   await cluster.stop("n3");
-  await expect(admin.access.setMode("on")).rejects.toThrow("no answer from n3");
+  await expect(admin.access.setMode("on")).rejects.toThrow("no response from n3");
   await cluster.start("n3");
   await cluster.settled();
 });
@@ -155,7 +155,7 @@ test("the SDK says why it was refused, and locks need only their own key", async
   await expect(app.put("other", "v")).rejects.toMatchObject(denied);
   await expect(app.access.list()).rejects.toThrow("needs the role admin");
   await expect(client({}).put("k", "v")).rejects.toThrow("neither a token");
-  await expect(client({ token: "wrong" }).get("k")).rejects.toThrow("wrong, revoked");
+  await expect(client({ token: "wrong" }).get("k")).rejects.toThrow("invalid, revoked");
 });
 
 test("a cursor does not lead out of the allowed range", async () => {
@@ -211,7 +211,9 @@ test("a node with old rules takes only its root token, which can make new tokens
   settings.rootTokenFile = await fileWith("root", ROOT);
   await cluster.start("n3");
   settings.rootTokenFile = undefined;
-  await expect(raw("n3", token).listKeyspaces({})).rejects.toThrow("cannot confirm");
+  await expect(raw("n3", token).listKeyspaces({})).rejects.toThrow(
+    "cannot reach a majority to verify",
+  );
   expect(await statusOf(raw("n3", ROOT).listKeyspaces({}))).toBe("OK");
 
   await Promise.all([cluster.start("n1"), cluster.start("n2")]);

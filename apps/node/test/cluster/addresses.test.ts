@@ -97,7 +97,7 @@ test("a node is not admitted until it is reached at its address for other nodes"
     const stop = new AbortController();
     const bob = { nodeId: "bob", join: [ada.address], logger };
     const start = nodes.start({ ...bob, advertiseRaftAddr: nobody?.raftAddr, signal: stop.signal });
-    await expect.poll(() => told.join(), PATIENCE).toMatch(/waiting|belongs/);
+    await expect.poll(() => told.join(), PATIENCE).toMatch(/waiting|now a member/);
     stop.abort();
     await Promise.allSettled([start]);
     expect(told.join()).toContain("--advertise-raft-addr");
@@ -119,8 +119,10 @@ test("no cluster is founded with a node that is not reached at its address for o
     ];
     await expect.poll(() => bob.told.join(), PATIENCE).toContain("waiting");
     starts.push(nodes.start({ ...both, nodeId: "ada", logger: ada.logger }));
-    await expect.poll(() => ada.told.join(), PATIENCE).toMatch(/--advertise-raft-addr|belongs/);
+    await expect
+      .poll(() => ada.told.join(), PATIENCE)
+      .toMatch(/--advertise-raft-addr|now a member/);
     stop.abort();
     await Promise.allSettled(starts);
-    expect(ada.told.join()).not.toContain("belongs");
+    expect(ada.told.join()).not.toContain("now a member");
   }));

@@ -30,7 +30,10 @@ test("a JSON comparison enters the log only at feature level 4", async () => {
 test.each<[string, Partial<Compare>]>([
   ["not JSON", { jsonValue: Buffer.from("{") }],
   ["numbers or strings only", { jsonValue: Buffer.from("[1]") }],
-  ["does not go with a target", { jsonValue: thirty, target: { $case: "revision", value: 1 } }],
+  [
+    "cannot be combined with a target",
+    { jsonValue: thirty, target: { $case: "revision", value: 1 } },
+  ],
   ["must be equal for exists", { target: { $case: "exists", value: true } }],
 ])("a contradictory comparison is refused: %s", (message, fields) => {
   expect(() => txnWith(fields)).toThrow(message);

@@ -48,7 +48,7 @@ test("a replica whose data was changed is found by the audit, and gets the major
   };
   try {
     await cluster.until("the audit says so", () =>
-      found.some((message) => message.includes("other data than the majority")),
+      found.some((message) => message.includes("different data from the majority")),
     );
     await cluster.until("it is repaired", () =>
       staleValue().then(

@@ -66,16 +66,16 @@ test("a node that was taken out while it was down hears of it when it comes back
   await cluster.stop("n4");
   await expect(cluster.start("n4")).rejects.toMatchObject({
     code: "NODE_CLUSTER_REFUSED",
-    message: expect.stringContaining("was taken out"),
+    message: expect.stringContaining("was removed from"),
   });
 });
 
 test("nodes that cannot be are refused by name", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
   expect(() => cluster.node("n9")).toThrow("there is no node n9");
-  await expect(cluster.start("n1")).rejects.toThrow("runs already");
+  await expect(cluster.start("n1")).rejects.toThrow("is already running");
   await expect(cluster.wipe("n1")).rejects.toThrow("stop it first");
   await expect(TestCluster.start({ nodes: 0 })).rejects.toThrow(RangeError);
   await cluster.stop("n1");
-  expect(() => cluster.node("n1")).toThrow("does not run");
+  expect(() => cluster.node("n1")).toThrow("is not running");
 });

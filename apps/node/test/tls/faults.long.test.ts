@@ -239,7 +239,7 @@ describe("between nodes", () => {
       await serverWith(wrong.elsewhere),
     ];
     await Promise.all([
-      expect(dialer.hello(unmarked, {})).rejects.toThrow(/is not a node's/),
+      expect(dialer.hello(unmarked, {})).rejects.toThrow(/is not a node certificate/),
       expect(dialer.hello(elsewhere, {})).rejects.toThrow(/--tls-server-name/),
       expect(dialer.hello(plainNode.address, {})).rejects.toThrow(/speaks plaintext/),
       expect(createDialer(undefined).hello(node.address, {})).rejects.toThrow(/requires TLS/),
@@ -295,7 +295,7 @@ describe("handshakes", () => {
     await put(target.address, alice);
     expect(await dialRaft(target, asClient(files))).toBe("up");
     await target.close();
-    expect(rig.log.join()).not.toContain("calls were cut off");
+    expect(rig.log.join()).not.toContain("requests in flight were aborted");
   });
 
   test("hold until the certificate expires; then the connection is drained and cut", async () => {

@@ -13,24 +13,39 @@ export type Meaning = readonly [code: KvErrorCode, message: string];
 
 const POISONED: Meaning = [
   "STORE_FAILED",
-  "a write to the node's disk failed; it refuses everything until it is restarted",
+  "a write to the node's disk failed; the node rejects all requests until it is restarted",
 ];
 
 /** A code of the store that is not listed is a defect of the server. */
 const MEANINGS: Readonly<Record<string, Meaning>> = {
-  BITCASK_DISK_FULL: ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
-  BITCASK_OVERLOADED: ["OVERLOADED", "too many writes wait for the disk; nothing was done"],
+  BITCASK_DISK_FULL: [
+    "DISK_FULL",
+    "no space is left on the node's disk: free disk space; reads still work",
+  ],
+  BITCASK_OVERLOADED: [
+    "OVERLOADED",
+    "too many writes are waiting for the disk; the request was not applied",
+  ],
   BITCASK_TOO_MANY_SNAPSHOTS: [
     "OVERLOADED",
-    "too many scans are open in the store; nothing was done",
+    "too many scans are open in the store; the request was not applied",
   ],
-  BITCASK_TOO_MANY_FILES: ["OVERLOADED", "the node is out of file descriptors; nothing was done"],
-  BITCASK_INDEX_FULL: ["INDEX_FULL", "the store holds as many keys as it can: delete some"],
-  BITCASK_READ_FAILED: ["READ_FAILED", "a read of the node's disk failed; its log says where"],
+  BITCASK_TOO_MANY_FILES: [
+    "OVERLOADED",
+    "the node is out of file descriptors; the request was not applied",
+  ],
+  BITCASK_INDEX_FULL: ["INDEX_FULL", "the key index is full: delete keys"],
+  BITCASK_READ_FAILED: [
+    "READ_FAILED",
+    "a read from the node's disk failed; see the node's log for details",
+  ],
   BITCASK_WRITE_FAILED: POISONED,
   BITCASK_SYNC_FAILED: POISONED,
   BITCASK_CLOSED: ["NOT_SERVING", "the node is stopping"],
-  BITCASK_CORRUPT: ["CORRUPT", "a record on the node's disk is damaged; its log says where"],
+  BITCASK_CORRUPT: [
+    "CORRUPT",
+    "a record on the node's disk is damaged; see the node's log for details",
+  ],
 };
 
 /**

@@ -97,6 +97,6 @@ export function started<Part>(part: Part | undefined): Part {
 export function starting(): KvError {
   return new KvError({
     code: "NOT_SERVING",
-    message: "the node is starting, or waits to be part of a cluster",
+    message: "the node is starting or waiting to join a cluster",
   });
 }

@@ -10,10 +10,10 @@ const MAX_PREFIX_BYTES = 1024;
 
 const name = z
   .string()
-  .regex(/^[a-zA-Z0-9][\w.@-]{0,63}$/, "a name has 1 to 64 letters, digits and _ . @ -");
+  .regex(/^[a-zA-Z0-9][\w.@-]{0,63}$/, "a name must have 1 to 64 letters, digits and _ . @ -");
 const names = z.array(name);
 const certificateNames = z.array(
-  z.string().regex(/^\P{C}{1,255}$/u, "a certificate name has 1 to 255 printable characters"),
+  z.string().regex(/^\P{C}{1,255}$/u, "a certificate name must have 1 to 255 printable characters"),
 );
 const mode = z.enum(["off", "permissive", "on"]);
 
@@ -23,7 +23,10 @@ const grant = z.looseObject({
   /** The prefix is in hex digits. */
   prefix: z
     .string()
-    .max(2 * MAX_PREFIX_BYTES, { error: `has at most ${MAX_PREFIX_BYTES} bytes`, abort: true })
+    .max(2 * MAX_PREFIX_BYTES, {
+      error: `must have at most ${MAX_PREFIX_BYTES} bytes`,
+      abort: true,
+    })
     .regex(/^([0-9a-f]{2})*$/),
 });
 const grants = z.array(grant);
@@ -56,7 +59,9 @@ export const accessChangeSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("add-token"), user: name, token }),
   z.object({
     kind: z.literal("revoke-token"),
-    id: z.string().regex(/^[0-9a-f]{12}$/, "a token's id has 12 hex digits; see titan token list"),
+    id: z
+      .string()
+      .regex(/^[0-9a-f]{12}$/, "a token ID must have 12 hex digits; see titan token list"),
   }),
   z.object({ kind: z.literal("import"), ...usersAndRoles }),
 ]);

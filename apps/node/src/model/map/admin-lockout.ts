@@ -35,7 +35,7 @@ export function lockoutReason(
   if (before.mode === "on" && !shortensAccess) return undefined;
   const when = untilMs > nowMs ? new Date(untilMs).toISOString() : "this change";
   return (
-    `no administrator could get in after ${when}: first create a token that is valid for more ` +
+    `no administrator could authenticate after ${when}: first create a token that is valid for more ` +
     `than ${minimum.text} for a user who keeps the role admin (titan token create), or ` +
     "make this call with such a user's client certificate"
   );

@@ -129,10 +129,7 @@ export function assertMap(map: ClusterMap): void {
 
 function assertNodes({ nodes, nextNodeNumber }: ClusterMap): void {
   demand(nodes.length > 0, "there is a node");
-  demand(
-    isAscending(nodes.map(({ number }) => number)),
-    "nodes come in the order of their numbers",
-  );
+  demand(isAscending(nodes.map(({ number }) => number)), "nodes are sorted by number");
   demand((nodes.at(-1)?.number ?? 0) < nextNodeNumber, "the next node's number is unused");
   const present = nodes.filter(({ state }) => state !== "left");
   demand(areDistinct(present.map(({ id }) => id)), "node ids are unique");
@@ -148,20 +145,20 @@ function assertShards(map: ClusterMap): void {
   demand(shards[0]?.start === "0".repeat(16), "the first shard begins at token 0");
   for (const [at, shard] of shards.entries()) {
     const { replicas, founders, move, start } = shard;
-    demand(shard.shard === at, `shard ${at} is in its place`);
+    demand(shard.shard === at, `shard ${at} is at its own index`);
     const before = shards[at - 1]?.start;
-    demand(before === undefined || before < start, `shard ${at} begins behind the one before it`);
+    demand(before === undefined || before < start, `shard ${at} begins after the previous shard`);
     demand(replicas.length > 0, `shard ${at} has a replica`);
     demand(founders.length > 0, `shard ${at} has founders`);
     const holders = holdersOf(shard);
     demand(areDistinct(holders), `replicas of shard ${at} are on different nodes`);
     for (const holder of holders) {
       const state = nodeOf(map, holder)?.state;
-      demand(state === "active" || state === "draining", `node ${holder} of shard ${at} is there`);
+      demand(state === "active" || state === "draining", `node ${holder} of shard ${at} exists`);
     }
     demand(
       move?.remove === undefined || replicas.includes(move.remove),
-      `what a move of shard ${at} removes is one of its replicas`,
+      `a move of shard ${at} removes one of its replicas`,
     );
   }
 }
@@ -169,8 +166,8 @@ function assertShards(map: ClusterMap): void {
 function assertKeyspaces(map: ClusterMap): void {
   const { keyspaces, droppedKeyspaces, nextKeyspaceNumber } = map;
   const numbers = keyspaces.map(({ number }) => number);
-  demand(keyspaces[0]?.number === 1, "the keyspace default is there");
-  demand(isAscending(numbers), "keyspaces come in the order of their numbers");
+  demand(keyspaces[0]?.number === 1, "the default keyspace exists");
+  demand(isAscending(numbers), "keyspaces are sorted by number");
   demand(areDistinct(keyspaces.map(({ name }) => name)), "names of keyspaces are unique");
   demand(areDistinct([...numbers, ...droppedKeyspaces]), "numbers of keyspaces are unique");
   const largest = Math.max(...numbers, ...droppedKeyspaces);
@@ -178,7 +175,7 @@ function assertKeyspaces(map: ClusterMap): void {
 }
 
 function demand(isTrue: boolean, invariant: string): void {
-  if (!isTrue) throw new Error(`the cluster map is broken, it is not so that ${invariant}`);
+  if (!isTrue) throw new Error(`the cluster map violates an invariant: ${invariant}`);
 }
 
 function areDistinct(values: readonly (string | number)[]): boolean {

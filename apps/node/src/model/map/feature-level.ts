@@ -46,7 +46,7 @@ export function assertKnownLevel(map: ClusterMap): void {
   if (level <= FEATURE_LEVEL) return;
   throw new NodeError(
     "NODE_DATA_NEWER",
-    `cluster ${map.clusterId} uses features of level ${level}, and this release knows level ${FEATURE_LEVEL}: ` +
+    `cluster ${map.clusterId} uses feature level ${level}, and this release supports level ${FEATURE_LEVEL}: ` +
       "run the release that the other nodes run; nothing was changed",
   );
 }

@@ -25,8 +25,8 @@ test("a machine whose clock is off from two others is named once, and one beside
   expect(told).toEqual([]);
   clocks.take(3, HOUR);
   clocks.take(3, HOUR + 1);
-  expect(told).toEqual([expect.stringContaining("clock is off")]);
+  expect(told).toEqual([expect.stringContaining("clock differs")]);
   expect(clocks.offsetOf(2)).toBe(HOUR);
   clocks.keepOnly(new Set([2]));
-  expect(told[1]).toContain("agrees");
+  expect(told[1]).toContain("in sync");
 });

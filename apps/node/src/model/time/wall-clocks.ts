@@ -37,9 +37,9 @@ export class WallClocks {
     if (isOff) {
       this.#logger.warn(
         fields,
-        "this machine's clock is off from those of the other nodes: times to live do not follow it; set the clock",
+        "this machine's clock differs from those of the other nodes; TTLs are not affected, but correct the clock",
       );
-    } else this.#logger.info(fields, "this machine's clock agrees with the other nodes' again");
+    } else this.#logger.info(fields, "this machine's clock is in sync with the other nodes again");
   }
 }
 

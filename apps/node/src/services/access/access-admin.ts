@@ -68,7 +68,7 @@ export class AccessAdmin {
     const away = await this.#syncAll(SWITCH_ON_MS);
     if (away.length > 0) {
       const message =
-        `no answer from ${away.join(", ")}, which would stay open to everybody: start or remove ` +
+        `no response from ${away.join(", ")}, which would remain unprotected: start or remove ` +
         "those nodes first, or accept that with --force";
       throw new KvError({ code: "CLUSTER_STATE", message });
     }

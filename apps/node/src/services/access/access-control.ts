@@ -116,7 +116,7 @@ export function exposureWarning(status: ReturnType<AccessControl["status"]>): st
   }
   if (status.verifiesPeers) return undefined;
   return (
-    "access control is on, but TLS is not required: tokens can be overheard, and anybody who " +
+    "access control is on, but TLS is not required: tokens can be intercepted, and anybody who " +
     "reaches the Raft port can act as a node; see docs/operate/tls.md"
   );
 }

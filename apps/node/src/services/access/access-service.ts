@@ -135,7 +135,7 @@ async function requireAdmin(
     return;
   const message =
     "this would lock you out: call as a user with the role admin, or give such a user's token; " +
-    "titan access enable makes one";
+    "titan access enable creates one";
   throw new KvError({ code: "CLUSTER_STATE", message });
 }
 

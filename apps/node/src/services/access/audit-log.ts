@@ -45,7 +45,8 @@ export class AuditLog {
   /** Logs how many denials were left out. */
   flush(): void {
     const count = this.#denials - DENIALS_PER_SECOND;
-    if (count > 0) this.#logger.warn({ audit: "omitted", count }, "more denials were only counted");
+    if (count > 0)
+      this.#logger.warn({ audit: "omitted", count }, "further denials were counted but not logged");
     this.#denials = 0;
     this.#cancel?.();
     this.#cancel = undefined;

@@ -130,7 +130,7 @@ export class Authorizer {
   async confirm(how: "renew" | "catchUp"): Promise<void> {
     if (this.#lease === undefined) throw starting();
     if (this.#waiting >= MAX_WAITING) {
-      const message = `${MAX_WAITING} calls wait for the access rules already; nothing was done`;
+      const message = `${MAX_WAITING} calls are already waiting for the access rules; the request was not applied`;
       throw new KvError({ code: "OVERLOADED", message });
     }
     this.#waiting += 1;
@@ -138,7 +138,7 @@ export class Authorizer {
     this.#waiting -= 1;
     if (isConfirmed && this.isCurrent) return;
     const message =
-      "this node reaches no majority, so it cannot confirm who may do what: ask another node, " +
+      "this node cannot reach a majority to verify permissions: try another node, " +
       "or use the token of its --root-token-file";
     throw new KvError({ code: "NOT_SERVING", message });
   }

@@ -27,7 +27,7 @@ const NO_CREDENTIALS: Denial = {
 const UNKNOWN_TOKEN: Denial = {
   code: "UNAUTHENTICATED",
   message:
-    "the token is wrong, revoked or of another cluster: ask an administrator for a new one " +
+    "the token is invalid, revoked or from another cluster: ask an administrator for a new one " +
     "(titan token create)",
 };
 const NOT_A_NODE = "only nodes may make this call: it needs a node's certificate";

@@ -53,10 +53,10 @@ export async function transferLeader(
   const { number } = requireNode(cluster, id);
   const place = map.current.shards[shard];
   if (place === undefined) {
-    throw invalidField("shard", `there are shards 0 to ${map.current.shards.length - 1}`);
+    throw invalidField("shard", `must be from 0 to ${map.current.shards.length - 1}`);
   }
   if (!place.replicas.includes(number)) {
-    const message = `node ${id} keeps no replica of shard ${shard}`;
+    const message = `node ${id} has no replica of shard ${shard}`;
     throw new KvError({ code: "CLUSTER_STATE", message });
   }
   const here = replicas.replica(shard);
@@ -113,7 +113,7 @@ export async function admitNode(
   const added = current.nodes.find((one) => one.joinToken === joinToken);
   if (current.epoch < epoch || added === undefined) {
     // The change is committed but not applied here yet. Asking again is harmless.
-    const message = "this node is behind: ask again";
+    const message = "this node is lagging: try again";
     throw new KvError({ code: "NO_LEADER", message, outcome: "unknown" });
   }
   return { clusterId: own, number: added.number, map: encodeMap(current) };
@@ -124,18 +124,19 @@ async function assertReachable(
   dialer: ClusterDialer,
   { id, grpcAddr, raftAddr }: Self,
 ): Promise<void> {
-  const claim = `node ${id} says that it is at ${grpcAddr}`;
-  const advice = "tell it with --grpc-addr or --advertise-grpc-addr where other nodes reach it";
+  const claim = `node ${id} advertises ${grpcAddr}`;
+  const advice =
+    "set its --grpc-addr or --advertise-grpc-addr to an address that other nodes can reach";
   let answer: { readonly nodeId: string };
   try {
     answer = await dialer.hello(grpcAddr, { nodeId: id });
   } catch (error) {
     if (!(error instanceof DialFailure)) throw error;
-    const message = `${claim}, where it does not answer this node: ${advice}`;
+    const message = `${claim}, but this node cannot reach it there: ${advice}`;
     throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
   }
   if (answer.nodeId !== id) {
-    const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
+    const message = `${claim}, but node ${answer.nodeId} responds at that address: ${advice}`;
     throw new KvError({ code: "CLUSTER_STATE", message });
   }
   if (await dialer.reaches(raftAddr)) return;

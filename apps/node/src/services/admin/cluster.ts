@@ -54,11 +54,11 @@ export function runningCluster(
     resign: async (timeoutMs) => {
       void endWork();
       if (presentNodes(map.current).length < 2 || (await host.resign(timeoutMs))) return;
-      logger.warn({ timeoutMs }, "not all leaderships were handed over");
+      logger.warn({ timeoutMs }, "could not transfer the leadership of all groups");
     },
     drain: async (timeoutMs) => {
       const isDrained = await calls.drain(timeoutMs);
-      if (!isDrained) logger.warn({ timeoutMs }, "calls of other nodes were cut off");
+      if (!isDrained) logger.warn({ timeoutMs }, "requests from other nodes were aborted");
     },
     close: () => (closing ??= close()),
   };

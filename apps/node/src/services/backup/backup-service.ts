@@ -28,7 +28,7 @@ export function createBackupService(
   ) => {
     const serve = async (request: Request, { timeoutMs }: RequestScope) => {
       if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, timeoutMs);
-      throw invalidField("backup_id", "it must be 32 hex digits");
+      throw invalidField("backup_id", "must be 32 hex digits");
     };
     return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
   };
@@ -61,7 +61,7 @@ export function createBackupService(
     readPin: read(PAGE_BYTES, async (request: ReadPinRequest, timeoutMs) => {
       const { keyspaceId } = request;
       if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
-        throw invalidField("keyspace_id", `it must be 1 to ${MAX_KEYSPACE_NUMBER}`);
+        throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
       }
       return parts().pins.read(request, timeoutMs);
     }),

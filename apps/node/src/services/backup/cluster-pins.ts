@@ -81,7 +81,7 @@ export class ClusterPins {
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
     const { map, peers, nodeNumber } = this.#view;
     const node = map.nodes.find(({ number }) => number === request.pin?.node);
-    if (node === undefined) throw invalidField("pin", "it names no node of this cluster");
+    if (node === undefined) throw invalidField("pin", "does not name a node of this cluster");
     try {
       if (node.number === nodeNumber) return await this.#local.read(request);
       const body = ReadPinRequest.encode(request).finish();
@@ -106,7 +106,7 @@ export class ClusterPins {
       }
     }
     const code = failure?.code ?? "NO_LEADER";
-    const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that keep it" : failure?.message;
+    const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : failure?.message;
     const message = `shard ${shard} cannot be backed up: ${why}`;
     throw new KvError({ code, message }, { cause: failure });
   }

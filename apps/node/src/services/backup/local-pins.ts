@@ -100,7 +100,7 @@ export class LocalPins {
       return await readPage(held, request, this.#deps.clock);
     } catch (error) {
       if (held.view.isOpen) throw error;
-      return lostPin("the replica was closed or gave up its snapshot");
+      return lostPin("the replica was closed or released its snapshot");
     }
   }
 

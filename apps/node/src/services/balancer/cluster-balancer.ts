@@ -45,14 +45,13 @@ export class ClusterPort implements BalancerPort {
 
   onStep(step: Step, error: unknown): void {
     const { logger } = this.#deps;
-    if (error === undefined) logger.info({ step }, "balancer: a step is done");
-    else if (this.isPassing(error))
-      logger.debug({ step, error }, "balancer: a step came too early");
-    else logger.warn({ step, error }, "balancer: a step failed; it looks again");
+    if (error === undefined) logger.info({ step }, "balancer: step completed");
+    else if (this.isPassing(error)) logger.debug({ step, error }, "balancer: step postponed");
+    else logger.warn({ step, error }, "balancer: step failed; retrying");
   }
 
   onDefect(error: unknown): void {
-    this.#deps.logger.error({ error }, "balancer: failed in a way that it does not expect");
+    this.#deps.logger.error({ error }, "balancer: unexpected error");
   }
 
   async look(): Promise<Omit<ClusterFacts, "settling">> {
@@ -144,13 +143,13 @@ export class ClusterPort implements BalancerPort {
 /** The balancer in a line for people; "" when this node is not in charge. */
 export function describeBalancer({ isInCharge, plan, failure }: BalancerStatus): string {
   if (!isInCharge) return "";
-  if (plan === undefined) return "looks at what has changed";
+  if (plan === undefined) return "checking for changes";
   const trouble = failure === undefined ? "" : ` (the last step failed: ${failure})`;
   switch (plan.type) {
     case "even":
       return `everything is in its place${trouble}`;
     case "wait":
-      return `waits: ${plan.reason}${trouble}`;
+      return `waiting: ${plan.reason}${trouble}`;
     case "step":
       return `${describeStep(plan.step)}${trouble}`;
   }

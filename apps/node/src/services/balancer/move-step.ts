@@ -12,8 +12,8 @@ export function moveStep(
   options: PlanOptions,
 ): Plan {
   const group = facts.shards.get(shard.shard);
-  if (group === undefined) return wait(shard, "no leader answers");
-  if (group.votersOutgoing.length > 0) return wait(shard, "its members change");
+  if (group === undefined) return wait(shard, "no leader is responding");
+  if (group.votersOutgoing.length > 0) return wait(shard, "a membership change is in progress");
   if (isAbandoned(move, group, facts)) return giveUp(shard, move, group);
   const { add, remove } = move;
   if (add !== undefined && !group.voters.includes(add)) {
@@ -56,7 +56,7 @@ function handOverStep(
     .toSorted((a, b) => behind(a) - behind(b) || a - b);
   if (to === undefined) return undefined;
   return settling.has(shard)
-    ? { type: "wait", reason: `shard ${shard}: its leader hands over` }
+    ? { type: "wait", reason: `shard ${shard}: a leadership transfer is in progress` }
     : step({ type: "transfer-leader", shard, to });
 }
 

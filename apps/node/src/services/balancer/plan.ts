@@ -84,7 +84,7 @@ function mostUrgent(moves: readonly Move[], map: ClusterMap): Plan | undefined {
 
 function heldUp([move]: readonly Move[]): Plan | undefined {
   if (move === undefined) return undefined;
-  return { type: "wait", reason: `shard ${move.shard}: too few of its replicas answer` };
+  return { type: "wait", reason: `shard ${move.shard}: too few replicas are responding` };
 }
 
 /** A lower number is more urgent. */
@@ -96,7 +96,7 @@ function urgency({ add, remove }: Move, map: ClusterMap): number {
 function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
   const node = metaVoters.find((number) => stateOf(map, number) === "draining");
   if (node === undefined) return undefined;
-  return { type: "wait", reason: `node ${node} hands over its vote on the cluster map` };
+  return { type: "wait", reason: `node ${node} is transferring its vote in the meta group` };
 }
 
 /**

@@ -25,7 +25,7 @@ export type ReplicaChange = z.infer<typeof changeSchema>;
 /** Registers the peers' call. It must be called before the transport starts. */
 export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
   calls.serve("changeReplicas", async (_from, body, limits) => {
-    const change = decodeCall(changeSchema, body, "not a call that this version knows");
+    const change = decodeCall(changeSchema, body, "malformed or unsupported replica change");
     await changeReplicas(replicas, change, limits);
     return NOTHING;
   });
@@ -81,13 +81,19 @@ export function encodeTransfer(shard: number, to: number): Uint8Array {
 export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "replicas">): void {
   calls.serve("transferLeader", async (_from, body) => {
     if (body.length !== TRANSFER_BYTES) {
-      throw new KvError({ code: "FIELD_INVALID", message: "not a transfer" });
+      throw new KvError({
+        code: "FIELD_INVALID",
+        message: "malformed leadership transfer request",
+      });
     }
     const bytes = Buffer.from(body);
     const shard = bytes.readUInt32BE(0);
     const replica = replicas.replica(shard);
     if (replica?.leader === undefined) {
-      throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader here` });
+      throw new KvError({
+        code: "NO_LEADER",
+        message: `shard ${shard} has no leader on this node`,
+      });
     }
     replica.group.transferLeadership(bytes.readUInt32BE(4));
     return NOTHING;

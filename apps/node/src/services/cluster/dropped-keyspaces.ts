@@ -47,7 +47,7 @@ export class DroppedKeyspaces {
       this.#look().catch((error: unknown) => {
         // A KvError means that the lead or the majority is lost, and the next leader looks again.
         if (error instanceof KvError) return;
-        deps.logger.warn({ error }, "a dropped keyspace stays on the map");
+        deps.logger.warn({ error }, "could not remove a dropped keyspace from the cluster map");
       });
     this.#loop = new BackgroundLoop(deps.clock, look, () => this.#lookMs);
   }

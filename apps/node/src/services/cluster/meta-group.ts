@@ -153,11 +153,7 @@ export class MetaGroup {
 
   /** A malformed command in the log would stop all members, so even our own are checked. */
   async #proposeHere(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
-    decodeCall(
-      mapCommandSchema,
-      command,
-      "not a change of the cluster map that this version knows",
-    );
+    decodeCall(mapCommandSchema, command, "malformed or unsupported cluster map change");
     const { group } = this.#deps;
     if (!this.isLeader) throw ofMap(notLeader(this.leader));
     try {

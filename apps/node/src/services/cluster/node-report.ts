@@ -85,22 +85,21 @@ export function troublesOf(
   const troubles: string[] = [];
   if (host?.isShortOfSpace === true) {
     troubles.push(
-      "its disk is full to the reserve (--min-free-bytes): reads and deletes still work",
+      "its disk is full (free space is below --min-free-bytes): reads and deletes still work",
     );
   } else if (host?.isFit === false) {
-    troubles.push("its disk takes long to write, so it leads only where nobody else does");
+    troubles.push("its disk is slow, so it leads only groups that have no other leader");
   }
   if (keyMemory.isFull) {
-    troubles.push(
-      "its keys take all the memory that they may (--max-key-memory): no more are added",
-    );
+    troubles.push("its key memory is at the limit (--max-key-memory): new keys are rejected");
   }
   for (const { shard, damage } of replicas.replicas()) {
-    if (damage !== undefined) troubles.push(`shard ${shard} is damaged here: ${damage.message}`);
+    if (damage !== undefined)
+      troubles.push(`shard ${shard} is damaged on this node: ${damage.message}`);
   }
   for (const [shard, failure] of replicas.unopened()) {
     const words = reasonOf(failure);
-    troubles.push(`shard ${shard} does not open here: ${words}`);
+    troubles.push(`shard ${shard} cannot be opened on this node: ${words}`);
   }
   return troubles;
 }

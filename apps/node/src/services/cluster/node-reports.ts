@@ -75,7 +75,7 @@ export class NodeReports {
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
     deps.calls.serve("nodeStatus", async (from, body) => {
-      const { kind } = decodeCall(reportRequestSchema, body, "not a request for a report");
+      const { kind } = decodeCall(reportRequestSchema, body, "malformed report request");
       return encodeReport(this.#own(kind, from));
     });
   }
@@ -111,8 +111,8 @@ export class NodeReports {
     const low = replicas.filter((node) => this.#lowDiskPeers.has(node)).length;
     if (2 * low < replicas.length || writesNothing(command)) return undefined;
     const message =
-      `${low} of the ${replicas.length} nodes that keep shard ${shard} are short of disk space ` +
-      "(--min-free-bytes): delete keys, or make room there";
+      `${low} of the ${replicas.length} nodes that host shard ${shard} are low on disk space ` +
+      "(--min-free-bytes): delete keys, or free space on those nodes";
     return new KvError({ code: "DISK_FULL", message });
   }
 

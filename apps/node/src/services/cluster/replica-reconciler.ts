@@ -139,7 +139,7 @@ export class ReplicaReconciler {
       await replica?.close();
     } catch (error) {
       // Nothing is lost, since the log has all of it.
-      this.#deps.logger.warn({ error, shard: replica?.shard }, "a replica closed uncleanly");
+      this.#deps.logger.warn({ error, shard: replica?.shard }, "a replica did not close cleanly");
     }
   }
 
@@ -197,7 +197,7 @@ export class ReplicaReconciler {
     slot.replica = undefined;
     await replica.destroy();
     this.#leftOver.delete(shard);
-    logger.info({ shard }, "a replica that moved away has been removed");
+    logger.info({ shard }, "removed a replica that moved to another node");
     return true;
   }
 
@@ -210,7 +210,7 @@ export class ReplicaReconciler {
     const { logger, random } = this.#deps;
     logger.error(
       { error, shard, failures: slot.failures },
-      "a replica cannot be kept; trying again",
+      "could not open or remove a replica; retrying",
     );
     return longestMs / 2 + random.nextInt(Math.max(1, Math.floor(longestMs / 2)));
   }

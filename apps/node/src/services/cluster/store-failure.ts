@@ -40,7 +40,7 @@ export class StoreFailure {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     const message =
-      `${what}. Nothing more is acknowledged; check the disk, then restart: ` +
+      `${what}. No further writes are acknowledged; check the disk, then restart: ` +
       "every acknowledged write is kept";
     this.#logger.error({ error: cause }, message);
     this.#health?.set("not-serving");

@@ -10,7 +10,7 @@ import { DataKeys } from "./data-keys.js";
 
 const MAX_FILE_BYTES = 16 * 1024;
 const ADVICE =
-  "a key is 64 hexadecimal digits or 44 of base64; make one with: openssl rand -hex 32";
+  "a key is 64 hexadecimal digits or 44 base64 characters; generate one with: openssl rand -hex 32";
 
 /** @throws NodeError `NODE_CONFIG_INVALID` */
 export async function readKeyFile(path: string): Promise<DataKeys> {

@@ -29,7 +29,7 @@ const ASK_MS = 10_000;
 const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: RequestScope = { timeoutMs: 5_000 };
 
-const NOT_A_QUESTION = "not a question about a shard's state";
+const NOT_A_QUESTION = "malformed shard state request";
 const askSchema = z.object({ shard: z.int().min(0), index: z.int().min(1) });
 const requestSchema = z.object({ shard: z.int().min(0) });
 const answerSchema = z.object({
@@ -95,11 +95,12 @@ export class Auditor {
     const { self, replicas, logger } = this.#deps;
     const replica = replicas.replica(shard);
     if (replica === undefined)
-      throw new KvError({ code: "NOT_LEADER", message: "no replica here" });
+      throw new KvError({ code: "NOT_LEADER", message: "no replica on this node" });
     const limits = { ...LIMITS, signal: this.#stopped.signal };
     const command = encodeCommand({ body: { type: "checksum" }, atMs: 0, writeId: undefined });
     const result = decodeResult(await replica.propose(command, limits));
-    if (result.type !== "checksum") throw new Error(`a checksum gave a ${result.type}`);
+    if (result.type !== "checksum")
+      throw new Error(`a checksum command returned a result of type ${result.type}`);
     const { voters, learners } = replica.status();
     const members = [...voters, ...learners];
     const asked = members.map(async (node) => {
@@ -173,7 +174,7 @@ export class Auditor {
     const names = nodes.map((number) => nodeOf(map.current, number)?.id);
     logger.error(
       { shard, nodes: names, digests: Object.fromEntries(digests) },
-      "audit: a replica holds other data than the majority: a disk or a defect changed it. It is replaced by " +
+      "audit: a replica has different data from the majority because of a disk fault or a bug. It will be replaced by " +
         "a snapshot from the majority; check the disk of that node",
     );
     await this.#takeOut(shard, nodes[0]);
@@ -188,7 +189,7 @@ export class Auditor {
     const { self, logger } = this.#deps;
     const { shard, group } = replica;
     if (whole.includes(self)) {
-      logger.error({ shard, nodes: damaged }, "audit: a damaged replica is replaced by a snapshot");
+      logger.error({ shard, nodes: damaged }, "audit: replacing a damaged replica with a snapshot");
       await this.#takeOut(shard, damaged[0]);
       return;
     }

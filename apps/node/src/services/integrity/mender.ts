@@ -93,7 +93,8 @@ export class Mender {
 
 function describeDamage(others: number, count: number): string {
   const found = "a replica on this node has lost data: ";
-  if (others === 0) return `${found}there is no other that has it`;
-  if (count > MOST_REPLACED) return `${found}its disk did so before. Replace the node`;
-  return `${found}reads go to the others, and a snapshot from them takes its place`;
+  if (others === 0) return `${found}there is no other replica to repair it from`;
+  if (count > MOST_REPLACED)
+    return `${found}this has happened on its disk before. Replace the node`;
+  return `${found}other replicas serve reads until it is repaired from a snapshot`;
 }

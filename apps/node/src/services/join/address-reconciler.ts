@@ -98,7 +98,7 @@ export class AddressReconciler {
   #noteRefusal({ message: reason }: Error): void {
     if (this.#isRefused) return;
     this.#isRefused = true;
-    this.#deps.logger.error({ reason }, "the cluster does not take this node's new addresses");
+    this.#deps.logger.error({ reason }, "the cluster rejected this node's new addresses");
   }
 
   #noteLoss(): void {

@@ -64,8 +64,8 @@ export interface ClusterDialer {
 /** The message about a node whose Raft address accepts no connections. */
 export function raftUnreachable(id: string, raftAddr: string): string {
   return (
-    `node ${id} says that other nodes reach it at ${raftAddr}, but no connection comes about: open that port, ` +
-    "or tell it with --raft-addr or --advertise-raft-addr where they do"
+    `node ${id} advertises the Raft address ${raftAddr}, which is unreachable: open that port, ` +
+    "or correct its --raft-addr or --advertise-raft-addr"
   );
 }
 
@@ -132,7 +132,7 @@ async function call<Response>(
     if (error instanceof ClientError) {
       throw new DialFailure(error.details, FINAL.has(error.code), { cause: error });
     }
-    const problem = (await handshakeProblem(channel)) ?? "it does not answer";
+    const problem = (await handshakeProblem(channel)) ?? "it does not respond";
     throw new DialFailure(problem, false, { cause: error });
   } finally {
     clearTimeout(timer);

@@ -37,7 +37,7 @@ export async function knowSelf(
     throw new NodeError(
       "NODE_CONFIG_INVALID",
       `the data in ${directory.path} belongs to node "${found.nodeId}", not "${nodeId ?? ""}": ` +
-        "give that --node-id, none, or another --data-dir",
+        "use that --node-id, omit the flag, or choose another --data-dir",
     );
   }
   const drawn: NodeIdentity = {
@@ -73,7 +73,7 @@ export async function enterCluster(
     throw new NodeError(
       "NODE_DATA_DAMAGED",
       `data directory ${directory.path}: cluster-map.json is missing; restore it from a copy, or replace the node: ` +
-        "take it out of the cluster (titan leave) and start it with an empty --data-dir and --join",
+        "remove it from the cluster (titan leave) and start it with an empty --data-dir and --join",
     );
   }
   const map = await unlessStopped(firstMap(settings, deps), deps.signal);
@@ -83,7 +83,7 @@ export async function enterCluster(
   await directory.write({ ...identity, member: added });
   const { clusterId, number } = added;
   const nodes = map.nodes.length;
-  deps.logger.info({ clusterId, number, nodes }, "the node belongs to a cluster from now on");
+  deps.logger.info({ clusterId, number, nodes }, "the node is now a member of a cluster");
   return { member: added, map };
 }
 
@@ -101,7 +101,7 @@ function tellOfUnknownPeers(
     nodes: nodes.map(({ id }) => id),
   };
   const message =
-    "--peers names nodes that the cluster of this data directory does not know. It founds clusters and changes none: start " +
+    "--peers lists nodes that are not members of this data directory's cluster. The flag only creates new clusters: start " +
     "those nodes with an empty --data-dir and --join";
   // A node alone has the only copy of what its user believes to be replicated.
   if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
@@ -116,7 +116,10 @@ function firstMap({ peers, join }: Settings, deps: MembershipDeps): Promise<Clus
 function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Membership {
   const own = nodes.find((node) => node.joinToken === joinToken);
   if (own === undefined) {
-    throw new NodeError("NODE_CLUSTER_REFUSED", `cluster ${clusterId} does not know node ${id}`);
+    throw new NodeError(
+      "NODE_CLUSTER_REFUSED",
+      `node ${id} is not a member of cluster ${clusterId}`,
+    );
   }
   if (own.state === "left") throw hasLeft(id, clusterId);
   return { clusterId, number: own.number };
@@ -125,7 +128,7 @@ function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Me
 function hasLeft(id: string, clusterId: string): NodeError {
   return new NodeError(
     "NODE_CLUSTER_REFUSED",
-    `node ${id} was taken out of cluster ${clusterId}: to take part again, start it with an empty --data-dir, another ` +
+    `node ${id} was removed from cluster ${clusterId}: to rejoin, start it with an empty --data-dir, another ` +
       "--node-id and --join",
   );
 }
@@ -150,7 +153,7 @@ export async function callerFromFormerCluster(
 ): Promise<string | undefined> {
   const listen = port.address;
   if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
-  logger.info({ listen }, "listens for nodes of a cluster that exists before it founds one");
+  logger.info({ listen }, "listening for an existing cluster before creating a new one");
   let end: (caller?: string) => void = () => undefined;
   const heard = new Promise<string | undefined>((resolve) => {
     end = resolve;
@@ -174,7 +177,7 @@ export async function callerFromFormerCluster(
     await transport.start({
       onFrame: () => undefined,
       onPeerState: () => undefined,
-      onStream: () => Promise.reject(new Error("this node belongs to no cluster")),
+      onStream: () => Promise.reject(new Error("this node is not a member of a cluster")),
     });
     return signal.aborted ? undefined : await heard;
   } finally {

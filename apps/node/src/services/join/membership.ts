@@ -55,9 +55,9 @@ export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
     return { ...map, featureLevel: FEATURE_LEVEL };
   }
   throw refused(
-    `a node at ${caller} calls this address, ${self.raftAddr}, as that of a member of its cluster: founding another one here ` +
-      "would hide the data of that one. If this node was the member and has lost its disk, take it out first (titan leave at " +
-      "another node), then start it with an empty --data-dir, another --node-id and --join. If it has nothing to do with that " +
+    `a node at ${caller} expects a member of its cluster at this address, ${self.raftAddr}: creating a new cluster here ` +
+      "would hide that cluster's data. If this node was the member and has lost its disk, remove it first (titan leave on " +
+      "another node), then start it with an empty --data-dir, another --node-id and --join. If it is unrelated to that " +
       "cluster, choose another --raft-addr",
   );
 }
@@ -76,7 +76,7 @@ export async function foundWithPeers(
   const others = peers.filter(({ id }) => id !== self.id);
   const digest = digestOfPeers(peers);
   const isFirst = others.every(({ id }) => self.id < id);
-  const reportWaiting = waitingLog(deps, "waiting for the other founders of the cluster");
+  const reportWaiting = waitingLog(deps, "waiting for the other initial members of the cluster");
   for (;;) {
     const answers = await Promise.all(others.map((peer) => greet(peer, digest, deps)));
     const known = answers.find(({ answer }) => answer !== undefined && answer.clusterId !== "");
@@ -91,7 +91,7 @@ export async function foundWithPeers(
       missing.map(({ peer, answer, problem }) => ({
         node: peer.id,
         address: peer.grpcAddr,
-        problem: answer === undefined ? problem : "it was started with another list of --peers",
+        problem: answer === undefined ? problem : "it was started with a different --peers list",
       })),
     );
     await pause(deps);
@@ -118,7 +118,7 @@ export async function joinCluster(
       } catch (error) {
         if (!(error instanceof DialFailure)) throw error;
         if (error.isFinal) {
-          const message = `the cluster at ${address} does not take this node: ${error.message}`;
+          const message = `the cluster at ${address} rejected this node: ${error.message}`;
           throw refused(message, error);
         }
         problems.push({ address, problem: error.message });
@@ -148,7 +148,7 @@ async function greet(peer: StaticPeer, digest: string, deps: MembershipDeps): Pr
   }
   if (answer.nodeId !== peer.id) {
     throw refused(
-      `--peers says that node ${peer.id} is at ${peer.grpcAddr}, but node ${answer.nodeId} answers there`,
+      `--peers says that node ${peer.id} is at ${peer.grpcAddr}, but node ${answer.nodeId} responds at that address`,
     );
   }
   const isRefusal = answer.clusterId !== "" && answer.map.length === 0;
@@ -160,10 +160,10 @@ async function greet(peer: StaticPeer, digest: string, deps: MembershipDeps): Pr
 function adopt(peer: StaticPeer, answer: HelloResponse, { self }: MembershipDeps): ClusterMap {
   if (answer.map.length > 0) return decodeMap(answer.map);
   throw refused(
-    `node ${peer.id} at ${peer.grpcAddr} belongs to cluster ${answer.clusterId} already, which does not know this ` +
-      `data directory. If it is that of a new node, start it with --join ${peer.grpcAddr} instead of --peers. If ` +
-      `node ${self.id} was part of that cluster and has lost its disk, it must not come back as it was: take it out ` +
-      `first (titan leave ${self.id} at another node), then start it with an empty --data-dir and --join`,
+    `node ${peer.id} at ${peer.grpcAddr} already belongs to cluster ${answer.clusterId}, which does not recognize this ` +
+      `data directory. If this is a new node, start it with --join ${peer.grpcAddr} instead of --peers. If ` +
+      `node ${self.id} was part of that cluster and has lost its disk, it must not rejoin as the same member: remove it ` +
+      `first (titan leave ${self.id} on another node), then start it with an empty --data-dir and --join`,
   );
 }
 
@@ -208,7 +208,7 @@ export async function unlessStopped<Result>(
 }
 
 function stopped(): NodeError {
-  return new NodeError("NODE_STOPPED", "the node was told to stop before it belonged to a cluster");
+  return new NodeError("NODE_STOPPED", "the node was stopped before it joined a cluster");
 }
 
 function refused(message: string, cause?: unknown): NodeError {

@@ -89,7 +89,7 @@ export class NodeDirectory {
     const hasLog = (await this.#fileSystem.stat(this.logPath)) !== undefined;
     if (identity.member !== undefined && !hasLog) {
       throw this.#damaged(
-        `the log of node ${identity.nodeId} is gone (${this.logPath}). It held votes and acknowledged writes`,
+        `the log of node ${identity.nodeId} is missing (${this.logPath}). It held votes and acknowledged writes`,
       );
     }
     return identity;
@@ -101,7 +101,7 @@ export class NodeDirectory {
    */
   assertUnused(groups: readonly number[]): void {
     if (groups.length === 0) return;
-    throw this.#damaged(`${IDENTITY_FILE} is missing, though the log of a node is there`);
+    throw this.#damaged(`${IDENTITY_FILE} is missing, although a Raft log exists`);
   }
 
   write(identity: NodeIdentity): Promise<void> {
@@ -133,13 +133,13 @@ export class NodeDirectory {
     const own = map.nodes.find(({ number }) => number === member?.number);
     const isSameNode = own?.id === nodeId && own.joinToken === joinToken;
     if (isSameNode && map.clusterId === member?.clusterId) return;
-    throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on who this node is`);
+    throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on this node's identity`);
   }
 
   /** Notes for good that the node has left its cluster. */
   writeLeft(): Promise<void> {
     const text =
-      "This node has left its cluster. The data beside this file is not needed any more.\n";
+      "This node has left its cluster. The data in this directory is no longer needed.\n";
     return this.#inTurn(() => this.#replace(LEFT_FILE, Buffer.from(text)));
   }
 
@@ -249,9 +249,9 @@ export class NodeDirectory {
   #damaged(problem: string, cause?: unknown): NodeError {
     return new NodeError(
       "NODE_DATA_DAMAGED",
-      `data directory ${this.path}: ${problem}. Never go on with part of a node's files: if the node belonged to a ` +
+      `data directory ${this.path}: ${problem}. Never run a node with incomplete files: if the node belonged to a ` +
         "cluster, remove it there (titan leave) and start it with an empty --data-dir and --join; if it was " +
-        "alone, restore the whole directory from a copy",
+        "the only node, restore the whole directory from a copy",
       cause === undefined ? undefined : { cause },
     );
   }

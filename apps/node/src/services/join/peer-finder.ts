@@ -96,7 +96,7 @@ export class PeerFinder {
       } catch (error) {
         // Another candidate may answer.
         if (error instanceof DialFailure) return;
-        logger.warn({ error, address }, "a node gave a cluster map that cannot be read");
+        logger.warn({ error, address }, "a node sent a malformed cluster map");
       }
     });
     await Promise.all(asked);
@@ -112,7 +112,7 @@ export class PeerFinder {
       this.#strange.add(address);
       logger.error(
         { address, itsCluster: clusterId, clusterId: known.clusterId },
-        "a node of another cluster answers at an address of this one's, or of --join or --peers: this node stays with the " +
+        "a node of another cluster responds at an address from the cluster map, --join or --peers: this node remains in the " +
           "cluster of its data directory. To join the other one, start with an empty --data-dir",
       );
       return;
@@ -131,7 +131,7 @@ export class PeerFinder {
     const hasLeft = nodeOf(newer, number)?.state === "left";
     logger.info(
       { from: nodeId, epoch: newer.epoch, hasLeft },
-      "no peer answers this node, but by gRPC it got a newer cluster map",
+      "no peer is responding, but a newer cluster map was received over gRPC",
     );
     map.offer(newer);
   }

@@ -53,7 +53,7 @@ export async function reservePort(address: string): Promise<ReservedPort> {
 function cannotListen(address: string, cause: unknown): NodeError {
   const why = reasonOf(cause);
   const advice = why.includes("EADDRINUSE")
-    ? "another program listens there: stop it, or choose another address with --raft-addr"
+    ? "another program is using the address: stop it, or choose another address with --raft-addr"
     : "choose an address of this machine with --raft-addr";
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
 }

@@ -34,7 +34,7 @@ export class FairShare {
   add(client: string, amount: number): void {
     if (amount === 0) return;
     const held = (this.#held.get(client) ?? 0) + amount;
-    if (held < 0) throw new Error("a request left twice");
+    if (held < 0) throw new Error("a request was released twice");
     if (held === 0) this.#held.delete(client);
     else this.#held.set(client, held);
     this.#total += amount;

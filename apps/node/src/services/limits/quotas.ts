@@ -92,7 +92,7 @@ export class Quotas {
     throw new KvError({
       code: "RATE_LIMITED",
       message:
-        `keyspace "${name}" takes ${quota.maxRate} calls per second: ` +
+        `keyspace "${name}" is limited to ${quota.maxRate} calls per second: ` +
         "slow down, or raise its quota (titan quota set)",
       metadata: { keyspace: name, limit: String(quota.maxRate) },
     });

@@ -36,7 +36,7 @@ function declareMembers(add: Sampler<Cluster>): void {
     ]),
   );
   add.one("titan_cluster_shards", "Shards of the cluster.", ({ map }) => map.current.shards.length);
-  add.one("titan_cluster_feature_level", "The feature level in force.", ({ map }) =>
+  add.one("titan_cluster_feature_level", "The active feature level.", ({ map }) =>
     featureLevelOf(map.current),
   );
   add.one(
@@ -47,8 +47,15 @@ function declareMembers(add: Sampler<Cluster>): void {
   add.by("peer", "titan_peer_up", "1 if this node is connected to the peer.", (cluster) =>
     peers(cluster).map(({ id, number }) => [id, cluster.calls.isReachable(number)]),
   );
-  add.by("peer", "titan_peer_clock_offset_seconds", "How far its clock is ahead.", (cluster) =>
-    peers(cluster).map(({ id, number }) => [id, (cluster.wallClocks.offsetOf(number) ?? 0) / 1000]),
+  add.by(
+    "peer",
+    "titan_peer_clock_offset_seconds",
+    "How far the peer's clock is ahead.",
+    (cluster) =>
+      peers(cluster).map(({ id, number }) => [
+        id,
+        (cluster.wallClocks.offsetOf(number) ?? 0) / 1000,
+      ]),
   );
   add.by("event", "titan_peer_calls_total", "Calls sent, served or refused.", ({ calls }) => [
     ["sent", calls.stats.callsSent],
@@ -70,7 +77,7 @@ function declareWork(add: Sampler<Cluster>): void {
   );
   add.one(
     "titan_balancer_steps_total",
-    "Steps since this node took charge of balancing.",
+    "Steps since this node became the balancer.",
     ({ balancer }) => balancer.status().steps,
   );
   add.one("titan_balancer_failing", "1 if the latest step failed.", ({ balancer }) => {
@@ -79,7 +86,7 @@ function declareWork(add: Sampler<Cluster>): void {
   });
   add.one(
     "titan_replicas_damaged",
-    "Replicas here that are damaged or do not open.",
+    "Local replicas that are damaged or cannot be opened.",
     ({ replicas }) =>
       replicas.replicas().filter(({ damage }) => damage !== undefined).length +
       [...replicas.unopened()].length,
@@ -96,7 +103,7 @@ function declareWork(add: Sampler<Cluster>): void {
   );
   add.one(
     "titan_key_memory_bytes",
-    "Memory that keys take.",
+    "Memory used by the key index.",
     ({ keyMemory }) => keyMemory.usedBytes,
   );
   add.one(
@@ -110,7 +117,7 @@ function declareShards(add: Sampler<readonly ShardStatus[]>): void {
   const each = (name: string, help: string, read: (status: ShardStatus) => number | boolean) =>
     add.by("shard", name, help, (all) => all.map((status) => [status.shard, read(status)]));
   each("titan_shard_has_leader", "1 if a leader is known.", ({ leader }) => leader !== undefined);
-  each("titan_shard_is_leader", "1 if this node leads.", ({ role }) => role === "leader");
+  each("titan_shard_is_leader", "1 if this node is the leader.", ({ role }) => role === "leader");
   each("titan_shard_applied_index", "The last entry applied.", (shard) => shard.appliedIndex);
   each(
     "titan_shard_unapplied_entries",
@@ -131,8 +138,8 @@ function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
     add.by("keyspace", name, help, (all) => all.map((quota) => [quota.keyspace, read(quota)]));
   each("titan_keyspace_used_bytes", "Size of a keyspace with a quota.", (one) => one.usedBytes);
   each("titan_keyspace_used_keys", "Keys of a keyspace with a quota.", (one) => one.usedKeys);
-  each("titan_keyspace_quota_bytes", "The quota of bytes.", (one) => one.maxBytes || undefined);
-  each("titan_keyspace_quota_keys", "The quota of keys.", (one) => one.maxKeys || undefined);
+  each("titan_keyspace_quota_bytes", "The byte quota.", (one) => one.maxBytes || undefined);
+  each("titan_keyspace_quota_keys", "The key quota.", (one) => one.maxKeys || undefined);
 }
 
 type Stores = readonly (readonly [replica: object, stats: BitcaskStats | undefined])[];
@@ -152,7 +159,7 @@ function declareStores(add: Sampler<Stores>): void {
   count("titan_store_cache_misses_total", "Reads from disk.", ({ cache }) => cache.misses);
   sum("titan_merges_running", "Stores that are merging.", ({ merge }) => Number(merge.isRunning));
   count("titan_merge_steps_total", "Merge steps completed.", ({ merge }) => merge.completedSteps);
-  count("titan_merge_failures_total", "Merge steps given up.", ({ merge }) => merge.failedSteps);
+  count("titan_merge_failures_total", "Merge steps aborted.", ({ merge }) => merge.failedSteps);
   count("titan_merge_reclaimed_bytes_total", "Space freed.", ({ merge }) => merge.bytesReclaimed);
 }
 

@@ -32,7 +32,7 @@ function metricsIn(registry: Registry) {
 /** Both labels come from closed sets, so no client can add series. */
 export function callMetrics(registry: Registry) {
   const { counter, histogram } = metricsIn(registry);
-  const calls = counter("titan_calls_total", "Finished calls of clients.", "method", "code");
+  const calls = counter("titan_calls_total", "Completed client calls.", "method", "code");
   const duration = histogram("titan_call_duration_seconds", "Time to answer a call.", "method");
   const refused = counter(
     "titan_calls_refused_total",
@@ -49,7 +49,10 @@ export function callMetrics(registry: Registry) {
 
 export function raftMetrics(registry: Registry): HostObserver {
   const { counter, histogram } = metricsIn(registry);
-  const proposals = counter("titan_raft_proposals_total", "Proposals made and applied here.");
+  const proposals = counter(
+    "titan_raft_proposals_total",
+    "Proposals made and applied on this node.",
+  );
   const commit = histogram(
     "titan_raft_commit_duration_seconds",
     "Time from proposing a batch to having applied it.",

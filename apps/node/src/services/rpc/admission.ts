@@ -119,7 +119,7 @@ export class Admission {
 
 function checkShare(share: FairShare, client: string, amount: number, what: string): void {
   if (share.allows(client, amount)) return;
-  const message = `the node has its limit of ${share.limit} ${what} under way; nothing was done`;
+  const message = `the node has reached its limit of ${share.limit} ${what} in flight; the request was not applied`;
   throw new KvError({ code: "OVERLOADED", message });
 }
 
@@ -127,7 +127,7 @@ function checkClient(share: FairShare, client: string, limit: number | undefined
   if (limit === undefined || limit === 0 || share.heldBy(client) < limit) return;
   throw new KvError({
     code: "RATE_LIMITED",
-    message: `a client may have ${limit} ${what} under way (--max-client-${what}): use fewer`,
+    message: `a client may have ${limit} ${what} in flight (--max-client-${what}): use fewer`,
     metadata: { limit: String(limit) },
   });
 }

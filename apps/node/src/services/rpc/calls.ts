@@ -128,7 +128,7 @@ async function raiseOfStream(
 /** @throws KvError `FIELD_INVALID` */
 export function checkForm(request: unknown): void {
   if (request instanceof MalformedRequest) {
-    throw invalidField("request", `the bytes are not this message: ${request.problem}`);
+    throw invalidField("request", `malformed message: ${request.problem}`);
   }
 }
 

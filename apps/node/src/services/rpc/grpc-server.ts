@@ -102,7 +102,7 @@ function cannotListen(address: string, cause: unknown): NodeError {
   // grpc-js wraps the system's message: "No address added … errors: [listen …]".
   const why = /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
   const advice = why.includes("EADDRINUSE")
-    ? "another server runs there: stop it, or choose another address with --grpc-addr"
+    ? "another server is using the address: stop it, or choose another address with --grpc-addr"
     : "choose an address of this machine with --grpc-addr";
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
 }

@@ -105,10 +105,12 @@ function toCompare(message: CompareMessage, index: number): Compare {
   const { key, target, jsonValue } = message;
   const operator = OPERATORS.get(message.operator);
   if (operator === undefined) {
-    throw invalidField(`compares[${index}].operator`, `${message.operator} is not known`);
+    throw invalidField(`compares[${index}].operator`, `${message.operator} is not a known value`);
   }
   if (jsonValue !== undefined) {
-    const problem = target ? "does not go with a target" : jsonOperandProblem(jsonValue, operator);
+    const problem = target
+      ? "cannot be combined with a target"
+      : jsonOperandProblem(jsonValue, operator);
     if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
     return { type: "value", key, operator, value: jsonValue, json: true };
   }
@@ -144,9 +146,9 @@ export function toWriteId(message: WriteIdMessage | undefined): WriteId | undefi
   if (message === undefined) return undefined;
   const { sessionId, sequence, acknowledgedBelow } = message;
   checkSessionId("write_id.session_id", sessionId);
-  if (sequence < 1) throw invalidField("write_id.sequence", "the first is 1");
+  if (sequence < 1) throw invalidField("write_id.sequence", "must be at least 1");
   if (acknowledgedBelow > sequence) {
-    throw invalidField("write_id.acknowledged_below", "is above the sequence itself");
+    throw invalidField("write_id.acknowledged_below", "must not exceed the sequence");
   }
   return { sessionId, sequence, acknowledgedBelow };
 }
@@ -230,7 +232,7 @@ export function toReadLevel(
 ): ReadLevel {
   if (read === undefined) return LINEARIZABLE;
   if (!CONSISTENCIES.has(read.consistency)) {
-    throw invalidField("read.consistency", `${String(read.consistency)} is not known`);
+    throw invalidField("read.consistency", `${String(read.consistency)} is not a known value`);
   }
   return {
     consistency: read.consistency === Consistency.STALE ? "stale" : "linearizable",

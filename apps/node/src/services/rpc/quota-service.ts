@@ -36,7 +36,7 @@ async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Pro
   if (!command.success) {
     throw invalidField(
       "request",
-      "a keyspace has at most 64 characters, and a limit is below 2^53",
+      "a keyspace name must have at most 64 characters, and a limit must be below 2^53",
     );
   }
   await requireOperationsLevel(cluster, "quotas need");

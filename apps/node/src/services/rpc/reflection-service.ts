@@ -45,7 +45,7 @@ function answer(question: Question): Answer {
         value: { baseTypeName: question.value },
       };
     case undefined:
-      return failure(Status.UNIMPLEMENTED, "no such question is known");
+      return failure(Status.UNIMPLEMENTED, "unsupported reflection request");
   }
 }
 

@@ -28,7 +28,7 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
   const refusal = await richStatus({
     status: Status.RESOURCE_EXHAUSTED,
     message:
-      `requests that have come in part hold ${limitBytes} bytes, which is all that they may; nothing was done: ` +
+      `partially received requests have reached the limit of ${limitBytes} bytes; the request was not applied: ` +
       "send less at once, or raise --max-request-bytes",
     reason: "OVERLOADED",
     metadata: { outcome: "not-applied" },
@@ -81,7 +81,7 @@ const IS_OVERSIZED = /^Received message .*larger than/;
  */
 export async function explainOversizedRequests(limitBytes: number): Promise<ServerInterceptor> {
   const message =
-    `the request has more than ${limitBytes} bytes, which is all that the server reads; nothing was done: ` +
+    `the request exceeds the maximum of ${limitBytes} bytes; the request was not applied: ` +
     "send less at once, or raise --max-value-bytes and --max-batch-bytes";
   const refusal = await richStatus({
     status: Status.INVALID_ARGUMENT,

@@ -22,7 +22,7 @@ interface ErrorMapping {
 /** What an operator must hear of, and how it is logged. */
 const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, string>([
   ["CORRUPT", "a stored record is damaged"],
-  ["READ_FAILED", "the disk failed a read"],
+  ["READ_FAILED", "a disk read failed"],
 ]);
 
 export interface FailureStatus {
@@ -74,10 +74,7 @@ export class RpcErrors {
 
   #toDefect(error: unknown, kind: "read" | "write"): FailureStatus {
     const incident = this.#nextIncident();
-    this.#logger.error(
-      { error, incident },
-      "a call failed in a way that the server does not expect",
-    );
+    this.#logger.error({ error, incident }, "a call failed with an unexpected error");
     return {
       status: Status.INTERNAL,
       message: `internal error; the server's log has the details under incident ${incident}`,

@@ -178,10 +178,10 @@ export function nodeProblem(
   const { names, isNode } = identify(certificate, nodeNames);
   if (isNode) return undefined;
   if (!hasNodeUsages(certificate)) {
-    return "is not a node's: a node needs one with both key usages, serverAuth and clientAuth";
+    return "is not a node certificate: a node needs one with both key usages, serverAuth and clientAuth";
   }
   return (
-    `is not a node's: none of its names (${names.join(", ")}) is in --tls-node-names ` +
+    `is not a node certificate: none of its names (${names.join(", ")}) is in --tls-node-names ` +
     `(${nodeNames.join(", ")}), which must list names that nodes have and clients do not`
   );
 }
