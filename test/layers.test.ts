@@ -1,0 +1,41 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+
+const ROOT = join(import.meta.dirname, "..");
+
+/** Each file, and the files from which it imports a type. */
+const IMPORTS = {
+  "apps/node/src/model/base": [],
+  "apps/node/src/model/upward": ["../shard/downward"],
+  "apps/node/src/shard/downward": ["../model/base"],
+  "apps/node/src/services/cluster/upward": ["../rpc/downward"],
+  "apps/node/src/services/rpc/downward": ["../../shard/downward"],
+  "packages/any/src/outer": ["./folder/inner"],
+  "packages/any/src/folder/inner": ["../outer"],
+  "packages/any/src/left": ["./right"],
+  "packages/any/src/right": ["./left"],
+};
+
+test("the layer check fails for upward type imports and for cycles across folders only", () => {
+  const cwd = mkdtempSync(join(tmpdir(), "titan-layers-"));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  for (const [name, imports] of Object.entries(IMPORTS)) {
+    const lines = imports.map((path) => `import type { Own as Other } from "${path}.js";\n`);
+    mkdirSync(join(cwd, dirname(name)), { recursive: true });
+    writeFileSync(join(cwd, `${name}.ts`), `${lines.join("")}export type Own = 1;\n`);
+  }
+  const { status, stdout } = spawnSync(
+    join(ROOT, "node_modules/.bin/depcruise"),
+    ["--config", join(ROOT, ".dependency-cruiser.cjs"), "apps", "packages"],
+    { cwd, encoding: "utf8", env: { ...process.env, FORCE_COLOR: "0", NO_COLOR: "1" } },
+  );
+  expect(stdout.match(/no-[a-z-]+: \S+/g)?.sort()).toEqual([
+    "no-cycle-across-folders: packages/any/src/folder/inner.ts",
+    "no-upward-import: apps/node/src/model/upward.ts",
+    "no-upward-import: apps/node/src/services/cluster/upward.ts",
+  ]);
+  expect(status).toBe(3);
+});
