@@ -1,1 +1,4 @@
-export function installRelease(release: string, folder: string): { server: string; sdk: string; store: string };
+export function installRelease(
+  release: string,
+  folder: string,
+): { server: string; sdk: string; store: string };
