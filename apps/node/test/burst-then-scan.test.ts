@@ -4,7 +4,7 @@
  */
 import { SeededRandom, seedFrom } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { LINEARIZABLE } from "../src/routing/router.js";
+import { LINEARIZABLE } from "../src/routing/replication.js";
 import { SMALL_LIMITS } from "./support/kv-limits.js";
 import { RoutedShard } from "./support/routed-shard.js";
 import { withTitan } from "./support/titan-client.js";

@@ -29,7 +29,7 @@ export interface ShardRequest<Answer> {
   /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
   /** Called when a failed attempt may have been applied. */
-  onOpen?(): void;
+  onUnknownOutcome?(): void;
   /** Makes one attempt, at this node or a peer. */
   attempt(node: number, limits: RequestScope): Promise<Answer>;
 }
@@ -68,7 +68,7 @@ const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
 const FIRST_PAUSE_MS = 10;
-const LONGEST_PAUSE_MS = 250;
+const MAX_PAUSE_MS = 250;
 
 /** @throws KvError what the last attempt ended with */
 export async function runAttempts<Answer>(
@@ -87,7 +87,7 @@ export async function runAttempts<Answer>(
     last: undefined,
     stale: undefined,
   };
-  if (first !== undefined) judge(routes, request, state, first.node, first.error);
+  if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
   let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
   for (let round = 0; ; ) {
     deadline.throwIfAborted();
@@ -96,7 +96,7 @@ export async function runAttempts<Answer>(
       // Waiting does not help a read that no replica can serve, or not freshly enough.
       if (state.stale !== undefined) throw state.stale;
       if (isDamage(state.last)) throw state.last;
-      const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
+      const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS);
       if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
       round += 1;
       tried.nodes.clear();
@@ -110,14 +110,14 @@ export async function runAttempts<Answer>(
       if (kind === "write") routes.learn(shard, node);
       return answer;
     } catch (error) {
-      judge(routes, request, state, node, error);
+      recordFailure(routes, request, state, node, error);
       if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
     }
   }
 }
 
 /** Records the failure of an attempt. @throws KvError when it is final */
-function judge(
+function recordFailure(
   routes: ShardRoutes,
   request: ShardRequest<unknown>,
   state: Progress,
@@ -125,18 +125,18 @@ function judge(
   error: unknown,
 ): void {
   if (!(error instanceof KvError)) throw error;
-  const isOpen = request.kind === "write" && error.outcome === "unknown";
-  const mayGoOn = isOpen ? request.isRepeatable : true;
+  const isOutcomeUnknown = request.kind === "write" && error.outcome === "unknown";
+  const mayRetry = isOutcomeUnknown ? request.isRepeatable : true;
   const isTransient =
     TRANSIENT.has(error.code) ||
     (error.code === "TIMED_OUT" && state.deadline.leftMs > 0) ||
     (request.kind === "stale-read" && error.code === "TOO_STALE") ||
     (request.kind !== "write" && isDamage(error));
-  if (isOpen) {
+  if (isOutcomeUnknown) {
     state.mayBeApplied = true;
-    request.onOpen?.();
+    request.onUnknownOutcome?.();
   }
-  if (!mayGoOn || !isTransient) throw state.mayBeApplied ? withUnknownOutcome(error) : error;
+  if (!mayRetry || !isTransient) throw state.mayBeApplied ? withUnknownOutcome(error) : error;
   state.last = error;
   if (error.code === "TOO_STALE") state.stale = error;
   state.tried.nodes.add(node);

@@ -1,7 +1,6 @@
 /** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
 import { KvError } from "../model/kv/kv-error.js";
-import type { MapKeyspace } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import {
   type AnswerTo,
@@ -20,14 +19,7 @@ import {
   withUnknownOutcome,
 } from "./attempts.js";
 import type { ReadCall, ScanCall } from "./peer-bodies.js";
-
-export interface WriteCall {
-  readonly keyspace: MapKeyspace;
-  readonly writeId: WriteId | undefined;
-  readonly limits: RequestScope;
-}
-
-export type Located<Answer> = Answer & { readonly shard: number };
+import type { Located } from "./replication.js";
 
 /** A refusal speaks of one attempt only, and an earlier one may have been applied. */
 function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
@@ -112,10 +104,10 @@ export class ShardRequests {
     const attempt = (node: number, left: RequestScope) =>
       access.propose(node, shard, command, left);
     let mayBeApplied = false;
-    const onOpen = (): void => {
+    const onUnknownOutcome = (): void => {
       mayBeApplied = true;
     };
-    const request = { shard, kind: "write", isRepeatable, attempt, onOpen } as const;
+    const request = { shard, kind: "write", isRepeatable, attempt, onUnknownOutcome } as const;
     return runAttempts(this.#deps, request, limits, first).then((result) =>
       mayBeApplied ? refuseWithUnknownOutcome(result) : result,
     );

@@ -1,6 +1,5 @@
 /** A shard's replica on this node: its Raft group, its state, and its leader's upkeep. */
 
-import type { BitcaskStats, Snapshot } from "@titan/bitcask";
 import { type GroupOptions, isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
 import { traced } from "../model/call-trace.js";
 import { keyspacePrefix } from "../model/kv/keyspace.js";
@@ -8,76 +7,48 @@ import type { KvError } from "../model/kv/kv-error.js";
 import { groupOfShard } from "../model/map/cluster-map.js";
 import {
   checkLimits,
-  limitsRefusal,
   type RequestScope,
   timedOut,
   unlessCancelled,
 } from "../model/request-scope.js";
-import type { ClusterTime } from "../model/time/cluster-clock.js";
-import { sleep, waitFor } from "../model/waiting.js";
-import {
-  COMMAND_HEADER_BYTES,
-  hasTrait,
-  mayAddKeys,
-  stampCommand,
-  writesNothing,
-} from "./commands/command-codec.js";
+import { sleep } from "../model/waiting.js";
 import { ReadBarrier } from "./read-barrier.js";
-import {
-  assertRunning,
-  damageOf,
-  isDamage,
-  lostAnswer,
-  memoryFull,
-  notLeader,
-  tooShort,
-  toShardError,
-} from "./replica-errors.js";
+import { assertRunning, damageOf, isDamage, toShardError } from "./replica-errors.js";
 import type { ShardChecksum } from "./shard-checksums.js";
-import { ShardClock, waitsForTime } from "./shard-clock.js";
-import { removeShardDirectory } from "./shard-directory.js";
+import { ShardClock } from "./shard-clock.js";
+import { isOverdue, nextUpkeepMs, waitForExpiry } from "./shard-expiry.js";
 import { ShardMachine, type ShardMachineDeps } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
+import { type ProposerInit, ShardProposer } from "./shard-proposer.js";
 import { readKeys, readPage } from "./shard-reads.js";
-import {
-  type Freshness,
-  type PageSize,
-  type ReadEntry,
-  type ShardHistory,
-  type ShardPage,
-  type ShardRange,
-  type ShardReplica,
-  type ShardStatus,
+import type {
+  Freshness,
+  PageSize,
+  ReadEntry,
+  ShardHistory,
+  ShardPage,
+  ShardRange,
+  ShardReplica,
+  ShardStatus,
 } from "./shard-replica.js";
 import { shardStatus } from "./shard-status.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
 import type { ShardUsage } from "./state/shard-usage.js";
+import { removeShardDirectory } from "./store/shard-directory.js";
+import type { StoreStats, StoreView } from "./store/shard-store.js";
 
-interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> {
-  readonly shard: number;
+interface ShardReplicaInit
+  extends Omit<ShardMachineDeps, "options" | "lostBy">,
+    Omit<ProposerInit, "ports"> {
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
   readonly founders?: readonly number[];
-  readonly time: ClusterTime;
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
-  /** Whether keys take all the memory that they may on this node. @default never */
-  readonly isMemoryFull?: () => boolean;
-  /** Why the leader must not propose a command, such as full disks. @default nothing */
-  readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
-  readonly quotas?: {
-    readonly isEmpty: boolean;
-    admitWrite(
-      shard: number,
-      command: Uint8Array,
-      limits: RequestScope,
-      send: (limits: RequestScope) => Promise<Uint8Array>,
-    ): Promise<Uint8Array>;
-  };
 }
 
-/** A checkpoint costs a sync of the store, and bounds the entries that a start reads again. */
+/** A checkpoint costs a sync of the store, and bounds the entries replayed at startup. */
 const CHECKPOINTS = { checkpointEntries: 2048 } as const;
 
 /** @throws what `RaftHost.openGroup` and the store throw */
@@ -110,23 +81,8 @@ export async function openShardReplica(
   return new OpenShardReplica(host, init, machine, group);
 }
 
-/** An answer ends behind the revision that reaches one of these bounds. */
+/** A page ends after the revision that reaches one of these bounds. */
 const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
-/** Only a leader of an older release puts a shard's clock further ahead of the cluster's. */
-const AHEAD_MS = 5_000;
-const MARK_MS = 60_000;
-/** How often a command that waits for the time to be confirmed looks again. */
-const GUESS_LOOK_MS = 50;
-/** An expiry that is overdue by more than this is waiting for a leader. */
-const OVERDUE_MS = 200;
-/** A read waits no longer for an expiry, as an older leader may go by another time. */
-const MOST_OVERDUE_MS = 2_000;
-/**
- * A group notices a timeout up to one tick late. Its timeout is shortened by that, so that the
- * caller is still there to hear the reason.
- */
-const TICK_MS = 100;
-const MOST_TICK_SHARE = 0.1;
 const UPKEEP_LIMITS: RequestScope = { timeoutMs: 5_000 };
 
 export class OpenShardReplica implements ShardReplica {
@@ -137,8 +93,9 @@ export class OpenShardReplica implements ShardReplica {
   readonly #machine: ShardMachine;
   readonly #clock: ShardClock;
   readonly #barrier: ReadBarrier;
+  readonly #proposer: ShardProposer;
   readonly #upkeep: ShardUpkeeper;
-  /** The damage that a read has met. */
+  /** Damage detected by a read. */
   #damage: KvError | undefined;
 
   constructor(host: RaftHost, init: ShardReplicaInit, machine: ShardMachine, group: RaftGroup) {
@@ -149,11 +106,12 @@ export class OpenShardReplica implements ShardReplica {
     this.#machine = machine;
     this.#clock = new ShardClock(init.time, machine.nowMs);
     this.#barrier = new ReadBarrier(group, machine, init.ports.clock);
+    this.#proposer = new ShardProposer(init, group, machine, this.#clock);
     this.#upkeep = new ShardUpkeeper({
       clock: init.ports.clock,
       now: () => this.#clock.nowMs(),
       isLeader: () => this.isLeader,
-      earliestDueMs: () => this.#earliestDueMs(),
+      earliestDueMs: () => nextUpkeepMs(machine, this.#clock),
       keyspacesToClear: () =>
         (init.droppedKeyspaces?.() ?? []).filter((keyspace) => this.holdsKeyspace(keyspace)),
       propose: (command) => this.propose(command, UPKEEP_LIMITS),
@@ -176,16 +134,16 @@ export class OpenShardReplica implements ShardReplica {
     return this.#barrier.stalenessMs;
   }
 
-  /** What this replica's disk has lost, if anything: another replica is to take its place. */
+  /** The damage, if any, for which this replica must be replaced. */
   get damage(): KvError | undefined {
     return this.#machine.loss ?? this.#damage ?? damageOf(this.group);
   }
 
   get keyMemoryBytes(): number {
-    return this.#machine.stats()?.keydirUsedBytes ?? 0;
+    return this.#machine.stats()?.indexBytes ?? 0;
   }
 
-  /** What keyspaces hold as of `appliedIndex`; undefined while the store is not open. */
+  /** Usage by keyspace as of `appliedIndex`; undefined while the store is not open. */
   get usage(): ShardUsage | undefined {
     return this.#machine.usage;
   }
@@ -194,30 +152,13 @@ export class OpenShardReplica implements ShardReplica {
     return this.#machine.appliedIndex;
   }
 
-  /** False when the damage is such that this replica answers nothing any more. */
+  /** False if damage prevents this replica from serving any request. */
   get hasState(): boolean {
     return this.#machine.loss === undefined;
   }
 
   propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
-    const { group } = this;
-    const { loss } = this.#machine;
-    const mayLead = this.isLeader && loss === undefined;
-    const refusal = mayLead ? limitsRefusal(limits) : notLeader(loss ? undefined : group.leader);
-    if (refusal !== undefined) return Promise.reject(refusal);
-    if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
-    if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
-    if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
-      return Promise.reject(memoryFull());
-    }
-    const overLimit = this.#init.refusalOf?.(command);
-    if (overLimit !== undefined) return Promise.reject(overLimit);
-    const { quotas } = this.#init;
-    const result =
-      quotas === undefined || quotas.isEmpty
-        ? this.#submit(command, limits)
-        : quotas.admitWrite(this.shard, command, limits, (left) => this.#submit(command, left));
-    return unlessCancelled(traced(limits, "raft.propose", this.shard, result), limits, "unknown");
+    return this.#proposer.propose(command, limits);
   }
 
   async read(
@@ -228,10 +169,11 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<readonly ReadEntry[]> {
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
-    if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
+    if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
+      await this.#waitForExpiry(limits);
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      return this.#look(() => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs()));
+      return this.#readStore(() => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs()));
     } finally {
       step?.end();
     }
@@ -245,7 +187,8 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<ShardPage> {
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
-    if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
+    if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
+      await this.#waitForExpiry(limits);
     const { clock } = this.#init.ports;
     const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
@@ -253,7 +196,7 @@ export class OpenShardReplica implements ShardReplica {
       const page = await readPage(this.#machine, range, size, pause, this.#clock.nowMs());
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };
     } catch (error) {
-      throw this.#noted(error);
+      throw this.#recordError(error);
     } finally {
       step?.end();
     }
@@ -267,18 +210,13 @@ export class OpenShardReplica implements ShardReplica {
       return { type: "changes", changes: [], progress: machine.revision };
     }
     checkLimits(limits);
-    if (from < machine.history.floor) await machine.recallHistory();
+    if (from < machine.history.floor) await machine.loadWatchHistory();
     this.group.expectCommits(waitMs);
-    const isThere = (): boolean => machine.history.floor > from || machine.latestChange > from;
-    if (!isThere() && waitMs > 0) {
-      const delayMs = Math.min(waitMs, limits.timeoutMs);
-      await waitFor(this.#init.ports.clock, delayMs, limits.signal, (wake) =>
-        machine.onChange(() => {
-          if (isThere()) wake();
-        }),
-      );
+    const isReady = (): boolean => machine.history.floor > from || machine.latestChange > from;
+    if (!isReady() && waitMs > 0) {
+      await machine.waitUntil(isReady, Math.min(waitMs, limits.timeoutMs), limits.signal);
     }
-    return this.#look(() => machine.changes(from, CHANGES_PAGE));
+    return this.#readStore(() => machine.changes(from, CHANGES_PAGE));
   }
 
   /** The digest as of the checksum command at `index`; undefined if this run has not applied it. */
@@ -293,7 +231,7 @@ export class OpenShardReplica implements ShardReplica {
       if (checksum !== undefined && this.#damage === known) this.#damage = undefined;
       return checksum;
     } catch (error) {
-      throw this.#noted(error);
+      throw this.#recordError(error);
     }
   }
 
@@ -301,33 +239,33 @@ export class OpenShardReplica implements ShardReplica {
   async pin(
     freshness: Freshness,
     limits: RequestScope,
-  ): Promise<{ view: Snapshot; nowMs: number }> {
+  ): Promise<{ view: StoreView; nowMs: number }> {
     this.#assertState();
     await this.#barrier.pass(freshness, limits);
     return new Promise((resolve, reject) => {
-      // A full disk can hold up the view for any time.
+      // A full disk can delay the view indefinitely.
       let isLate = false;
       const cancel = this.#init.ports.clock.schedule(limits.timeoutMs, () => {
         isLate = true;
         reject(timedOut("not-applied"));
       });
-      const take = (view: Snapshot): void =>
+      const take = (view: StoreView): void =>
         isLate ? view.release() : resolve({ view, nowMs: this.#clock.nowMs() });
       const fail = (error: unknown): never => {
-        throw this.#noted(error);
+        throw this.#recordError(error);
       };
       this.#machine.pin().finally(cancel).then(take, fail).catch(reject);
     });
   }
 
   holdsKeyspace(keyspace: number): boolean {
-    return this.#look(() => {
+    return this.#readStore(() => {
       const [first] = this.#machine.db.keysSync({ prefix: keyspacePrefix(keyspace) });
       return first !== undefined;
     });
   }
 
-  storeStats(): BitcaskStats | undefined {
+  storeStats(): StoreStats | undefined {
     return this.#machine.stats();
   }
 
@@ -353,93 +291,25 @@ export class OpenShardReplica implements ShardReplica {
     await closing;
   }
 
-  /**
-   * A reopened replica catches up on time from the cluster's clock. It cannot where the shard's
-   * clock is ahead of that, so there the log has to record the time now and then.
-   */
-  #earliestDueMs(): number {
-    const { earliestDueMs, nowMs } = this.#machine;
-    const isMarked = earliestDueMs !== Infinity && this.#clock.aheadMs > AHEAD_MS;
-    return isMarked ? Math.min(earliestDueMs, nowMs + MARK_MS) : earliestDueMs;
-  }
-
-  /** Whether the log still has to say that a key's time is over. */
-  #isOverdue(): boolean {
-    const { earliestExpiryMs, nowMs } = this.#machine;
-    if (earliestExpiryMs === Infinity || earliestExpiryMs <= nowMs) return false;
-    return earliestExpiryMs + OVERDUE_MS < this.#clock.nowMs();
-  }
-
-  /**
-   * Keys expire only when a leader says so in the log. While one is being elected, a read waits
-   * rather than show keys whose time is long over.
-   */
-  async #passDue(limits: RequestScope): Promise<void> {
-    // The upkeep's timer stands still while the machine sleeps.
+  #waitForExpiry(limits: RequestScope): Promise<void> {
+    // The upkeep timer does not run while the host is suspended.
     this.#upkeep.poke();
-    const mostMs = Math.min(limits.timeoutMs / 2, MOST_OVERDUE_MS);
-    await waitFor(this.#init.ports.clock, mostMs, limits.signal, (wake) =>
-      this.#machine.onChange(() => {
-        if (!this.#isOverdue()) wake();
-      }),
-    );
-    checkLimits(limits);
+    return waitForExpiry(this.#machine, this.#clock, limits);
   }
 
-  async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
-    const { time, ports } = this.#init;
-    const endMs = ports.clock.monotonicMs() + limits.timeoutMs;
-    const waitMs = time.isAgreed ? Math.min(GUESS_LOOK_MS, limits.timeoutMs) : limits.timeoutMs;
-    await waitFor(ports.clock, waitMs, limits.signal, (wake) => {
-      if (!time.isAgreed) void time.agreed.then(wake);
-    });
-    return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });
-  }
-
-  #look<Result>(look: () => Result): Result {
+  #readStore<Result>(read: () => Result): Result {
     try {
-      return look();
+      return read();
     } catch (error) {
-      throw this.#noted(error);
+      throw this.#recordError(error);
     }
   }
 
-  #submit(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
-    // The lead may have passed while the command waited for its quota.
-    if (!this.isLeader) return Promise.reject(notLeader(this.leader));
-    stampCommand(command, this.#clock.nowMs());
-    const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
-    return this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
-  }
-
-  #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {
-    return this.group.propose(command, { timeoutMs, freesSpace }).then(
-      ({ result }) => {
-        // An empty result means that the replica lost its state; the others applied the command.
-        if (result.length === 0) throw lostAnswer(this.#machine.loss);
-        return result;
-      },
-      (error: unknown) => {
-        const isShort = isRaftHostError(error) && error.code === "RAFT_HOST_NO_SPACE";
-        // Decoding the whole command is worth it only when the disk is full.
-        if (isShort && !freesSpace && writesNothing(command)) {
-          return this.#send(command, timeoutMs, true);
-        }
-        throw toShardError(error, this.group.leader);
-      },
-    );
-  }
-
-  #addsKeys(command: Uint8Array): boolean {
-    const { db } = this.#machine;
-    return mayAddKeys(command, (key) => db.has(key));
-  }
-
   /** Translates an error for callers, and remembers it if it shows damage. */
-  #noted(error: unknown): unknown {
-    const told = toShardError(error, this.leader);
-    if (isDamage(told)) this.#damage ??= told;
-    return told;
+  #recordError(error: unknown): unknown {
+    const translated = toShardError(error, this.leader);
+    if (isDamage(translated)) this.#damage ??= translated;
+    return translated;
   }
 
   /** A replica without state refuses at once, since it would never catch up. */

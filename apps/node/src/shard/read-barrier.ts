@@ -8,7 +8,6 @@ import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
 import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
-import { waitFor } from "../model/waiting.js";
 import { toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
@@ -115,13 +114,7 @@ export class ReadBarrier {
     const machine = this.#machine;
     // An audit would otherwise wait for minutes, and hold up the replacement of this very replica.
     const isOver = (): boolean => machine.revision >= index || machine.refusal !== undefined;
-    if (!isOver()) {
-      await waitFor(this.#clock, timeoutMs, signal, (wake) =>
-        machine.onChange(() => {
-          if (isOver()) wake();
-        }),
-      );
-    }
+    if (!isOver()) await machine.waitUntil(isOver, timeoutMs, signal);
     if (machine.revision >= index) return;
     if (machine.refusal !== undefined) throw machine.refusal;
     throw tooStale(`this replica stands at ${machine.revision}, ${index} was asked for`);

@@ -1,12 +1,10 @@
 /** What the failures of a Raft group and of a store mean for a replica and its callers. */
 
-import { isBitcaskError } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
 import { type Meaning, toKvError } from "../model/kv/engine-failure.js";
 import { fromStoreKey } from "../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../model/kv/kv-error.js";
-import { DamagedDirectory } from "./shard-directory.js";
 
 const NOT_LEADER: Meaning = ["NOT_LEADER", "another node leads the shard, or is about to"];
 const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
@@ -91,7 +89,7 @@ export function lostAnswer(cause: unknown): KvError {
 
 /** These codes concern one replica's disk, so another replica may still answer. */
 const DAMAGE: ReadonlySet<KvErrorCode> = new Set(["CORRUPT", "READ_FAILED"]);
-const LONGEST_NAME = 64;
+const MAX_SHOWN_KEY_LENGTH = 64;
 
 /** What every read is told of a replica whose store has lost something that its commands need. */
 export function lostStore(cause: unknown): KvError {
@@ -110,7 +108,7 @@ export function namingKey(error: unknown, storeKey: Uint8Array): unknown {
   const damage = toKvError(error);
   if (!isDamage(damage)) return error;
   const key = Buffer.from(fromStoreKey(storeKey));
-  const text = JSON.stringify(key.toString("utf8").slice(0, LONGEST_NAME));
+  const text = JSON.stringify(key.toString("utf8").slice(0, MAX_SHOWN_KEY_LENGTH));
   const { code, outcome, metadata } = damage;
   return new KvError(
     {
@@ -121,17 +119,4 @@ export function namingKey(error: unknown, storeKey: Uint8Array): unknown {
     },
     { cause: error },
   );
-}
-
-/** Whether what is on disk cannot be read, so that only another replica has it. */
-export function isLoss(error: unknown): boolean {
-  if (error instanceof DamagedDirectory) return true;
-  if (!isBitcaskError(error)) return false;
-  return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
-}
-
-/** Whether a failed write has left no trace, and may succeed later. */
-export function isRetryableWrite(error: unknown): boolean {
-  if (!isBitcaskError(error) || error.outcome !== "not-applied") return false;
-  return error.code === "BITCASK_DISK_FULL" || error.code === "BITCASK_OVERLOADED";
 }

@@ -1,9 +1,9 @@
 /** Computes a shard's digests as of its checksum commands, in the background, one at a time. */
 
 import { createHash } from "node:crypto";
-import type { Snapshot } from "@titan/bitcask";
 import type { Clock } from "@titan/platform";
 import { sleep } from "../model/waiting.js";
+import type { StoreView } from "./store/shard-store.js";
 
 export interface ShardChecksum extends ShardDigest {
   /** The index of the command, up to which the state counts. */
@@ -18,7 +18,7 @@ export class ShardChecksums {
   readonly #clock: Pick<Clock, "schedule">;
   readonly #byIndex = new Map<
     number,
-    { readonly view: Snapshot; readonly done: Promise<ShardChecksum | undefined> }
+    { readonly view: StoreView; readonly done: Promise<ShardChecksum | undefined> }
   >();
   #last: Promise<unknown> = Promise.resolve();
 
@@ -27,7 +27,7 @@ export class ShardChecksums {
   }
 
   /** Takes a view of the state as of `index`, and releases it in the end. */
-  begin(index: number, view: Snapshot): void {
+  begin(index: number, view: StoreView): void {
     const done = this.#last.then(() => this.#digest(index, view));
     // A failure goes to whoever asks for that digest, and does not hold up the next one.
     this.#last = done.catch(() => undefined);
@@ -54,7 +54,7 @@ export class ShardChecksums {
     this.#byIndex.delete(index);
   }
 
-  async #digest(index: number, view: Snapshot): Promise<ShardChecksum | undefined> {
+  async #digest(index: number, view: StoreView): Promise<ShardChecksum | undefined> {
     try {
       if (!view.isOpen) return undefined;
       const digest = await digestOf(view, () => sleep(this.#clock, PAUSE_MS));
@@ -80,13 +80,13 @@ const HEADER_BYTES = 8;
 const SLICE_BYTES = 256 * 1024;
 
 /** SHA-256 over all records in byte order, the shard's own included (docs/formats/shard.md). */
-async function digestOf(view: Snapshot, pause: () => Promise<void>): Promise<ShardDigest> {
+async function digestOf(view: StoreView, pause: () => Promise<void>): Promise<ShardDigest> {
   const hash = createHash("sha256");
   let records = 0;
   let bytes = 0;
   let slice: Uint8Array[] = [];
   let sliceBytes = 0;
-  for (const { key, value } of view.entriesSync()) {
+  for (const { key, value } of view.entriesSync({})) {
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt32LE(key.length, 0);
     header.writeUInt32LE(value.length, 4);

@@ -1,51 +1,42 @@
 /**
- * A shard's replicated state, in a Bitcask store of its own. The Raft log is the durable copy, so
- * commands only change a buffer (`buffered-store.ts`), and the store is synced when the log is cut.
+ * A shard's replicated state, in its own store. The Raft log is the durable copy, so
+ * commands only change a buffer (`buffered-store.ts`), and the store is synced when the log is compacted.
  *
  * Invariant: whenever other code runs, reads show exactly the commands up to `appliedIndex`.
  */
-import {
-  type Bitcask,
-  type BitcaskPorts,
-  type BitcaskStats,
-  isBitcaskError,
-  type Snapshot,
-} from "@titan/bitcask";
+
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
+import { waitFor } from "../model/waiting.js";
 import { hasTrait } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
 import { SessionTable } from "./commands/session-table.js";
-import { loadEarlier, toHistoryFile } from "./history/earlier-history.js";
-import { isLoss, lostStore } from "./replica-errors.js";
+import { toHistoryFile } from "./history/earlier-history.js";
+import { type HistoryLoaderDeps, prepareHistory } from "./history/history-loader.js";
+import { installSnapshot, type ReceivedSnapshot } from "./install-snapshot.js";
+import { lostStore } from "./replica-errors.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
-import { ShardDirectory } from "./shard-directory.js";
-import {
-  openShardStore,
-  type ResolvedShardOptions,
-  reencryptStore,
-  storeOptions,
-} from "./shard-options.js";
+import { storeOptions } from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
-import { readSnapshot, takeSnapshot } from "./shard-snapshot.js";
-import { BufferedStore, type StoreReader } from "./state/buffered-store.js";
+import { BufferedStore } from "./state/buffered-store.js";
 import { ChangeHistory } from "./state/change-history.js";
 import { ShardState } from "./state/shard-state.js";
-import { encodeHead, HEAD_KEY, readShardHead } from "./state/system-keys.js";
+import { readShardHead } from "./state/system-keys.js";
+import { openShardStore, type StoreOptions } from "./store/bitcask-store.js";
+import { ShardDirectory } from "./store/shard-directory.js";
+import { takeSnapshot } from "./store/shard-snapshot.js";
+import type { ShardStore, StoreReader, StoreStats, StoreView } from "./store/shard-store.js";
+import { isLoss, isStoreError } from "./store/store-errors.js";
 
-export interface ShardMachineDeps {
-  /** The replica's own directory, which is made if it is missing. */
+export interface ShardMachineDeps extends HistoryLoaderDeps {
+  /** The replica's own directory, created if missing. */
   readonly directory: string;
-  readonly ports: BitcaskPorts;
-  readonly options: ResolvedShardOptions;
-  /** Whether there is no other replica that could take this one's place. @default there is one */
+  /** Whether this is the only replica. @default false */
   readonly isAlone?: () => boolean;
-  /** Set if the store is known to be of no use: the machine then opens without state. */
+  /** Set if the store is known to be unusable: the machine then opens without state. */
   readonly lostBy?: Error | undefined;
-  /** All commands up to here are committed, as the group's log knows. @default 0 */
+  /** The commit index recorded in the group's log. @default 0 */
   readonly committed?: () => number;
-  /** The commands of the log up to an index, the newest first. @default none */
-  readonly commands?: (through: number) => Iterable<Command>;
   /** Syncs a log that does not sync each write, so that a synced store is never ahead of it. */
   readonly syncLog?: () => Promise<void>;
   /** Called with each attempt to write to a full disk. */
@@ -55,8 +46,8 @@ export interface ShardMachineDeps {
 }
 
 interface Opened {
-  /** It lacks what is buffered in `store`. */
-  readonly db: Bitcask;
+  /** Excludes the changes buffered in `store`. */
+  readonly db: ShardStore;
   readonly store: BufferedStore;
   readonly state: ShardState;
   readonly runner: CommandRunner;
@@ -64,16 +55,13 @@ interface Opened {
 
 /** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
 const MAX_WALKED_BYTES = 2048;
-/** The earlier history is loaded after one to two times this, so that shards take turns. */
-const RECALL_MS = 3_000;
-/** How much larger than in memory a history may be in a file. */
-const HISTORY_FILE_OVERHEAD_BYTES = 1024 * 1024;
 
 export class ShardMachine implements OnDiskStateMachine {
   readonly kind = "on-disk";
   readonly history: ChangeHistory;
   readonly #deps: ShardMachineDeps;
   readonly #directory: ShardDirectory;
+  readonly #storeOptions: StoreOptions;
   readonly #sessions = new SessionTable();
   readonly #checksums: ShardChecksums;
   readonly #listeners = new Set<() => void>();
@@ -83,14 +71,15 @@ export class ShardMachine implements OnDiskStateMachine {
   #nowMs = 0;
   #latestChange = 0;
   #failGroup: ((error: unknown) => void) | undefined;
-  #recall: (() => Promise<void>) | undefined;
+  #loadHistory: (() => Promise<void>) | undefined;
   #isClosed = false;
-  #isGivenUp = false;
+  #isStopping = false;
   #loss: KvError | undefined;
 
   constructor(deps: ShardMachineDeps) {
     this.#deps = deps;
     this.#directory = new ShardDirectory(deps.ports.fileSystem, deps.directory);
+    this.#storeOptions = storeOptions(deps.options, deps.ports);
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
     this.#checksums = new ShardChecksums(deps.ports.clock);
   }
@@ -114,21 +103,12 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#loss ?? (this.#isClosed ? notOpen() : undefined);
   }
 
-  /** Figures of the store, buffered keys included; undefined when it is not open, or has failed. */
-  stats(): BitcaskStats | undefined {
-    if (this.#opened === undefined) return undefined;
+  /** Statistics that include buffered keys; undefined if the store is closed or has failed. */
+  stats(): StoreStats | undefined {
     try {
-      const stats = this.#opened.db.stats();
-      const { keys, bytes, indexBytes } = this.#opened.store.growth();
-      const keydirUsedBytes = Math.max(0, stats.keydirUsedBytes + indexBytes);
-      return {
-        ...stats,
-        keys: stats.keys + keys,
-        liveBytes: stats.liveBytes + bytes,
-        keydirUsedBytes,
-      };
+      return this.#opened?.store.addTo(this.#opened.db.stats());
     } catch (error) {
-      if (!isBitcaskError(error)) throw error;
+      if (!isStoreError(error)) throw error;
       return undefined;
     }
   }
@@ -175,26 +155,35 @@ export class ShardMachine implements OnDiskStateMachine {
     return Math.min(earliestExpiryMs, holds.earliestEndMs, this.#sessions.earliestIdleMs);
   }
 
-  /** Records of the shard's own among the keys of the store. */
+  /** The number of internal records in the store. */
   get ownRecords(): number {
     return 1 + this.#sessions.records + (this.#opened?.state.ownRecords ?? 0);
   }
 
-  /** Changes behind `from`, up to what shows in reads. @throws what reading the store throws */
+  /** The applied changes after `from`. @throws storage errors */
   changes(from: number, page: { readonly changes: number; readonly bytes: number }): ShardHistory {
     const { db } = this;
     return this.history.read(from, this.#revision, page, (key) => db.getSync(key));
   }
 
-  /** Adds the changes from before the opening to the history. @returns undefined once done */
-  recallHistory(): Promise<void> | undefined {
-    return this.#recall?.();
+  /** Loads the changes from before the restart. @returns undefined once done */
+  loadWatchHistory(): Promise<void> | undefined {
+    return this.#loadHistory?.();
   }
 
-  /** Calls `listener` after commands or a snapshot. @returns a function that ends the calls */
+  /** Calls `listener` after commands or a snapshot. @returns a function that unsubscribes */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Waits for a change after which `condition` holds, for the timeout, or for cancellation. */
+  waitUntil(condition: () => boolean, timeoutMs: number, signal?: AbortSignal): Promise<unknown> {
+    return waitFor(this.#deps.ports.clock, timeoutMs, signal, (wake) =>
+      this.onChange(() => {
+        if (condition()) wake();
+      }),
+    );
   }
 
   /** The digest as of a checksum command; undefined if this run has not applied it. */
@@ -212,11 +201,11 @@ export class ShardMachine implements OnDiskStateMachine {
       if (!isLoss(error) || this.#isAlone) throw error;
       cause = error;
     }
-    await this.#lose(cause);
+    await this.#markStateLost(cause);
     return this.#deps.committed?.() ?? 0;
   }
 
-  /** Answers at once, unless the buffer has to be written first. */
+  /** Synchronous, unless the buffer has to be written first. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults> {
     const results: Uint8Array[] = [];
     let rest: Promise<void> | undefined;
@@ -228,69 +217,48 @@ export class ShardMachine implements OnDiskStateMachine {
     } catch (error) {
       rest = this.#fail(error);
     }
-    if (rest === undefined) return this.#answer(commands, results);
-    return rest.then(() => this.#answer(commands, results));
+    if (rest === undefined) return this.#finishBatch(commands, results);
+    return rest.then(() => this.#finishBatch(commands, results));
   }
 
   async sync(): Promise<number> {
-    // Without its state the log is all that this replica has, so it must not be cut.
+    // Without its state the log is all that this replica has, so it must not be compacted.
     if (this.#loss !== undefined) return 0;
     const index = this.#appliedIndex;
     const { db, store } = this.#require();
-    this.#beginRecall();
+    this.#startLoadingHistory();
     await this.#deps.syncLog?.();
     await store.write();
     await db.sync();
-    // The log is not cut until the history has been read from it. Only a stop waits for that.
-    if (this.#isGivenUp) await this.recallHistory();
-    return this.#recall === undefined ? index : 0;
+    // Compaction must wait until the history is read from the log. Only shutdown blocks on that.
+    if (this.#isStopping) await this.loadWatchHistory();
+    return this.#loadHistory === undefined ? index : 0;
   }
 
   /** A frozen view with at least the commands applied so far. The caller releases it. */
-  async pin(): Promise<Snapshot> {
+  async pin(): Promise<StoreView> {
     await this.#require().store.write();
     return this.#require().db.snapshot();
   }
 
   async snapshot(): Promise<TakenSnapshot> {
     const { db, store } = this.#require();
-    await this.recallHistory();
+    await this.loadWatchHistory();
     await store.write();
     const { fileSystem } = this.#deps.ports;
     const index = this.#appliedIndex;
     const history = this.history.encode((key) => db.getSync(key), { withReferences: false });
-    const options = storeOptions(this.#deps.options, this.#deps.ports);
-    const deps = { fileSystem, options, directory: this.#directory };
-    return { index, chunks: await takeSnapshot(deps, db, history) };
+    const path = this.#directory.beginCheckpoint();
+    return { index, chunks: await takeSnapshot(fileSystem, path, db, history) };
   }
 
-  async restore(snapshot: {
-    readonly index: number;
-    readonly chunks: AsyncIterable<Uint8Array>;
-  }): Promise<void> {
-    await this.recallHistory();
-    const { number, path } = await this.#directory.begin();
+  async restore(snapshot: ReceivedSnapshot): Promise<void> {
+    await this.loadWatchHistory();
     const old = this.#opened;
     const oldPath = this.#directory.store;
-    let db: Bitcask | undefined;
-    let mayBeCurrent = false;
-    try {
-      const history = await readSnapshot(this.#deps.ports.fileSystem, path, snapshot.chunks);
-      db = await this.#openStore(path);
-      await reencryptStore(db, this.#deps.options.store.encryption);
-      const head = { ...readShardHead(db), index: snapshot.index };
-      await db.batch([{ type: "put", key: HEAD_KEY, value: encodeHead(head) }], { sync: "always" });
-      this.history.load(history);
-      mayBeCurrent = true;
-      await this.#directory.take(number);
-    } catch (error) {
-      await db?.close().catch(() => undefined);
-      // The next opening removes whichever store `current` does not name.
-      if (!mayBeCurrent) await this.#directory.remove(path).catch(() => undefined);
-      throw error;
-    }
+    const db = await installSnapshot(snapshot, this.#directory, this.#storeOptions, this.history);
     this.#checksums.forget();
-    this.#use(db);
+    this.#attach(db);
     this.#loss = undefined;
     old?.store.abandon(notOpen());
     await old?.db.close();
@@ -303,7 +271,7 @@ export class ShardMachine implements OnDiskStateMachine {
    * only once the group is closing, since a running one would take that for a failure.
    */
   giveUpWaiting(): void {
-    this.#isGivenUp = true;
+    this.#isStopping = true;
     this.#opened?.store.giveUpWaiting();
   }
 
@@ -319,7 +287,7 @@ export class ShardMachine implements OnDiskStateMachine {
       let history: Uint8Array;
       try {
         await store.write();
-        await this.recallHistory();
+        await this.loadWatchHistory();
         history = this.history.encode((key) => db.getSync(key), { withReferences: true });
       } finally {
         await db.close();
@@ -328,8 +296,8 @@ export class ShardMachine implements OnDiskStateMachine {
       await this.#directory.saveHistory(toHistoryFile(this.#revision, history));
     } catch (error) {
       this.#deps.onCloseFailed?.(error);
-      // Nothing is lost: the log is cut only behind a `sync`, and without a history watches begin
-      // anew. One shard's disk must not keep the node from ending.
+      // The log is compacted only after `sync`, so no data is lost, and watches can restart. One
+      // shard's disk must not block shutdown.
     } finally {
       this.#opened = undefined;
       for (const listener of this.#listeners) listener();
@@ -339,14 +307,20 @@ export class ShardMachine implements OnDiskStateMachine {
   async #open(): Promise<number> {
     if (!(await this.#directory.open())) {
       const { number, path } = await this.#directory.begin();
-      const db = await this.#openStore(path);
+      const db = await openShardStore(path, this.#storeOptions);
       await this.#directory.take(number);
       await this.#directory.takeHistory(0);
-      return this.#use(db);
+      return this.#attach(db);
     }
-    const db = await this.#openStore(this.#directory.store);
-    await this.#prepareRecall(db);
-    return this.#use(db);
+    const db = await openShardStore(this.#directory.store, this.#storeOptions);
+    this.#loadHistory = await prepareHistory(this.#deps, this.history, db, this.#directory, {
+      onDue: () => this.#startLoadingHistory(),
+      onLoaded: () => {
+        this.#latestChange = this.history.latest;
+        this.#loadHistory = undefined;
+      },
+    });
+    return this.#attach(db);
   }
 
   /**
@@ -384,23 +358,23 @@ export class ShardMachine implements OnDiskStateMachine {
     }
   }
 
-  #answer(commands: readonly Command[], results: readonly Uint8Array[]): ApplyResults {
+  #finishBatch(commands: readonly Command[], results: readonly Uint8Array[]): ApplyResults {
     for (const listener of this.#listeners) listener();
     return results.length === commands.length ? results : commands.map((_, at) => results[at]);
   }
 
-  /** The buffer may hold half of a command now. @throws the error, unless a peer can mend it */
+  /** Discards a partly applied command. @throws the error, unless a peer can repair the state */
   async #fail(error: unknown): Promise<void> {
     this.#opened?.store.abandon(error);
     if (!isLoss(error) || this.#isAlone) throw error;
-    await this.#lose(error);
+    await this.#markStateLost(error);
   }
 
   get #isAlone(): boolean {
     return this.#deps.isAlone?.() ?? false;
   }
 
-  async #lose(cause: unknown): Promise<void> {
+  async #markStateLost(cause: unknown): Promise<void> {
     this.#loss = lostStore(cause);
     this.#checksums.forget();
     const opened = this.#opened;
@@ -408,12 +382,8 @@ export class ShardMachine implements OnDiskStateMachine {
     await opened?.db.close().catch(() => undefined);
   }
 
-  #openStore(path: string): Promise<Bitcask> {
-    return openShardStore(path, this.#deps.options, this.#deps.ports);
-  }
-
-  /** Goes on from what `db` holds. @returns the index of its last command */
-  #use(db: Bitcask): number {
+  /** Resumes from the state in `db`. @returns the index of its last command */
+  #attach(db: ShardStore): number {
     const head = readShardHead(db);
     this.#sessions.load(db);
     const store = new BufferedStore(db, {
@@ -422,7 +392,7 @@ export class ShardMachine implements OnDiskStateMachine {
       onStalled: (error) => this.#deps.onStalled?.(error),
       onFailed: (error) => this.#failGroup?.(error),
     });
-    if (this.#isGivenUp) store.giveUpWaiting();
+    if (this.#isStopping) store.giveUpWaiting();
     const state = new ShardState(store, this.history, head, () => this.#isAlone);
     const runner = new CommandRunner({ db: store, state, sessions: this.#sessions });
     this.#opened = { db, store, state, runner };
@@ -433,33 +403,8 @@ export class ShardMachine implements OnDiskStateMachine {
     return head.index;
   }
 
-  #beginRecall(): void {
-    this.recallHistory()?.catch((error: unknown) => this.#failGroup?.(error));
-  }
-
-  async #prepareRecall(db: Bitcask): Promise<void> {
-    const { options, ports, commands } = this.#deps;
-    const head = readShardHead(db);
-    // The history is indexed by revision.
-    const index = head.index + (head.revisionOffset ?? 0);
-    this.history.reset(index);
-    const most = 2 * options.history.bytes + HISTORY_FILE_OVERHEAD_BYTES;
-    const file = await this.#directory.takeHistory(most);
-    const log = commands?.(head.index) ?? [];
-    const source = { index: head.index, file, view: db.snapshot(), commands: log };
-    const cancel = ports.clock.schedule(RECALL_MS + ports.random.nextInt(RECALL_MS), () => {
-      this.#beginRecall();
-    });
-    const load = async (): Promise<void> => {
-      cancel();
-      const earlier = new ChangeHistory(options.history, options.recentValues);
-      await loadEarlier(earlier, source, ports.clock);
-      this.history.prepend(earlier, index);
-      this.#latestChange = this.history.latest;
-      this.#recall = undefined;
-    };
-    let loading: Promise<void> | undefined;
-    this.#recall = () => (loading ??= load());
+  #startLoadingHistory(): void {
+    this.loadWatchHistory()?.catch((error: unknown) => this.#failGroup?.(error));
   }
 
   #require(): Opened {

@@ -1,16 +1,10 @@
 /** The settings of a shard's replica, and how its store is opened with them. */
 
-import {
-  Bitcask,
-  type BitcaskOptions,
-  type BitcaskPorts,
-  type EncryptionOptions,
-  isBitcaskError,
-} from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
 import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import { type HistoryLimits, RecentValues } from "./state/change-history.js";
 import { EXPIRY_KEY_OVERHEAD_BYTES } from "./state/system-keys.js";
+import type { EngineOptions, EnginePorts, StoreOptions } from "./store/bitcask-store.js";
 
 const MIB = 1024 * 1024;
 
@@ -31,7 +25,7 @@ const DEFAULTS = {
   valueCacheBytes: 0,
   maxOpenFiles: 32,
   /** Further options of the store, such as encryption. */
-  store: {} as BitcaskOptions,
+  store: {} as EngineOptions,
 };
 
 /** Replicas that are given the same `recentValues` share its bound. */
@@ -48,7 +42,7 @@ export function resolveShardOptions(options: ShardOptions = {}): ResolvedShardOp
  */
 const ALWAYS_IMAGED = { minImagedKeys: 0 } as const;
 
-export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts): BitcaskOptions {
+export function storeOptions(options: ResolvedShardOptions, ports: EnginePorts): StoreOptions {
   return {
     sync: "never",
     maxKeyBytes: MAX_KEY_BYTES + KEYSPACE_PREFIX_BYTES + EXPIRY_KEY_OVERHEAD_BYTES,
@@ -62,35 +56,4 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
     ...ALWAYS_IMAGED,
     ports,
   };
-}
-
-/** The caller must hold the lock of the node's data directory. @throws BitcaskError */
-export async function openShardStore(
-  path: string,
-  options: ResolvedShardOptions,
-  ports: BitcaskPorts,
-): Promise<Bitcask> {
-  const open = () => Bitcask.open(path, storeOptions(options, ports));
-  try {
-    return await open();
-  } catch (error) {
-    // The error names a file if the lock's record is damaged. The store cannot tell whose it was,
-    // but below the node's own lock it can only have been this node's.
-    if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
-    await ports.fileSystem.unlink(error.file);
-    return open();
-  }
-}
-
-/**
- * Rewrites the files of a store that are in the clear or under another key.
- * @returns whether none is left; a damaged file cannot be rewritten
- */
-export async function reencryptStore(
-  db: Bitcask,
-  encryption: EncryptionOptions | undefined,
-): Promise<boolean> {
-  const isDone = () => db.stats().files.every((file) => file.encryptionKeyId === encryption?.keyId);
-  if (!isDone()) await db.merge();
-  return isDone();
 }

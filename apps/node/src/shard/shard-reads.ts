@@ -1,14 +1,15 @@
 /** Reads keys and pages from the current state of a shard's replica. */
 
-import { isBitcaskError } from "@titan/bitcask";
 import { fromStoreKey, toStoreKey } from "../model/kv/keyspace.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
-import { isDamage, isLoss, namingKey } from "./replica-errors.js";
+import { isDamage, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
-import { type KeyRange, type StoreReader, storeRange } from "./state/buffered-store.js";
+import { storeRange } from "./state/buffered-store.js";
 import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
+import type { KeyRange, StoreReader } from "./store/shard-store.js";
+import { isLoss, isViewClosed } from "./store/store-errors.js";
 
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
@@ -108,13 +109,11 @@ function keyBehind(db: StoreReader, options: KeyRange, last: Uint8Array | undefi
 }
 
 function toPageError(error: unknown, stoppedAt: () => Uint8Array | undefined): unknown {
-  if (!isBitcaskError(error)) return error;
   if (isLoss(error)) {
     const key = stoppedAt();
     return key === undefined ? error : namingKey(error, key);
   }
-  const isGone = error.code === "BITCASK_SNAPSHOT_GONE" || error.code === "BITCASK_CLOSED";
-  if (!isGone) return error;
+  if (!isViewClosed(error)) return error;
   const message = "the shard's state was replaced while it was read; scan again";
   return new KvError({ code: "OVERLOADED", message }, { cause: error });
 }

@@ -17,23 +17,23 @@ interface UpkeepDeps {
   readonly propose: (command: Uint8Array) => Promise<Uint8Array>;
 }
 
-/** With nothing due, all shards look at the multiples of this, so that an idle node wakes once. */
-const LOOK_MS = 5_000;
-/** A follower looks this much later than a leader, and this often while something is overdue. */
+/** With nothing due, all shards poll at the multiples of this, so that an idle node wakes once. */
+const POLL_MS = 5_000;
+/** A follower polls this much later than a leader, and this often while something is overdue. */
 const SUCCESSION_MS = 200;
 /** A timer that is this late has stood still, as when the machine slept. */
 const STUCK_MS = 1_000;
-/** The least pause after a command that failed. */
+/** The minimum pause after a command that failed. */
 const RETRY_MS = 1_000;
-/** The least time between looks. What falls due within it goes into one command. */
-const LEAST_MS = 20;
+/** The minimum time between polls. What falls due within it goes into one command. */
+const MIN_POLL_MS = 20;
 
 export class ShardUpkeeper {
   readonly #deps: UpkeepDeps;
   #cancel: () => void = () => undefined;
   #isBusy = false;
   #isStopped = false;
-  /** The next look finds whatever is due by this monotonic time. */
+  /** The next poll finds whatever is due by this monotonic time. */
   #coveredMs = Infinity;
 
   constructor(deps: UpkeepDeps) {
@@ -48,7 +48,7 @@ export class ShardUpkeeper {
     if (dueMs === Infinity) return;
     const leftMs = this.#coveredMs - this.#deps.clock.monotonicMs();
     const isStuck = leftMs < -STUCK_MS;
-    if (isStuck || dueMs - this.#deps.now() < leftMs - LEAST_MS) this.#arm();
+    if (isStuck || dueMs - this.#deps.now() < leftMs - MIN_POLL_MS) this.#arm();
   }
 
   stop(): void {
@@ -56,35 +56,35 @@ export class ShardUpkeeper {
     this.#cancel();
   }
 
-  /** @param leastMs the least time until the next look, whatever is due */
-  #arm(leastMs = LEAST_MS): void {
+  /** @param minMs the least time until the next poll, whatever is due */
+  #arm(minMs = MIN_POLL_MS): void {
     this.#cancel();
     if (this.#isStopped) return;
     const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
-    const leftMs = Math.max(leastMs, this.#deps.earliestDueMs() - this.#deps.now());
+    const leftMs = Math.max(minMs, this.#deps.earliestDueMs() - this.#deps.now());
     const nowMs = this.#deps.clock.monotonicMs();
-    // The next multiple of LOOK_MS after `leastMs`, since a timer may fire just before a multiple.
-    const commonMs = LOOK_MS - ((nowMs + leastMs) % LOOK_MS) + leastMs;
+    // The next multiple of POLL_MS after `minMs`, since a timer may fire just before a multiple.
+    const commonMs = POLL_MS - ((nowMs + minMs) % POLL_MS) + minMs;
     const delayMs = Math.min(commonMs, leftMs + patienceMs);
     this.#coveredMs = nowMs + delayMs - patienceMs;
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
-      void this.#look();
+      void this.#poll();
     });
   }
 
   /** Never rejects. */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#isBusy || this.#isStopped) return;
     this.#isBusy = true;
-    let leastMs = LEAST_MS;
+    let minMs = MIN_POLL_MS;
     try {
       while (!this.#isStopped && this.#deps.isLeader() && (await this.#step()));
     } catch {
-      // The lead was lost, or the shard is overloaded. The next look or leader tries again.
-      leastMs = RETRY_MS;
+      // Leadership was lost, or the shard is overloaded. The next poll or leader tries again.
+      minMs = RETRY_MS;
     }
     this.#isBusy = false;
-    this.#arm(leastMs);
+    this.#arm(minMs);
   }
 
   /** @returns whether there may be more to do now */

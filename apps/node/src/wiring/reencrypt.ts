@@ -14,14 +14,10 @@ import { checkKeysInUse, writeKeysInUse } from "../services/encryption/key-file.
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import type { NodeDirectory } from "../services/join/node-identity.js";
-import { isLoss } from "../shard/replica-errors.js";
-import { removeTree, ShardDirectory } from "../shard/shard-directory.js";
-import {
-  openShardStore,
-  reencryptStore,
-  resolveShardOptions,
-  type ShardOptions,
-} from "../shard/shard-options.js";
+import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
+import { openShardStore } from "../shard/store/bitcask-store.js";
+import { removeTree, ShardDirectory } from "../shard/store/shard-directory.js";
+import { isLoss } from "../shard/store/store-errors.js";
 import { type OpenLogDeps, openLog } from "./open-log.js";
 
 interface Job extends OpenLogDeps {
@@ -137,8 +133,8 @@ async function rewriteShard(job: Job, path: string): Promise<boolean> {
   try {
     if (!(await shard.open())) return true;
     const options = resolveShardOptions(job.shard);
-    await using db = await openShardStore(shard.store, options, job.ports);
-    return await reencryptStore(db, options.store.encryption);
+    const db = await openShardStore(shard.store, storeOptions(options, job.ports));
+    return await db.reencrypt().finally(() => db.close());
   } catch (error) {
     if (isLoss(error)) return false;
     throw error;

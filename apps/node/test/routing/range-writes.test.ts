@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { LINEARIZABLE } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-requests.js";
+import { LINEARIZABLE, type WriteCall } from "../../src/routing/replication.js";
 import { openMachineRouter } from "../support/machine-router.js";
 
 const NOTHING = new Uint8Array(0);
@@ -24,7 +23,7 @@ async function fill(prefix: string, count: number, { bytes = 1, ttlMs = 0 } = {}
 
 async function take(prefix: string, limit: number, call = rig.call, holdMs = 0) {
   const request = { ...under(prefix), reverse: false, limit, holdMs };
-  return (await rig.router.ranges.take(request, call)).map(({ key }) => String(Buffer.from(key)));
+  return (await rig.router.take(request, call)).map(({ key }) => String(Buffer.from(key)));
 }
 
 /** A write of a new session. Its plan is recorded by shard `sequence % 4`. */
@@ -47,7 +46,7 @@ describe("within one hash tag", () => {
     const then = ["{q}a", "{q}b"].map((key) => ({ type: "get" as const, key: Buffer.from(key) }));
     await router.txn({ compares: [], then, otherwise: [] }, call);
     await take("{q}", 2);
-    const step = await router.ranges.deleteRange({ ...under("{q}"), cursor: NOTHING }, call);
+    const step = await router.deleteRange({ ...under("{q}"), cursor: NOTHING }, call);
     expect(step).toEqual({ deleted: 3, cursor: NOTHING });
     const asked = ["scan", "propose", "propose", "propose"];
     expect(controls.asked).toEqual(asked.map((what) => `${what} ${shardOf("{q}")}`));
@@ -157,7 +156,7 @@ test.each(["q", "{q}"])(
 test("a range deletion that fails on one shard says that others may have deleted", async () => {
   await fill("q", 30);
   rig.controls.failing = 2;
-  const step = rig.router.ranges.deleteRange({ ...under("q"), cursor: NOTHING }, rig.call);
+  const step = rig.router.deleteRange({ ...under("q"), cursor: NOTHING }, rig.call);
   await expect(step).rejects.toMatchObject({ code: "OVERLOADED", outcome: "unknown" });
 });
 
@@ -169,7 +168,7 @@ test("with older nodes the new calls are refused, and a compare-and-set goes by 
   const write = { key: Buffer.from(name), ttlMs: 50, keepTtl: true };
   for (const make of [
     () => take("q", 1),
-    () => router.ranges.deleteRange({ ...under("q"), cursor: NOTHING }, call),
+    () => router.deleteRange({ ...under("q"), cursor: NOTHING }, call),
     () => router.expire(write, call),
     () => router.increment({ ...write, delta: 1 }, call),
   ]) {
@@ -181,5 +180,5 @@ test("with older nodes the new calls are refused, and a compare-and-set goes by 
   controls.commonLevel = 2;
   clock.advance(3_000);
   const request = { ...under("q"), reverse: false, limit: 1, holdMs: 0 };
-  expect(await router.ranges.take(request, call)).toMatchObject([{ expiresAtMs: 50 }]);
+  expect(await router.take(request, call)).toMatchObject([{ expiresAtMs: 50 }]);
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { LINEARIZABLE, type ReadLevel, type Router } from "../../src/routing/router.js";
+import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
+import type { Router } from "../../src/routing/router.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 

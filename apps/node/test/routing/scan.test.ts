@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ScanRequest } from "../../src/model/kv/requests.js";
 import type { MergedPage } from "../../src/routing/merged-scan.js";
-import { LINEARIZABLE, type Router } from "../../src/routing/router.js";
+import { LINEARIZABLE } from "../../src/routing/replication.js";
+import type { Router } from "../../src/routing/router.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 
 const LIMITS = { timeoutMs: 5_000 };

@@ -2,7 +2,7 @@ import { isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/model/logger.js";
 import { StoreFailure } from "../../src/services/cluster/store-failure.js";
-import { removeShardDirectory, ShardDirectory } from "../../src/shard/shard-directory.js";
+import { removeShardDirectory, ShardDirectory } from "../../src/shard/store/shard-directory.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 async function filled(count: number, prefix: string): Promise<MachineBench> {

@@ -3,8 +3,8 @@
 import { SeededRandom } from "@titan/bitcask/testing";
 import { KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import type { WriteCall } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";

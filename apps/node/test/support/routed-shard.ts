@@ -3,8 +3,8 @@
 import { SeededRandom } from "@titan/bitcask/testing";
 import type { KvLimits } from "../../src/model/kv/limits.js";
 import type { Entry } from "../../src/model/kv/requests.js";
-import { LINEARIZABLE, Router } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-requests.js";
+import { LINEARIZABLE, type WriteCall } from "../../src/routing/replication.js";
+import { Router } from "../../src/routing/router.js";
 import { FakeCluster } from "./fake-cluster.js";
 import { SMALL_LIMITS } from "./kv-limits.js";
 import { ShardWorld, type ShardWorldOptions } from "./shard-world.js";

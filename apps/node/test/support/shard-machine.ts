@@ -44,7 +44,7 @@ export class MachineBench {
   ): Promise<MachineBench> {
     const bench = new MachineBench(fileSystem, options, log);
     bench.index = await bench.machine.open();
-    await bench.machine.recallHistory();
+    await bench.machine.loadWatchHistory();
     return bench;
   }
 

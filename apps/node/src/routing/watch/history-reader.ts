@@ -11,7 +11,7 @@ import type { Tried } from "../shard-routes.js";
 /** What a call takes beside its wait. */
 const CALL_MS = 2_000;
 const FIRST_PAUSE_MS = 20;
-const LONGEST_PAUSE_MS = 500;
+const MAX_PAUSE_MS = 500;
 
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
@@ -109,6 +109,6 @@ export class HistoryReader {
 
   #pause(round: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
-    return waitFor(clock, backoffMs(random, round, FIRST_PAUSE_MS, LONGEST_PAUSE_MS), signal);
+    return waitFor(clock, backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS), signal);
   }
 }

@@ -44,9 +44,9 @@ export interface WatchDeps {
 }
 
 const DEFAULT_PROGRESS_MS = 10_000;
-const LEAST_PROGRESS_MS = 100;
+const MIN_PROGRESS_MS = 100;
 /** After this time, a watch with known positions begins without the shards that are silent. */
-const LONGEST_BEGIN_MS = 2_000;
+const MAX_BEGIN_MS = 2_000;
 
 export class ShardWatch {
   readonly #deps: WatchDeps;
@@ -63,7 +63,7 @@ export class ShardWatch {
     const span = toKeySpan(request);
     const { from, keyspace, keysOnly = false, progressIntervalMs: asked } = request;
     this.#deps = deps;
-    this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(LEAST_PROGRESS_MS, asked);
+    this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(MIN_PROGRESS_MS, asked);
     const each = {
       reader: deps.reader,
       feeds: deps.feeds,
@@ -103,7 +103,7 @@ export class ShardWatch {
 
   async *#merge(signal: AbortSignal): Watch {
     const { clock } = this.#deps;
-    const beginsBy = clock.monotonicMs() + LONGEST_BEGIN_MS;
+    const beginsBy = clock.monotonicMs() + MAX_BEGIN_MS;
     // The first progress says that the watch has begun, and comes before any change.
     let progressAtMs: number | undefined;
     while (!signal.aborted) {
@@ -165,5 +165,5 @@ export class ShardWatch {
 
 /** When to look again whether a watch begins: as long as it has not, its followers wake it. */
 function nextBeginMs(nowMs: number, beginsBy: number): number {
-  return nowMs < beginsBy ? beginsBy : nowMs + LONGEST_BEGIN_MS;
+  return nowMs < beginsBy ? beginsBy : nowMs + MAX_BEGIN_MS;
 }

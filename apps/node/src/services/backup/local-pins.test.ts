@@ -1,7 +1,7 @@
-import type { Snapshot } from "@titan/bitcask";
 import type { Clock } from "@titan/platform";
 import { expect, test } from "vitest";
 import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { StoreView } from "../../shard/store/shard-store.js";
 import { LocalPins } from "./local-pins.js";
 
 test("snapshots are bounded, and released when their shard is done or their lease ends", async () => {
@@ -16,7 +16,7 @@ test("snapshots are bounded, and released when their shard is done or their leas
     pin: async () => {
       const view = { isOpen: true, getSync: () => {}, release: () => void (view.isOpen = false) };
       views.push(view);
-      return { view: view as unknown as Snapshot, nowMs: 0 };
+      return { view: view as unknown as StoreView, nowMs: 0 };
     },
   });
   const clock = { schedule, wallMs: () => 0 } as unknown as Clock;

@@ -1,5 +1,5 @@
 /** The snapshots that this node holds for running backups. */
-import type { Snapshot } from "@titan/bitcask";
+
 import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
@@ -11,6 +11,7 @@ import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
+import type { StoreView } from "../../shard/store/shard-store.js";
 
 interface LocalPinsDeps {
   readonly self: number;
@@ -20,7 +21,7 @@ interface LocalPinsDeps {
 
 interface Pinned {
   readonly pin: ShardPin;
-  readonly view: Snapshot;
+  readonly view: StoreView;
   /** The shard's clock when it was pinned. */
   readonly nowMs: number;
   /** The time of the last command, which decides what has expired. */

@@ -1,13 +1,11 @@
 /** A failed write or sync ends the node, and so does a disk error in the meta group. */
-import { isBitcaskError } from "@titan/bitcask";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
+import { isFatalWrite } from "../../shard/store/store-errors.js";
 
 type Admission = { stop(refusal: KvError): void };
 type HealthState = { set(state: "not-serving"): void };
-
-const POISONED: ReadonlySet<string> = new Set(["BITCASK_WRITE_FAILED", "BITCASK_SYNC_FAILED"]);
 
 export class StoreFailure {
   /** Resolves when the disk has failed. Never rejects. */
@@ -52,7 +50,7 @@ export class StoreFailure {
   /** Fails the node if `error` goes back to a failed write or sync of a store. */
   failBy(error: unknown): void {
     for (let cause = error; cause instanceof Error; cause = cause.cause) {
-      if (isBitcaskError(cause) && POISONED.has(cause.code)) {
+      if (isFatalWrite(cause)) {
         this.fail(error);
         return;
       }

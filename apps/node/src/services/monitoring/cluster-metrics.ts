@@ -1,8 +1,9 @@
 /** Metrics that are read from a node's replicas and its view of the cluster. No peer is asked. */
-import type { BitcaskStats } from "@titan/bitcask";
+
 import type { Registry } from "prom-client";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
 import { Sampler } from "./sampler.js";
 
@@ -142,8 +143,8 @@ function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
   each("titan_keyspace_quota_keys", "The key quota.", (one) => one.maxKeys || undefined);
 }
 
-type Stores = readonly (readonly [replica: object, stats: BitcaskStats | undefined])[];
-type StoreFigure = (stats: BitcaskStats) => number;
+type Stores = readonly (readonly [replica: object, stats: StoreStats | undefined])[];
+type StoreFigure = (stats: StoreStats) => number;
 
 function declareStores(add: Sampler<Stores>): void {
   const sum = (name: string, help: string, read: StoreFigure) =>

@@ -11,8 +11,8 @@ import type {
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
+import type { WriteCall } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
-import type { WriteCall } from "../../routing/shard-requests.js";
 import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
@@ -159,7 +159,7 @@ export class KvCalls implements KvCallTable {
     serve: async (request, limits) => {
       const { range, reverse, limit, holdMs } = request;
       const take = { ...toBounds(range), reverse, limit, holdMs };
-      const taken = await this.#router.ranges.take(take, this.#call(request, limits));
+      const taken = await this.#router.take(take, this.#call(request, limits));
       return { entries: taken.map((one) => fromEntry(one.key, one, this.#later(one.nowMs))) };
     },
   };
@@ -169,7 +169,7 @@ export class KvCalls implements KvCallTable {
     weigh: bytesOfRange,
     serve: ({ range, cursor, keyspace }, limits) => {
       const call = this.#call({ keyspace, writeId: undefined }, limits);
-      return this.#router.ranges.deleteRange({ ...toBounds(range), cursor }, call);
+      return this.#router.deleteRange({ ...toBounds(range), cursor }, call);
     },
   };
 

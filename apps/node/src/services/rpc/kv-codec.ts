@@ -31,7 +31,8 @@ import type {
   TxnStepResult,
   WriteOperation,
 } from "../../model/kv/requests.js";
-import { LINEARIZABLE, type ReadLevel, type Router } from "../../routing/router.js";
+import { LINEARIZABLE, type ReadLevel } from "../../routing/replication.js";
+import type { Router } from "../../routing/router.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 
 const NOTHING = new Uint8Array(0);

@@ -12,14 +12,21 @@ import {
   readHead,
   type ShardAnswer,
 } from "./command-codec.js";
-import { type ShardParts, type StoreCommand, toRefusal, type WriteId } from "./definition.js";
+import {
+  type PhasedCommand,
+  type ShardParts,
+  type StoreCommand,
+  toRefusal,
+  type WriteId,
+} from "./definition.js";
 import { readStoreKey } from "./fields.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
-import { RANGE_COMMANDS, repeatTake, TAKE } from "./range-commands.js";
+import { RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
 const STORE_COMMANDS = { ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };
+const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];
 
 export class CommandRunner {
   readonly #shard: ShardParts;
@@ -61,27 +68,25 @@ export class CommandRunner {
 
   /** Applies a write with an id the first time, and repeats its answer afterwards. */
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
-    const verdict = this.#sessions.judge(this.#state, writeId);
-    if (verdict.kind === "again") {
-      return kind === TAKE.kind ? this.#takeAgain(writeId, verdict.answer, reader) : verdict.answer;
-    }
+    const verdict = this.#sessions.check(this.#state, writeId);
+    if (verdict.kind === "again") return this.#resume(writeId, kind, verdict.answer, reader);
     if (verdict.kind === "refused") return encodeResult(verdict.refusal);
     const answer = this.#apply(kind, reader);
     this.#sessions.keep(this.#state, writeId, answer);
     return answer;
   }
 
-  /** The phases of a take share one write id, so a known id may still have work to do. */
-  #takeAgain(writeId: WriteId, kept: Uint8Array, reader: ByteReader): Uint8Array {
+  /** Repeats the recorded result, unless the command is a later phase of the same write. */
+  #resume(writeId: WriteId, kind: number, recorded: Uint8Array, reader: ByteReader): Uint8Array {
+    const command = PHASED_COMMANDS.find((phased) => phased.kind === kind);
+    if (command === undefined) return recorded;
     try {
-      const before = decodeResult(kept);
-      if (before.type !== "take") return kept;
-      const command = TAKE.readBody(reader);
-      reader.expectEnd();
-      const repeated = repeatTake(before, command);
-      if (repeated !== undefined) return encodeResult(repeated);
-      const answer = encodeResult(TAKE.apply(this.#shard, { ...command, plan: before.plan }));
-      // A refusal is thrown before this, so it never replaces the plan.
+      const before = decodeResult(recorded);
+      if (before.type !== command.type) return recorded;
+      const next = command.resume(before, readBody(reader, kind));
+      if ("repeat" in next) return encodeResult(next.repeat);
+      const answer = encodeResult(command.apply(this.#shard, next.run));
+      // A refusal is thrown before this, so it never replaces the earlier phase's result.
       this.#sessions.keep(this.#state, writeId, answer);
       return answer;
     } catch (error) {

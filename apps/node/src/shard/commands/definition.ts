@@ -1,13 +1,14 @@
 /** What has to be said about a kind of command in a shard's log, and what all commands share. */
+
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { SYSTEM_KEYSPACE, toMapKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../../model/kv/kv-error.js";
 import type { KvLimits } from "../../model/kv/limits.js";
 import type { TxnOperation } from "../../model/kv/requests.js";
 import type { FeatureLevel } from "../../model/map/feature-level.js";
-import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
 import type { Usage } from "../state/shard-usage.js";
+import type { StoreReader } from "../store/shard-store.js";
 import type { SessionTable } from "./session-table.js";
 
 /**
@@ -54,6 +55,13 @@ export interface StoreCommand<Body, Result> extends CommandDefinition<Body, Resu
   apply(shard: ShardParts, body: Body): Result;
 }
 
+/** A command whose phases share one write id, so that a known id may still have work to do. */
+export interface PhasedCommand<Body, Result> extends StoreCommand<Body, Result> {
+  readonly type: string;
+  /** Given the result recorded for the write id, returns what to repeat or the phase to run. */
+  resume(recorded: Result, body: Body): { readonly repeat: Result } | { readonly run: Body };
+}
+
 export type BodyIn<Table> = {
   [Type in keyof Table]: Table[Type] extends { readBody(reader: never): infer Body } ? Body : never;
 }[keyof Table];
@@ -90,7 +98,10 @@ export interface WriteId {
   readonly acknowledgedBelow: number;
 }
 
-/** A refusal that all replicas come to alike: the command changed nothing. */
+/**
+ * A deterministic refusal: the command changed nothing. Sessions store it and audits compare it, so
+ * the message of any error thrown while decoding or applying a command is part of the format.
+ */
 export interface ShardRefusal {
   readonly type: "refused";
   readonly code: KvErrorCode;

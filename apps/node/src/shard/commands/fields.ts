@@ -25,7 +25,7 @@ const BY_PRESENCE = 3;
 const BY_JSON = 4;
 const OPERATORS: readonly CompareOperator[] = ["equal", "not-equal", "less", "greater"];
 /** A step has at least a tag and a length. */
-const LEAST_STEP_BYTES = 2;
+const MIN_STEP_BYTES = 2;
 
 export function writeExpectation(writer: ByteWriter, expected: Expectation): void {
   switch (expected.type) {
@@ -98,7 +98,7 @@ export function readCompare(reader: ByteReader): Compare {
 }
 
 export function readSteps(reader: ByteReader): TxnOperation[] {
-  return readList(reader, LEAST_STEP_BYTES, readStep);
+  return readList(reader, MIN_STEP_BYTES, readStep);
 }
 
 function readStep(reader: ByteReader): TxnOperation {

@@ -10,10 +10,15 @@ import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";
 import type { Removal } from "../state/removal-journal.js";
 import type { ShardState } from "../state/shard-state.js";
-import { checkUserKeyspace, type ShardParts, type StoreCommand } from "./definition.js";
+import {
+  checkUserKeyspace,
+  type PhasedCommand,
+  type ShardParts,
+  type StoreCommand,
+} from "./definition.js";
 import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
 
-/** The phases of a take, in order; see `routing/range-writes.ts`. */
+/** The phases of a take, in order; see `routing/take.ts`. */
 const TAKE_PHASES = ["plan", "share", "whole"] as const;
 
 /** What one shard is to give to a take over several. */
@@ -51,9 +56,10 @@ export interface TakeResult extends TakeStage {
 }
 
 const NOTHING = new Uint8Array(0);
-const LEAST_SHARE_BYTES = 3;
+const MIN_SHARE_BYTES = 3;
 
-export const TAKE: StoreCommand<ShardTake, TakeResult> = {
+export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
+  type: "take",
   kind: 8,
   freesSpace: false,
   walksKeys: true,
@@ -74,6 +80,10 @@ export const TAKE: StoreCommand<ShardTake, TakeResult> = {
     ...readStage(reader),
   }),
   apply: take,
+  resume(recorded, body) {
+    const repeat = repeatTake(recorded, body);
+    return repeat === undefined ? { run: { ...body, plan: recorded.plan } } : { repeat };
+  },
   writeResult(writer, result) {
     writeStage(writer, result);
     writer.varint(result.nowMs);
@@ -168,7 +178,7 @@ function take({ state }: ShardParts, command: ShardTake): TakeResult {
  * phase only while it has taken nothing, so each phase gives the same entries whenever it is asked.
  * @returns undefined when the command has to run
  */
-export function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult | undefined {
+function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult | undefined {
   const ahead = TAKE_PHASES.indexOf(phase) - TAKE_PHASES.indexOf(before.phase);
   if (ahead < 0) return { ...before, phase, entries: [], isUnfinished: false, isRepeated: true };
   if (before.entries.length === 0 && (ahead > 0 || before.isUnfinished)) return undefined;
@@ -225,7 +235,7 @@ function writeStage(writer: ByteWriter, { phase, plan }: TakeStage): void {
 function readStage(reader: ByteReader): TakeStage {
   const phase = TAKE_PHASES[reader.u8()];
   if (phase === undefined) throw new MalformedBytes("an unknown phase of a take");
-  const plan = readList(reader, LEAST_SHARE_BYTES, () => ({
+  const plan = readList(reader, MIN_SHARE_BYTES, () => ({
     shard: reader.varint(),
     limit: reader.varint(),
     maxBytes: reader.varint(),

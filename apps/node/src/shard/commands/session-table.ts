@@ -12,7 +12,6 @@
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
   ANSWER_PREFIX,
@@ -22,6 +21,7 @@ import {
   sessionIdOf,
   sessionKey,
 } from "../state/system-keys.js";
+import type { StoreReader } from "../store/shard-store.js";
 import { refusal, type ShardRefusal, type WriteId } from "./definition.js";
 import { isTakeResult } from "./range-commands.js";
 
@@ -134,7 +134,7 @@ export class SessionTable {
   }
 
   /** Judges a write; a fresh one is to be followed by {@link SessionTable.keep}. */
-  judge(state: ShardState, writeId: WriteId): Verdict {
+  check(state: ShardState, writeId: WriteId): Verdict {
     const { sequence, acknowledgedBelow } = writeId;
     if (sequence < 1 || acknowledgedBelow > sequence) {
       const message = "write_id: sequence must be at least 1 and at least acknowledged_below";

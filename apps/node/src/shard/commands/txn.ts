@@ -40,7 +40,7 @@ interface Change {
 
 /** Bytes that an entry takes in an answer beside its value; an upper bound. */
 const RESULT_OVERHEAD_BYTES = 48;
-const LEAST_COMPARE_BYTES = 4;
+const MIN_COMPARE_BYTES = 4;
 
 /** A transaction is refused if the values that it reads have more than `responseBytes` together. */
 export const TXN: KeyWrite<
@@ -73,7 +73,7 @@ export const TXN: KeyWrite<
     type: "txn",
     keyspace: readKeyspace(reader),
     responseBytes: reader.varint(),
-    compares: readList(reader, LEAST_COMPARE_BYTES, readCompare),
+    compares: readList(reader, MIN_COMPARE_BYTES, readCompare),
     then: readSteps(reader),
     otherwise: readSteps(reader),
   }),

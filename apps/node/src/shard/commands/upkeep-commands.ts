@@ -4,9 +4,9 @@ import { keyspacePrefix } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { Revision } from "../../model/kv/requests.js";
-import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
+import type { StoreReader } from "../store/shard-store.js";
 import { type BodyIn, checkUserKeyspace, type StoreCommand } from "./definition.js";
 import { readKeyspace, readRevision } from "./fields.js";
 

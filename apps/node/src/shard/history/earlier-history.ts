@@ -3,7 +3,7 @@
  * the log. Only watches that resume need them, so a start does not wait for them. They are loaded
  * when they are first asked for, or a little later.
  */
-import type { Snapshot } from "@titan/bitcask";
+
 import { type Clock, MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
@@ -17,13 +17,14 @@ import type { ChangeHistory, ChangeKind, Lookup } from "../state/change-history.
 import { removalsAt } from "../state/removal-journal.js";
 import { encodeStoredRecord, liveEntry, revisionOf } from "../state/stored-record.js";
 import { readShardHead } from "../state/system-keys.js";
+import type { StoreView } from "../store/shard-store.js";
 
 const INDEX_BYTES = 8;
 
 interface EarlierSource {
   /** The index at which the store was opened. */
   readonly index: number;
-  readonly view: Snapshot;
+  readonly view: StoreView;
   /** The result of {@link toHistoryFile}, if there was a clean stop. */
   readonly file: Uint8Array | undefined;
   /** The commands up to the index, the newest first. */
@@ -75,7 +76,7 @@ function loadFile(history: ChangeHistory, index: number, file: Uint8Array): bool
 }
 
 /** A replay is bounded, since the watches that ran at the crash are not far behind. */
-const MOST = { commands: 4_096, bytes: 4 * 1024 * 1024 } as const;
+const MAX_REPLAY = { commands: 4_096, bytes: 4 * 1024 * 1024 } as const;
 const COMMANDS_AT_ONCE = 64;
 
 interface Change {
@@ -127,7 +128,7 @@ async function latestOf(
     for (const command of noteEnd()) {
       bytes += command.data.length;
       latest.push(command);
-      if (latest.length >= MOST.commands || bytes >= MOST.bytes) break;
+      if (latest.length >= MAX_REPLAY.commands || bytes >= MAX_REPLAY.bytes) break;
       if (latest.length % COMMANDS_AT_ONCE === 0) await sleep(clock, 0);
     }
   } catch {

@@ -9,11 +9,17 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 
-import type { BatchOperation, Bitcask, ScanOptions, Snapshot } from "@titan/bitcask";
 import { ChurnMap, type Clock } from "@titan/platform";
 import { MAX_KEYSPACE_NUMBER, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
-import { isRetryableWrite } from "../replica-errors.js";
 import type { ShardRange } from "../shard-replica.js";
+import type {
+  KeyRange,
+  ShardStore,
+  StoreChange,
+  StoreReader,
+  StoreStats,
+} from "../store/shard-store.js";
+import { isRetryableWrite } from "../store/store-errors.js";
 import { ShardUsage } from "./shard-usage.js";
 import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 
@@ -27,19 +33,7 @@ const RECORD_OVERHEAD_BYTES = 32;
 const MAX_WALK_COST = 32_768;
 const SEEK_COST = 64;
 
-export interface KeyRange {
-  readonly gt?: Uint8Array | undefined;
-  readonly gte?: Uint8Array | undefined;
-  readonly lt?: Uint8Array | undefined;
-  readonly prefix?: Uint8Array;
-  readonly reverse?: boolean;
-}
-
-export type StoreReader = Pick<BufferedStore, "getSync" | "has" | "keysSync" | "entriesSync">;
-
-type Change =
-  | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
-  | { readonly type: "delete"; readonly key: Uint8Array; readonly value?: undefined };
+type BackingStore = StoreReader & Pick<ShardStore, "batch" | "snapshot">;
 
 interface BufferedStoreDeps {
   readonly clock: Pick<Clock, "schedule">;
@@ -50,12 +44,12 @@ interface BufferedStoreDeps {
   readonly onFailed: (error: unknown) => void;
 }
 
-export class BufferedStore {
+export class BufferedStore implements StoreReader {
   readonly usage: ShardUsage = new ShardUsage(this);
-  readonly #db: Bitcask;
+  readonly #db: BackingStore;
   readonly #deps: BufferedStoreDeps;
   /** The last change of each key, by the key's name. */
-  readonly #buffer = new ChurnMap<string, Change>();
+  readonly #buffer = new ChurnMap<string, StoreChange>();
   #bytes = 0;
   #walkCost = 0;
   /** The head that goes with the buffer; undefined when the store is up to date. */
@@ -66,7 +60,7 @@ export class BufferedStore {
   #isGivenUp = false;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(db: Bitcask, deps: BufferedStoreDeps) {
+  constructor(db: BackingStore, deps: BufferedStoreDeps) {
     this.#db = db;
     this.#deps = deps;
   }
@@ -110,20 +104,19 @@ export class BufferedStore {
     );
   }
 
-  /** What the buffer adds to the store's figures. Only new keys count towards the bytes. */
-  growth(): Readonly<Record<"keys" | "bytes" | "indexBytes", number>> {
-    let keys = this.#head === undefined || this.#db.has(HEAD_KEY) ? 0 : 1;
-    let bytes = 0;
-    let indexBytes = 0;
+  /** Adds the buffer to the store's statistics. Only new keys count towards the bytes. */
+  addTo(stats: StoreStats): StoreStats {
+    let { keys, liveBytes, indexBytes } = stats;
+    if (this.#head !== undefined && !this.#db.has(HEAD_KEY)) keys += 1;
     for (const { key, value } of this.#buffer.values()) {
       const isStored = this.#db.has(key);
       if (isStored === (value !== undefined)) continue;
       const change = isStored ? -1 : 1;
       keys += change;
       indexBytes += change * indexBytesOf(key);
-      if (value !== undefined) bytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
+      if (value !== undefined) liveBytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
     }
-    return { keys, bytes, indexBytes };
+    return { ...stats, keys, liveBytes, indexBytes: Math.max(0, indexBytes) };
   }
 
   /** Buffers a value or a removal. Neither key nor value may change any more. */
@@ -132,7 +125,8 @@ export class BufferedStore {
     // A view would keep a whole network frame, or a large read of the log, alive.
     const key = given.buffer.byteLength > Buffer.poolSize ? Buffer.from(given) : given;
     this.usage.noteWrite(key, value);
-    const change: Change = value === null ? { type: "delete", key } : { type: "put", key, value };
+    const change: StoreChange =
+      value === null ? { type: "delete", key } : { type: "put", key, value };
     this.#buffer.set(toMapKey(key), change);
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }
@@ -179,11 +173,11 @@ export class BufferedStore {
   }
 
   async #write(): Promise<void> {
-    this.#assertSound();
+    this.#throwIfFailed();
     if (this.#head === undefined) return;
     const operations = this.#buffer.values();
     operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
-    while (!(await this.#tryBatch(operations))) this.#assertSound();
+    while (!(await this.#tryBatch(operations))) this.#throwIfFailed();
     this.#buffer.clear();
     this.#bytes = 0;
     this.#walkCost = 0;
@@ -191,7 +185,7 @@ export class BufferedStore {
   }
 
   /** @returns false, after a pause, if the disk had no room */
-  async #tryBatch(operations: readonly BatchOperation[]): Promise<boolean> {
+  async #tryBatch(operations: readonly StoreChange[]): Promise<boolean> {
     try {
       await this.#db.batch(operations);
       return true;
@@ -222,22 +216,22 @@ export class BufferedStore {
     this.#cancelTimer = undefined;
   }
 
-  #assertSound(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  #buffered(key: Uint8Array): Change | undefined {
-    this.#assertSound();
+  #buffered(key: Uint8Array): StoreChange | undefined {
+    this.#throwIfFailed();
     return this.#buffer.size === 0 ? undefined : this.#buffer.get(toMapKey(key));
   }
 
   /** Scans the store between the buffered keys, so a value that they replace is never read. */
   *#walk<Row>(
     range: KeyRange,
-    scan: (view: Bitcask | Snapshot, part: ScanOptions) => Iterable<Row>,
+    scan: (view: StoreReader, part: KeyRange) => Iterable<Row>,
     toRow: (key: Uint8Array, value: Uint8Array) => Row,
   ): Generator<Row, void, undefined> {
-    this.#assertSound();
+    this.#throwIfFailed();
     const names = namesIn(range, this.#buffer.keys());
     if (this.#walkCost < MAX_WALK_COST && this.#writing === undefined) {
       this.#walkCost += this.#buffer.size + names.length * SEEK_COST;
@@ -264,7 +258,7 @@ export class BufferedStore {
   }
 }
 
-/** About what a key adds to the store's `keydirUsedBytes`. */
+/** About what a key adds to the store's `indexBytes`. */
 function indexBytesOf({ length }: Uint8Array): number {
   return 64 + (length > 16 ? length - 4 : 0);
 }

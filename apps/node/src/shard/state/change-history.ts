@@ -68,7 +68,7 @@ const VERSION_WITH_REFERENCES = 3;
 const MARK_EVERY = 32;
 /** A full history has about this many segments. */
 const SEGMENTS = 16;
-const LEAST_SEGMENT_BYTES = 256;
+const MIN_SEGMENT_BYTES = 256;
 
 export class ChangeHistory {
   readonly #limits: HistoryLimits;
@@ -85,7 +85,7 @@ export class ChangeHistory {
   constructor(limits: HistoryLimits, recent = new RecentValues()) {
     this.#limits = limits;
     this.#recent = recent;
-    this.#segmentBytes = Math.max(LEAST_SEGMENT_BYTES, Math.ceil(limits.bytes / SEGMENTS));
+    this.#segmentBytes = Math.max(MIN_SEGMENT_BYTES, Math.ceil(limits.bytes / SEGMENTS));
     this.#segmentChanges = Math.max(1, Math.ceil(limits.changes / SEGMENTS));
   }
 
@@ -292,7 +292,7 @@ export class ChangeHistory {
 
   /** The segments of a shard with few changes are small. */
   #nextSegmentBytes(): number {
-    return Math.min(this.#segmentBytes, Math.max(LEAST_SEGMENT_BYTES, this.#bytes));
+    return Math.min(this.#segmentBytes, Math.max(MIN_SEGMENT_BYTES, this.#bytes));
   }
 
   #dropOldest(): void {

@@ -10,7 +10,8 @@ import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { ShardRange } from "../shard-replica.js";
-import { type StoreReader, storeRange } from "./buffered-store.js";
+import type { StoreReader } from "../store/shard-store.js";
+import { storeRange } from "./buffered-store.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
 
 /** Most holds of one shard, which bounds their memory. */

@@ -8,7 +8,7 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
-import type { StoreReader } from "./buffered-store.js";
+import type { StoreReader } from "../store/shard-store.js";
 import type { Lookup } from "./change-history.js";
 import { REMOVALS_PREFIX, type RecordWriter, removalsKey } from "./system-keys.js";
 

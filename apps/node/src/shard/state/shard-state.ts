@@ -1,8 +1,10 @@
 /** A shard's state as its commands see it. Everything here is a function of the commands so far. */
 
 import { type Entry, type Revision, toRevision } from "../../model/kv/requests.js";
-import { isDamage, isLoss, namingKey } from "../replica-errors.js";
-import type { BufferedStore, StoreReader } from "./buffered-store.js";
+import { isDamage, namingKey } from "../replica-errors.js";
+import type { StoreReader } from "../store/shard-store.js";
+import { isLoss } from "../store/store-errors.js";
+import type { BufferedStore } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
 import { HoldTable } from "./hold-table.js";
 import { RemovalJournal } from "./removal-journal.js";

@@ -4,8 +4,8 @@
  * exist, and every write to a key that it has passed adjusts the count.
  */
 
-import { isBitcaskError } from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES, keyspaceOf, keyspacePrefix } from "../../model/kv/keyspace.js";
+import { isStoreError } from "../store/store-errors.js";
 import { STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 
 /** `bytes` are those of keys and values as clients see them. */
@@ -56,7 +56,7 @@ export class ShardUsage {
       const stored = this.#store.getSync(storeKey);
       return stored === undefined ? 0 : storeKey.length + stored.length - OVERHEAD_BYTES;
     } catch (error) {
-      if (isBitcaskError(error)) return 0;
+      if (isStoreError(error)) return 0;
       throw error;
     }
   }

@@ -11,7 +11,7 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
-import type { StoreReader } from "./buffered-store.js";
+import type { StoreReader } from "../store/shard-store.js";
 
 const HEAD = 1;
 const SESSION = 2;

@@ -9,16 +9,10 @@
  */
 
 import { crc32 } from "node:zlib";
-import {
-  type BatchOperation,
-  Bitcask,
-  type BitcaskOptions,
-  type FileSystem,
-  isBitcaskError,
-  type Snapshot,
-} from "@titan/bitcask";
-import { syncNames } from "@titan/platform";
-import { type ShardDirectory, synced } from "./shard-directory.js";
+import { type FileSystem, syncNames } from "@titan/platform";
+import { removeTree } from "./shard-directory.js";
+import type { ShardStore } from "./shard-store.js";
+import { synced } from "./store-errors.js";
 
 const MAGIC = Buffer.from("TSHD\u0001", "latin1");
 const END = 0;
@@ -228,71 +222,21 @@ class ByteSource {
   }
 }
 
-/** Keys and values that are copied at once. */
-const BATCH_BYTES = 256 * 1024;
-/** A trial opening takes the memory of a second index, so each disk has one at a time. */
-const lastTrials = new WeakMap<FileSystem, Promise<boolean>>();
-
-interface SnapshotDeps {
-  readonly fileSystem: FileSystem;
-  readonly directory: ShardDirectory;
-  readonly options: BitcaskOptions;
-}
-
-/**
- * A snapshot of a shard is its store's files as they are. Those hold overwritten records too, and
- * a damaged one may keep the receiver from opening them: then what is live goes into new files.
- * Nothing may be written to `db` until it resolves; the chunks are read beside later writes.
- */
+/** Nothing may be written to `db` until this resolves. The chunks may be read during writes. */
 export async function takeSnapshot(
-  { fileSystem, directory, options }: SnapshotDeps,
-  db: Bitcask,
+  fileSystem: FileSystem,
+  path: string,
+  db: ShardStore,
   history: Uint8Array,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const path = directory.beginCheckpoint();
-  await db.checkpoint(path);
-  const view = db.snapshot();
+  const complete = await db.checkpoint(path);
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
     try {
-      const trial = Promise.resolve(lastTrials.get(fileSystem)).then(() =>
-        isRefused(path, options),
-      );
-      lastTrials.set(fileSystem, trial);
-      if (await trial) {
-        await directory.remove(path);
-        await copyLive(view, path, options);
-      }
-      view.release();
+      await complete();
       yield* writeSnapshot(fileSystem, path, history);
     } finally {
-      view.release();
-      await directory.remove(path);
+      await removeTree(fileSystem, path);
     }
   }
   return chunks();
-}
-
-async function isRefused(path: string, options: BitcaskOptions): Promise<boolean> {
-  try {
-    const copy = await Bitcask.openReadOnly(path, { ...options, ordered: false });
-    await copy.close();
-    return false;
-  } catch (error) {
-    return isBitcaskError(error) && error.code === "BITCASK_CORRUPT";
-  }
-}
-
-async function copyLive(view: Snapshot, path: string, options: BitcaskOptions): Promise<void> {
-  await using copy = await Bitcask.open(path, { ...options, indexImage: false });
-  let batch: BatchOperation[] = [];
-  let bytes = 0;
-  for await (const { key, value } of view.entries()) {
-    batch.push({ type: "put", key, value });
-    bytes += key.length + value.length;
-    if (bytes < BATCH_BYTES) continue;
-    await copy.batch(batch);
-    batch = [];
-    bytes = 0;
-  }
-  await copy.batch(batch);
 }

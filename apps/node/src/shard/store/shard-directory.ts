@@ -5,8 +5,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import { BitcaskError, type FileSystem } from "@titan/bitcask";
-import { posixCode, readSmallFile, reasonOf, syncNames, unlinkIfPresent } from "@titan/platform";
+import { type FileSystem, readSmallFile, syncNames, unlinkIfPresent } from "@titan/platform";
+import { DamagedDirectory, synced } from "./store-errors.js";
 
 const CURRENT = "current";
 const HISTORY = "history";
@@ -14,11 +14,6 @@ const STORE = /^store-([1-9][0-9]*)$/u;
 const CRC_BYTES = 4;
 /** No name of a store is longer. */
 const MAX_CURRENT_BYTES = 64;
-
-/** The file `current` is damaged, so the shard's store cannot be found. */
-export class DamagedDirectory extends Error {
-  override readonly name = "DamagedDirectory";
-}
 
 export class ShardDirectory {
   readonly path: string;
@@ -131,19 +126,6 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   // Also if it was gone: an earlier attempt may have removed it, and then failed to sync.
   await synced(syncNames(fileSystem, path), path);
   await removeTree(fileSystem, path);
-}
-
-/**
- * Reports a failed sync as the store does its own, which ends the node. After one, the system may
- * have dropped the unwritten pages, and a retry would succeed without them.
- */
-export async function synced(sync: Promise<unknown>, file: string): Promise<void> {
-  await sync.catch((cause: unknown) => {
-    // Without a free descriptor the directory was not even opened, so no sync has failed.
-    if (["EMFILE", "ENFILE"].includes(posixCode(cause) ?? "")) throw cause;
-    const message = `${file} could not be synced: ${reasonOf(cause)}`;
-    throw new BitcaskError({ code: "BITCASK_SYNC_FAILED", message, file, cause });
-  });
 }
 
 export async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {

@@ -1,0 +1,115 @@
+/** Gets and scans of Raft keyspaces, at the requested consistency. */
+
+import { KvError } from "../model/kv/kv-error.js";
+import type { KvLimits } from "../model/kv/limits.js";
+import type { ScanRequest } from "../model/kv/requests.js";
+import type { RequestScope } from "../model/request-scope.js";
+import { endOf, type SharedEnd } from "../model/waiting.js";
+import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import { GetBatcher } from "./get-batcher.js";
+import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
+import type { Located, ReadLevel } from "./replication.js";
+import { toShardRange } from "./scan-range.js";
+import type { ShardRequests } from "./shard-requests.js";
+import type { ShardTable } from "./shard-table.js";
+
+/** A scan holds about this many bytes of pages for all shards together. */
+const SCAN_BYTES = 4 * 1024 * 1024;
+const MIN_PAGE_BYTES = 16 * 1024;
+const MIN_PAGE_KEYS = 16;
+
+export class RaftReads {
+  readonly #table: ShardTable;
+  readonly #requests: ShardRequests;
+  readonly #limits: KvLimits;
+  readonly #gets: GetBatcher;
+
+  constructor(table: ShardTable, requests: ShardRequests, limits: KvLimits) {
+    this.#table = table;
+    this.#requests = requests;
+    this.#limits = limits;
+    this.#gets = new GetBatcher((call, scope) => requests.read(call, scope));
+  }
+
+  async get(
+    keyspace: number,
+    key: Uint8Array,
+    level: ReadLevel,
+    limits: RequestScope,
+  ): Promise<Located<ReadEntry>> {
+    const shard = this.#table.shardOf(key);
+    if (level.consistency === "stale") {
+      const freshness = this.#freshness(level, shard);
+      const call = { shard, keyspace, keys: [key], freshness };
+      const [entry] = await this.#requests.read(call, limits);
+      if (entry === undefined) throw new Error("assertion: an entry for each key");
+      return { shard, ...entry };
+    }
+    const read = await this.#gets.get(shard, keyspace, key, limits);
+    this.#checkAtLeast(level, shard, read.shardRevision);
+    const { entry, nowMs, shardRevision } = read;
+    return { entry, nowMs, shardRevision, shard };
+  }
+
+  /** Each shard's part of a page comes from one state of that shard. */
+  scan(
+    request: ScanRequest,
+    level: ReadLevel,
+    limits: RequestScope,
+  ): AsyncGenerator<MergedPage, void, undefined> {
+    const { scanPageKeys, scanPageBytes } = this.#limits;
+    const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
+    const asked = this.#table.shardsOf(request);
+    const shards = asked.length;
+    const wanted = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
+    // Keys spread evenly over shards, so a little more than a share avoids most second calls.
+    const share = shards === 1 ? wanted : Math.ceil((wanted / shards) * 1.5) + MIN_PAGE_KEYS;
+    const page = {
+      // One key more than is asked for shows whether any is left.
+      maxKeys: Math.min(share, wanted + 1),
+      maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(Math.min(scanPageBytes, SCAN_BYTES / shards))),
+      keysOnly: request.keysOnly,
+    };
+    const end = endOf(limits.signal);
+    const { signal } = end;
+    const fetchers = asked.map((shard): FetchPage => {
+      const freshness = this.#freshness(level, shard);
+      return async (range) => {
+        const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace };
+        const fetched = await this.#requests.scan({ shard, range, page, freshness }, pageLimits);
+        this.#checkAtLeast(level, shard, fetched.shardRevision);
+        return fetched;
+      };
+    });
+    const size = { limit: request.limit, pageKeys, pageBytes: scanPageBytes };
+    return endedWith(mergeScan(toShardRange(request), fetchers, size), end);
+  }
+
+  #freshness(level: ReadLevel, shard: number): Freshness {
+    if (level.consistency === "linearizable") return { type: "linearizable" };
+    const atLeast = level.atLeast.get(shard) ?? 0;
+    return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast };
+  }
+
+  /** A linearizable read includes every revision that has been acknowledged. */
+  #checkAtLeast({ atLeast }: ReadLevel, shard: number, revision: number): void {
+    const asked = atLeast.get(shard);
+    if (asked === undefined || asked <= revision) return;
+    throw new KvError({
+      code: "TOO_STALE",
+      message: `shard ${shard} is at revision ${revision}, the read asks for ${asked}`,
+    });
+  }
+}
+
+/** Cancels the fetches when the consumer stops reading. */
+async function* endedWith<Page>(
+  pages: AsyncGenerator<Page, void, undefined>,
+  end: SharedEnd,
+): AsyncGenerator<Page, void, undefined> {
+  try {
+    yield* pages;
+  } finally {
+    end.abort();
+  }
+}

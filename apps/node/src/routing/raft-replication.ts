@@ -1,0 +1,130 @@
+/** Replicates a keyspace through the Raft groups of its shards, on this node or on peers. */
+
+import { KvError } from "../model/kv/kv-error.js";
+import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
+import type { WriteOperation } from "../model/kv/requests.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { levelOf } from "../shard/commands/key-writes.js";
+import type { ShardTake } from "../shard/commands/range-commands.js";
+import { type RoutingDeps, withUnknownOutcome } from "./attempts.js";
+import { Coordinator, settle, settleParts } from "./coordinator.js";
+import type { FeatureGate } from "./feature-gate.js";
+import { RaftReads } from "./raft-reads.js";
+import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
+import { encodeCursor, toShardRange } from "./scan-range.js";
+import type { ShardRequests } from "./shard-requests.js";
+import type { ShardTable } from "./shard-table.js";
+import { runTake } from "./take.js";
+import { HistoryFeeds } from "./watch/history-feed.js";
+import { HistoryReader } from "./watch/history-reader.js";
+import { ShardWatch } from "./watch/watch.js";
+
+interface RaftReplicationDeps extends RoutingDeps {
+  readonly table: ShardTable;
+  readonly requests: ShardRequests;
+  readonly features: FeatureGate;
+}
+
+const NOTHING = new Uint8Array(0);
+
+export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
+  const { table, requests, features, clock } = deps;
+  const reads = new RaftReads(table, requests, kvLimits);
+  const reader = new HistoryReader(deps);
+  const watches = { reader, feeds: new HistoryFeeds(reader), clock };
+  return {
+    get: (keyspace, key, level, limits) => reads.get(keyspace, key, level, limits),
+    scan: (request, level, limits) => reads.scan(request, level, limits),
+    watch: (request, signal) => new ShardWatch(watches, request, table.count).events(signal),
+    write: (body, call) => requests.write(table.shardOf(body.key), body, call.writeId, call.limits),
+
+    async txn(body, call) {
+      const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
+      const shards = new Set(keys.map((key) => table.shardOf(key)));
+      if (shards.size > 1) throw crossShard("the transaction", shards);
+      const [shard = 0] = shards;
+      const level = levelOf(body);
+      const limits = features.has(level)
+        ? call.limits
+        : await features.require(level, "a JSON comparison", call.limits);
+      return requests.write(shard, body, call.writeId, limits);
+    },
+
+    async batch(operations, allowNonAtomic, { keyspace, writeId, limits }) {
+      const parts = partsOf(operations, (key) => table.shardOf(key));
+      if (parts.size > 1 && !allowNonAtomic) throw crossShard("the batch", parts.keys());
+      const writes = [...parts].map(([shard, part]) => {
+        const body = { type: "batch", keyspace: keyspace.number, operations: part } as const;
+        const done = requests.write(shard, body, writeId, limits).then(({ revision }) => revision);
+        return { shard, done };
+      });
+      const [only] = writes;
+      if (only === undefined || writes.length > 1) return settleParts(writes);
+      return [{ shard: only.shard, revision: await only.done }];
+    },
+
+    async take(request, call) {
+      const range = toShardRange({ ...request, keyspace: call.keyspace.number, cursor: NOTHING });
+      const limits = await features.require(FEATURE_LEVELS.expireAndTake, "take", call.limits);
+      if (range === undefined) return [];
+      const take: ShardTake = {
+        type: "take",
+        range,
+        limit: Math.max(1, request.limit),
+        maxBytes: Math.min(MAX_TAKE_BYTES, kvLimits.responseBytes),
+        holdMs: request.holdMs,
+        phase: "whole",
+        plan: [],
+      };
+      const coordinator = new Coordinator(requests, clock, { ...call, limits });
+      return runTake(coordinator, take, table.shardsOf(request));
+    },
+
+    deleteRange: (request, call) => deleteRange(deps, request, call),
+  };
+}
+
+async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, call: WriteCall) {
+  const { table, features, requests } = deps;
+  const range = toShardRange({ ...request, keyspace: call.keyspace.number, reverse: false });
+  const limits = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
+  if (range === undefined) return { deleted: 0, cursor: NOTHING };
+  const body = { type: "delete-range", range } as const;
+  const { answers, failures } = await settle(
+    table.shardsOf(request).map((shard) => requests.write(shard, body, undefined, limits)),
+  );
+  const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
+  const [failure] = failures;
+  if (failure !== undefined) throw deleted > 0 ? withUnknownOutcome(failure) : failure;
+  const [lowest] = answers
+    .map(({ resumeAfter }) => resumeAfter)
+    .filter((key) => key.length > 0)
+    .sort((a, b) => Buffer.compare(a, b));
+  return { deleted, cursor: lowest === undefined ? NOTHING : encodeCursor(lowest, false) };
+}
+
+/** Groups the operations by shard, keeping their order. */
+function partsOf(
+  operations: readonly WriteOperation[],
+  shardOf: (key: Uint8Array) => number,
+): ReadonlyMap<number, readonly WriteOperation[]> {
+  const parts = new Map<number, WriteOperation[]>();
+  for (const operation of operations) {
+    const shard = shardOf(operation.key);
+    const part = parts.get(shard);
+    if (part === undefined) parts.set(shard, [operation]);
+    else part.push(operation);
+  }
+  return parts;
+}
+
+function crossShard(what: string, shards: Iterable<number>): KvError {
+  const names = [...new Set(shards)].sort((a, b) => a - b).join(", ");
+  return new KvError({
+    code: "CROSS_SHARD",
+    message:
+      `the keys of ${what} are on several shards (${names}): give them one {hash tag}, ` +
+      'as in "{user:7}:name" and "{user:7}:mail", and they are kept together',
+    metadata: { shards: names },
+  });
+}

@@ -1,0 +1,80 @@
+/** The boundary between request validation and the protocol that replicates a keyspace. */
+
+import type { Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
+import type { MapKeyspace } from "../model/map/cluster-map.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { AnswerTo } from "../shard/commands/command-codec.js";
+import type { WriteId } from "../shard/commands/definition.js";
+import type { ShardWrite } from "../shard/commands/key-writes.js";
+import type { ReadEntry } from "../shard/shard-replica.js";
+import type { MergedEntry, MergedPage } from "./merged-scan.js";
+import type { KeyBounds } from "./scan-range.js";
+import type { Watch, WatchRequest } from "./watch/watch.js";
+
+export interface ReadLevel {
+  readonly consistency: "linearizable" | "stale";
+  /** The maximum age of a stale read; 0 means any. */
+  readonly maxStalenessMs: number;
+  /** Revisions that the answer has to include, by shard. */
+  readonly atLeast: ReadonlyMap<number, number>;
+}
+
+export const LINEARIZABLE: ReadLevel = {
+  consistency: "linearizable",
+  maxStalenessMs: 0,
+  atLeast: new Map(),
+};
+
+export interface WriteCall {
+  readonly keyspace: MapKeyspace;
+  readonly writeId: WriteId | undefined;
+  readonly limits: RequestScope;
+}
+
+export type Located<Answer> = Answer & { readonly shard: number };
+export type ShardPosition = Located<{ readonly revision: Revision }>;
+export type SingleKeyWrite = ShardWrite & { readonly key: Uint8Array };
+export type Written<Type extends ShardWrite["type"]> = Promise<Located<AnswerTo<Type>>>;
+export type RangeDeletion = KeyBounds & { readonly cursor: Uint8Array };
+
+export interface TakeRequest extends KeyBounds {
+  readonly reverse: boolean;
+  /** 0 means one key. */
+  readonly limit: number;
+  /** 0 removes the keys. */
+  readonly holdMs: number;
+}
+
+/**
+ * Requests arrive with their sizes checked and defaults applied. All failures are `KvError`s, whose
+ * outcome says whether a write may have been applied.
+ */
+export interface Replication {
+  get(
+    keyspace: number,
+    key: Uint8Array,
+    level: ReadLevel,
+    limits: RequestScope,
+  ): Promise<Located<ReadEntry>>;
+  write<Write extends SingleKeyWrite>(body: Write, call: WriteCall): Written<Write["type"]>;
+  txn(body: Extract<ShardWrite, { type: "txn" }>, call: WriteCall): Written<"txn">;
+  /** With `allowNonAtomic`, only each shard's part is atomic. @returns one position per shard */
+  batch(
+    operations: readonly WriteOperation[],
+    allowNonAtomic: boolean,
+    call: WriteCall,
+  ): Promise<readonly ShardPosition[]>;
+  take(request: TakeRequest, call: WriteCall): Promise<readonly MergedEntry[]>;
+  /** Deletes a bounded number of keys. @returns an empty cursor when the range is done */
+  deleteRange(
+    request: RangeDeletion,
+    call: WriteCall,
+  ): Promise<{ deleted: number; cursor: Uint8Array }>;
+  /** Pages in key order. @throws KvError `FIELD_INVALID` synchronously, as does `watch` */
+  scan(
+    request: ScanRequest,
+    level: ReadLevel,
+    limits: RequestScope,
+  ): AsyncGenerator<MergedPage, void>;
+  watch(request: WatchRequest, signal: AbortSignal): Watch;
+}

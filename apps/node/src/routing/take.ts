@@ -1,0 +1,152 @@
+/**
+ * Coordinates a take. Within one hash tag it is a single command on one shard.
+ *
+ * A take over several shards has up to three phases:
+ *
+ * 1. plan: read the first free keys of all shards, and give each shard its share of the limit. With
+ *    a write id, one shard records the plan, and every retry follows the plan recorded first.
+ * 2. share: the shards take their shares in parallel. A share is a number of keys, not a list, so a
+ *    taker that comes second gets the next keys of that shard.
+ * 3. whole: if that gave nothing, the shards that had free keys are asked in turn.
+ *
+ * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
+ * A take that removes keys succeeds only if its answer has every entry that it can have removed.
+ */
+
+import { takenBytes } from "../model/kv/limits.js";
+import type { ScanEntry } from "../model/kv/requests.js";
+import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
+import type { ShardRange } from "../shard/shard-replica.js";
+import { withUnknownOutcome } from "./attempts.js";
+import { Coordinator, settle } from "./coordinator.js";
+import type { MergedEntry } from "./merged-scan.js";
+import { behind } from "./scan-range.js";
+
+interface Plan {
+  readonly plan: readonly TakeShare[];
+  /** Whether an earlier attempt with the same write id may have followed it. */
+  readonly isRepeated: boolean;
+}
+
+/** The shares get this much of the time, so that a partial answer still reaches the caller. */
+const SHARE_OF_TIME = 0.8;
+
+export async function runTake(
+  coordinator: Coordinator,
+  take: ShardTake,
+  shards: readonly number[],
+): Promise<readonly MergedEntry[]> {
+  let candidates = shards;
+  if (shards.length > 1) {
+    const planned = await agreeOnPlan(coordinator, take, shards);
+    const entries = await takeShares(coordinator.phase(SHARE_OF_TIME), take, planned);
+    if (entries.length > 0) return entries;
+    candidates = planned.plan.map(({ shard }) => shard);
+  }
+  for (const shard of candidates) {
+    const entries = entriesOf(await takeFrom(coordinator, shard, take));
+    if (entries.length > 0) return entries;
+  }
+  return [];
+}
+
+async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, shards: readonly number[]) {
+  const plan = await planTake(coordinator, take, shards);
+  if (coordinator.writeId === undefined) return { plan, isRepeated: false };
+  const recorder = coordinator.writeId.sequence % shards.length;
+  return takeFrom(coordinator, recorder, { ...take, phase: "plan", limit: 0, plan });
+}
+
+async function takeShares(coordinator: Coordinator, take: ShardTake, { plan, isRepeated }: Plan) {
+  const { answers, failures } = await settle(
+    plan
+      .filter(({ limit }) => limit > 0)
+      .map(({ shard, limit, maxBytes }) =>
+        takeFrom(coordinator, shard, { ...take, phase: "share", limit, maxBytes }),
+      ),
+  );
+  const entries = answers.flatMap(entriesOf);
+  const [failure] = failures;
+  if (entries.length === 0 && failure !== undefined)
+    throw isRepeated ? withUnknownOutcome(failure) : failure;
+  // A partial answer must not hide removed entries. Holds expire on their own.
+  const doubtful = failures.find((one) => isRepeated || coordinator.mayStillApply(one));
+  if (take.holdMs === 0 && doubtful !== undefined) throw withUnknownOutcome(doubtful);
+  const direction = take.range.reverse ? -1 : 1;
+  return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
+}
+
+/** Proposes again only if a command reached its bound on expired keys alone. */
+async function takeFrom(coordinator: Coordinator, shard: number, take: ShardTake) {
+  while (coordinator.deadline.leftMs > 0) {
+    const result = await coordinator.propose(shard, take);
+    if (!result.isUnfinished) return result;
+  }
+  throw coordinator.deadline.timedOut(`nothing was taken from shard ${shard}`);
+}
+
+function entriesOf({ entries, nowMs }: TakeResult): MergedEntry[] {
+  return entries.map((entry) => ({ ...entry, nowMs }));
+}
+
+/** A shard with its free entries that were read but not planned yet, and its share so far. */
+interface Source {
+  readonly shard: number;
+  entries: ScanEntry[];
+  unread: ShardRange | undefined;
+  limit: number;
+  bytes: number;
+}
+
+/** Twice a shard's even share is read at once, which avoids most second reads. */
+const READ_AHEAD = 2;
+
+/**
+ * Works out how many of the first free keys of a range each shard has. It only reads.
+ * @returns every shard that has a free key, in the order of the keys that are left on them
+ */
+async function planTake(
+  coordinator: Coordinator,
+  { range, limit, maxBytes }: ShardTake,
+  shards: readonly number[],
+): Promise<readonly TakeShare[]> {
+  const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
+  const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
+  const fill = async (source: Source): Promise<Source> => {
+    if (source.entries.length > 0 || source.unread === undefined) return source;
+    const read = await coordinator.read(source.shard, source.unread, { ...page, freeOnly: true });
+    const last = read.entries.at(-1);
+    source.entries = [...read.entries];
+    source.unread = read.isMore && last !== undefined ? behind(range, last.key) : undefined;
+    return source;
+  };
+  const all = shards.map((shard) =>
+    fill({ shard, entries: [], unread: range, limit: 0, bytes: 0 }),
+  );
+  const sources = (await Promise.all(all)).filter(({ entries }) => entries.length > 0);
+  const byNextKey = ({ entries: [a] }: Source, { entries: [b] }: Source): number => {
+    if (a === undefined || b === undefined) return Number(!a) - Number(!b);
+    return Buffer.compare(a.key, b.key) * (range.reverse ? -1 : 1);
+  };
+  let count = 0;
+  let roomBytes = maxBytes;
+  while (count < limit) {
+    const [source] = sources.sort(byNextKey);
+    const entry = source?.entries[0];
+    // If the very first entry is too large, no shard gets a share, and its shard is asked first.
+    if (source === undefined || entry === undefined || takenBytes(entry) > roomBytes) break;
+    source.entries.shift();
+    source.limit += 1;
+    source.bytes += takenBytes(entry);
+    roomBytes -= takenBytes(entry);
+    count += 1;
+    if (count < limit) await fill(source);
+  }
+  // Under contention a shard gives other entries than were read, so the spare room is shared out.
+  const spareBytes = Math.floor(roomBytes / Math.max(1, count));
+  return sources.sort(byNextKey).map((source) => ({
+    shard: source.shard,
+    limit: source.limit,
+    maxBytes: source.bytes + source.limit * spareBytes,
+  }));
+}

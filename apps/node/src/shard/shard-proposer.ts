@@ -1,0 +1,120 @@
+/** The write path of a replica: admits commands, timestamps them and proposes them to Raft. */
+
+import type { Clock } from "@titan/platform";
+import { isRaftHostError, type RaftGroup } from "@titan/raft";
+import { traced } from "../model/call-trace.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { limitsRefusal, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import type { ClusterTime } from "../model/time/cluster-clock.js";
+import { waitFor } from "../model/waiting.js";
+import {
+  COMMAND_HEADER_BYTES,
+  hasTrait,
+  mayAddKeys,
+  stampCommand,
+  writesNothing,
+} from "./commands/command-codec.js";
+import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
+import { ShardClock, waitsForTime } from "./shard-clock.js";
+import { ShardMachine } from "./shard-machine.js";
+
+export interface ProposerInit {
+  readonly shard: number;
+  readonly time: ClusterTime;
+  readonly ports: { readonly clock: Clock };
+  /** Whether this node has reached its key memory limit. @default false */
+  readonly isMemoryFull?: () => boolean;
+  /** Why the leader must not propose a command, such as full disks. @default nothing */
+  readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
+  readonly quotas?: {
+    readonly isEmpty: boolean;
+    admitWrite(
+      shard: number,
+      command: Uint8Array,
+      limits: RequestScope,
+      send: (limits: RequestScope) => Promise<Uint8Array>,
+    ): Promise<Uint8Array>;
+  };
+}
+
+/** The poll interval of a command that waits for the cluster time to be confirmed. */
+const TIME_POLL_MS = 50;
+/** Raft detects a timeout up to a tick late, so it gets less time than the caller waits. */
+const TICK_MS = 100;
+const MAX_TICK_SHARE = 0.1;
+
+export class ShardProposer {
+  readonly #init: ProposerInit;
+  readonly #group: RaftGroup;
+  readonly #machine: ShardMachine;
+  readonly #clock: ShardClock;
+
+  constructor(init: ProposerInit, group: RaftGroup, machine: ShardMachine, clock: ShardClock) {
+    this.#init = init;
+    this.#group = group;
+    this.#machine = machine;
+    this.#clock = clock;
+  }
+
+  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    const group = this.#group;
+    const { loss } = this.#machine;
+    const mayLead = group.role === "leader" && loss === undefined;
+    const refusal = mayLead ? limitsRefusal(limits) : notLeader(loss ? undefined : group.leader);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
+    if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
+    if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
+      return Promise.reject(memoryFull());
+    }
+    const overLimit = this.#init.refusalOf?.(command);
+    if (overLimit !== undefined) return Promise.reject(overLimit);
+    const { quotas, shard } = this.#init;
+    const result =
+      quotas === undefined || quotas.isEmpty
+        ? this.#submit(command, limits)
+        : quotas.admitWrite(shard, command, limits, (left) => this.#submit(command, left));
+    return unlessCancelled(traced(limits, "raft.propose", shard, result), limits, "unknown");
+  }
+
+  async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    const { time, ports } = this.#init;
+    const endMs = ports.clock.monotonicMs() + limits.timeoutMs;
+    const waitMs = time.isAgreed ? Math.min(TIME_POLL_MS, limits.timeoutMs) : limits.timeoutMs;
+    await waitFor(ports.clock, waitMs, limits.signal, (wake) => {
+      if (!time.isAgreed) void time.agreed.then(wake);
+    });
+    return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });
+  }
+
+  #submit(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
+    // Leadership may have changed while the command waited for its quota.
+    if (this.#group.role !== "leader") return Promise.reject(notLeader(this.#group.leader));
+    stampCommand(command, this.#clock.nowMs());
+    const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MAX_TICK_SHARE);
+    return this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
+  }
+
+  #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {
+    return this.#group.propose(command, { timeoutMs, freesSpace }).then(
+      ({ result }) => {
+        // An empty result means that the replica lost its state; the others applied the command.
+        if (result.length === 0) throw lostAnswer(this.#machine.loss);
+        return result;
+      },
+      (error: unknown) => {
+        const isDiskFull = isRaftHostError(error) && error.code === "RAFT_HOST_NO_SPACE";
+        // Decoding the whole command is worth it only when the disk is full.
+        if (isDiskFull && !freesSpace && writesNothing(command)) {
+          return this.#send(command, timeoutMs, true);
+        }
+        throw toShardError(error, this.#group.leader);
+      },
+    );
+  }
+
+  #addsKeys(command: Uint8Array): boolean {
+    const { db } = this.#machine;
+    return mayAddKeys(command, (key) => db.has(key));
+  }
+}

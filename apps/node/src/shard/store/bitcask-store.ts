@@ -1,0 +1,91 @@
+/** Implements {@link ShardStore} with Bitcask. */
+
+import {
+  Bitcask,
+  type BitcaskOptions,
+  type BitcaskPorts,
+  isBitcaskError,
+  type Snapshot,
+} from "@titan/bitcask";
+import type { FileSystem } from "@titan/platform";
+import { removeTree } from "./shard-directory.js";
+import type { ShardStore, StoreChange } from "./shard-store.js";
+
+export type EngineOptions = BitcaskOptions;
+export type EnginePorts = BitcaskPorts;
+export type StoreOptions = EngineOptions & { readonly ports: EnginePorts };
+
+const COPY_BATCH_BYTES = 256 * 1024;
+/** Verifying a checkpoint builds a second index in memory, so each disk runs one at a time. */
+const lastChecks = new WeakMap<FileSystem, Promise<boolean>>();
+
+/** The caller must hold the lock of the node's data directory. */
+export async function openShardStore(path: string, options: StoreOptions): Promise<ShardStore> {
+  const db = await Bitcask.open(path, options).catch(async (error: unknown) => {
+    // The error names a file if the lock record is damaged. Under the node's own lock, that record
+    // can only be this node's.
+    if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
+    await options.ports.fileSystem.unlink(error.file);
+    return Bitcask.open(path, options);
+  });
+  return {
+    getSync: (key) => db.getSync(key),
+    has: (key) => db.has(key),
+    keysSync: (range) => db.keysSync(range),
+    entriesSync: (range) => db.entriesSync(range),
+    batch: (changes, durability) => db.batch(changes, durability),
+    sync: () => db.sync(),
+    snapshot: () => db.snapshot(),
+    close: () => db.close(),
+    stats() {
+      const stats = db.stats();
+      return { ...stats, indexBytes: stats.keydirUsedBytes };
+    },
+    async checkpoint(target) {
+      await db.checkpoint(target);
+      const view = db.snapshot();
+      return () => repairCheckpoint(view, target, options).finally(() => view.release());
+    },
+    async reencrypt() {
+      const keyId = options.encryption?.keyId;
+      const isDone = () => db.stats().files.every((file) => file.encryptionKeyId === keyId);
+      if (!isDone()) await db.merge();
+      return isDone();
+    },
+  };
+}
+
+/** A damaged dead record can make a checkpoint fail to open. It is then rebuilt from `view`. */
+async function repairCheckpoint(
+  view: Snapshot,
+  path: string,
+  options: StoreOptions,
+): Promise<void> {
+  const { fileSystem } = options.ports;
+  const check = Promise.resolve(lastChecks.get(fileSystem)).then(() => isCorrupt(path, options));
+  lastChecks.set(fileSystem, check);
+  if (!(await check)) return;
+  await removeTree(fileSystem, path);
+  await using copy = await Bitcask.open(path, { ...options, indexImage: false });
+  let batch: StoreChange[] = [];
+  let bytes = 0;
+  for await (const { key, value } of view.entries()) {
+    batch.push({ type: "put", key, value });
+    bytes += key.length + value.length;
+    if (bytes < COPY_BATCH_BYTES) continue;
+    await copy.batch(batch);
+    batch = [];
+    bytes = 0;
+  }
+  await copy.batch(batch);
+}
+
+async function isCorrupt(path: string, options: BitcaskOptions): Promise<boolean> {
+  try {
+    const copy = await Bitcask.openReadOnly(path, { ...options, ordered: false });
+    await copy.close();
+    return false;
+  } catch (error) {
+    return isBitcaskError(error) && error.code === "BITCASK_CORRUPT";
+  }
+}

@@ -1,0 +1,54 @@
+/** The storage engine as a shard sees it. `store-errors.ts` classifies what these methods throw. */
+
+export interface KeyRange {
+  readonly gt?: Uint8Array | undefined;
+  readonly gte?: Uint8Array | undefined;
+  readonly lt?: Uint8Array | undefined;
+  readonly prefix?: Uint8Array;
+  readonly reverse?: boolean;
+}
+
+export type StoreChange =
+  | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: "delete"; readonly key: Uint8Array; readonly value?: undefined };
+
+/** Reads are synchronous because commands are. A scan sees the state at its first step. */
+export interface StoreReader {
+  getSync(key: Uint8Array): Uint8Array | undefined;
+  has(key: Uint8Array): boolean;
+  keysSync(range: KeyRange): Iterable<Uint8Array>;
+  entriesSync(range: KeyRange): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
+}
+
+/** A point-in-time view, which its owner must release. */
+export interface StoreView extends StoreReader {
+  readonly isOpen: boolean;
+  release(): void;
+}
+
+export interface ShardStore extends StoreReader {
+  /** Applies the changes atomically. By default they are durable only after `sync`. */
+  batch(changes: readonly StoreChange[], options?: { readonly sync: "always" }): Promise<void>;
+  sync(): Promise<void>;
+  snapshot(): StoreView;
+  /**
+   * Copies the store to `path`. Nothing may be written until it resolves.
+   * @returns a step that completes the copy, and may run concurrently with writes
+   */
+  checkpoint(path: string): Promise<() => Promise<void>>;
+  /** Rewrites files under the current encryption key. @returns false if a damaged file remains */
+  reencrypt(): Promise<boolean>;
+  stats(): StoreStats;
+  close(): Promise<void>;
+}
+
+type Counters<Name extends string> = Readonly<Record<Name, number>>;
+
+export interface StoreStats extends Counters<"keys" | "indexBytes" | "liveBytes" | "deadBytes"> {
+  readonly files: { readonly length: number };
+  readonly writes: Counters<"bytes">;
+  readonly cache: Counters<"bytes" | "hits" | "misses">;
+  readonly merge: Counters<"completedSteps" | "failedSteps" | "bytesReclaimed"> & {
+    readonly isRunning: boolean;
+  };
+}
