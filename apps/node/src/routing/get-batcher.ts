@@ -89,7 +89,7 @@ export class GetBatcher {
       );
       for (const [at, { resolve, reject }] of waiting.entries()) {
         const entry = entries[at];
-        if (entry === undefined) reject(new Error("assertion: an entry for each key"));
+        if (entry === undefined) reject(new Error("assertion: expected an entry for each key"));
         else resolve(entry);
       }
     } catch (error) {

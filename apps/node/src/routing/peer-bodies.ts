@@ -137,7 +137,8 @@ export function decodeScan(body: Uint8Array): ScanCall {
   const page = { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() };
   const freshness = readFreshness(reader);
   const freeOnly = reader.remaining > 0;
-  if (freeOnly && !reader.flag()) throw new MalformedBytes("a byte of 0 after a scan");
+  if (freeOnly && !reader.flag())
+    throw new MalformedBytes("unexpected zero byte after a scan request");
   reader.expectEnd();
   return { shard, range, page: freeOnly ? { ...page, freeOnly } : page, freshness };
 }
@@ -231,11 +232,11 @@ export function decodeHistory(body: Uint8Array): ShardHistory {
     reader.expectEnd();
     return { type: "compacted", oldest };
   }
-  if (type !== CHANGES) throw new MalformedBytes(`a history of type ${type}`);
+  if (type !== CHANGES) throw new MalformedBytes(`unknown history type ${type}`);
   const progress = reader.varint();
   const changes = readList(reader, 6, (): ShardChange => {
     const kind = KINDS[reader.u8()];
-    if (kind === undefined) throw new MalformedBytes("a change of no kind");
+    if (kind === undefined) throw new MalformedBytes("unknown change kind");
     return { kind, keyspace: reader.varint(), key: reader.sizedBytes(), ...readEntry(reader) };
   });
   reader.expectEnd();

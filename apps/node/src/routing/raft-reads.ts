@@ -42,7 +42,7 @@ export class RaftReads {
       const freshness = this.#freshness(level, shard);
       const call = { shard, keyspace, keys: [key], freshness };
       const [entry] = await this.#requests.read(call, limits);
-      if (entry === undefined) throw new Error("assertion: an entry for each key");
+      if (entry === undefined) throw new Error("assertion: expected an entry for each key");
       return { shard, ...entry };
     }
     const read = await this.#gets.get(shard, keyspace, key, limits);
@@ -97,7 +97,7 @@ export class RaftReads {
     if (asked === undefined || asked <= revision) return;
     throw new KvError({
       code: "TOO_STALE",
-      message: `shard ${shard} is at revision ${revision}, the read asks for ${asked}`,
+      message: `shard ${shard} is at revision ${revision}, but the read requires ${asked}`,
     });
   }
 }

@@ -124,7 +124,7 @@ function crossShard(what: string, shards: Iterable<number>): KvError {
     code: "CROSS_SHARD",
     message:
       `the keys of ${what} are on several shards (${names}): give them one {hash tag}, ` +
-      'as in "{user:7}:name" and "{user:7}:mail", and they are kept together',
+      'as in "{user:7}:name" and "{user:7}:mail", to store them on one shard',
     metadata: { shards: names },
   });
 }

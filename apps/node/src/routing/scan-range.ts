@@ -35,7 +35,8 @@ export function toKeySpan({ prefix, start, end }: KeyBounds): KeySpan | undefine
     ["range.start", start],
     ["range.end", end],
   ] as const) {
-    if (bytes.length > MAX_KEY_BYTES + 1) throw invalidField(field, "longer than any key can be");
+    if (bytes.length > MAX_KEY_BYTES + 1)
+      throw invalidField(field, "exceeds the maximum key length");
   }
   const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
   const behindPrefix = successor(prefix);
@@ -83,7 +84,7 @@ export function encodeCursor(lastKey: Uint8Array, reverse: boolean): Uint8Array 
 function decodeCursor(cursor: Uint8Array, reverse: boolean): Uint8Array {
   const key = cursor.subarray(CURSOR_HEADER_BYTES);
   if (cursor[0] !== CURSOR_VERSION || key.length === 0 || key.length > MAX_KEY_BYTES) {
-    throw invalidField("cursor", "is not one that this server gave");
+    throw invalidField("cursor", "was not issued by this server");
   }
   if (cursor[1] !== (reverse ? 1 : 0)) {
     throw invalidField("cursor", "belongs to a scan in the other direction");

@@ -86,7 +86,7 @@ export class ShardAccess {
 export function noReplica(shard: number): KvError {
   return new KvError({
     code: "NOT_LEADER",
-    message: `this node keeps no replica of shard ${shard}`,
+    message: `this node has no replica of shard ${shard}`,
     metadata: { leader: "" },
   });
 }
@@ -102,7 +102,7 @@ function decoded<Answer>(node: number, decode: () => Answer): Answer {
 
 /** Only answers to reads are decoded here, so nothing was changed. */
 function malformed(node: number, cause?: Error): KvError {
-  const message = `node ${node} gave an answer that is none`;
+  const message = `node ${node} sent a malformed response`;
   return new KvError({ code: "INTERNAL", message }, { cause });
 }
 
@@ -158,7 +158,7 @@ function checked<Call>(decode: () => Call): Call {
     return decode();
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    const message = `a call that is none: ${error.message}`;
+    const message = `malformed request: ${error.message}`;
     throw new KvError({ code: "INTERNAL", message }, { cause: error });
   }
 }

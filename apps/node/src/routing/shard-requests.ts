@@ -51,7 +51,7 @@ export class ShardRequests {
     const command = encodeCommand({ body, atMs: 0, writeId });
     const toAnswer = (bytes: Uint8Array) => {
       const answer = decodeResult(bytes);
-      if (answer.type !== type) throw new Error(`assertion: a result of a ${type}`);
+      if (answer.type !== type) throw new Error(`assertion: expected a ${type} result`);
       return { shard, ...(answer as AnswerTo<Command["type"]>) };
     };
     const { view, access, routes, clock } = this.#deps;

@@ -93,10 +93,10 @@ export class ReadBarrier {
       await unlessCancelled(done, limits, "not-applied");
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      throw tooStale(`it cannot be proven to be younger than ${maxStalenessMs} ms`, error);
+      throw tooStale(`could not confirm that it is at most ${maxStalenessMs} ms old`, error);
     }
     if (this.stalenessMs <= maxStalenessMs) return;
-    throw tooStale(`proving that it is younger than ${maxStalenessMs} ms took longer than that`);
+    throw tooStale(`confirming its age took longer than the ${maxStalenessMs} ms allowed`);
   }
 
   #begin(limits: RequestScope): Proof {
@@ -117,7 +117,7 @@ export class ReadBarrier {
     if (!isOver()) await machine.waitUntil(isOver, timeoutMs, signal);
     if (machine.revision >= index) return;
     if (machine.refusal !== undefined) throw machine.refusal;
-    throw tooStale(`this replica stands at ${machine.revision}, ${index} was asked for`);
+    throw tooStale(`it is at revision ${machine.revision}, but the read requires ${index}`);
   }
 }
 

@@ -6,12 +6,12 @@ import { type Meaning, toKvError } from "../model/kv/engine-failure.js";
 import { fromStoreKey } from "../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../model/kv/kv-error.js";
 
-const NOT_LEADER: Meaning = ["NOT_LEADER", "another node leads the shard, or is about to"];
+const NOT_LEADER: Meaning = ["NOT_LEADER", "another node is, or is becoming, the shard's leader"];
 const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
-const OVERLOADED: Meaning = ["OVERLOADED", "the shard has too much to do; nothing was done"];
-const FAILED: Meaning = ["STORE_FAILED", "the shard has stopped on this node; its log says why"];
+const OVERLOADED: Meaning = ["OVERLOADED", "the shard is overloaded; the request was not applied"];
+const FAILED: Meaning = ["STORE_FAILED", "the shard has stopped on this node; see the node's log"];
 const CLOSED: Meaning = ["NOT_SERVING", "the shard's replica on this node is closed"];
-const LOST_SIGHT: Meaning = ["NOT_LEADER", "the node lost the lead before the outcome was known"];
+const LOST_SIGHT: Meaning = ["NOT_LEADER", "the node lost leadership before the outcome was known"];
 
 const MEANINGS: Readonly<Record<string, Meaning>> = {
   RAFT_NOT_LEADER: NOT_LEADER,
@@ -20,12 +20,15 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
   RAFT_REMOVED: NOT_LEADER,
   RAFT_BACKLOG_FULL: OVERLOADED,
   RAFT_READ_BACKLOG_FULL: OVERLOADED,
-  RAFT_ENTRY_TOO_LARGE: ["BATCH_TOO_LARGE", "the write is larger than the shard's log takes"],
+  RAFT_ENTRY_TOO_LARGE: ["BATCH_TOO_LARGE", "the write exceeds the maximum size of a log entry"],
   RAFT_HOST_OVERLOADED: OVERLOADED,
-  RAFT_HOST_NO_SPACE: ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
+  RAFT_HOST_NO_SPACE: [
+    "DISK_FULL",
+    "no space is left on the node's disk: free disk space; reads still work",
+  ],
   RAFT_HOST_SUPERSEDED: NOT_LEADER,
   RAFT_HOST_LOST_SIGHT: LOST_SIGHT,
-  RAFT_HOST_TIMEOUT: ["TIMED_OUT", "the shard did not answer in the time that was given"],
+  RAFT_HOST_TIMEOUT: ["TIMED_OUT", "the shard did not respond before the deadline"],
   RAFT_HOST_GROUP_FAILED: FAILED,
   RAFT_HOST_LOG_FAILED: FAILED,
   RAFT_HOST_CLOSED: CLOSED,
@@ -62,13 +65,13 @@ function toOutcome(outcome: ProposalOutcome): Outcome {
 
 export function memoryFull(): KvError {
   const message =
-    "the keys take all the memory that they may on a node that keeps this shard (--max-key-memory): delete some, or add nodes; " +
-    "writes to keys that exist go on";
+    "a node that hosts this shard has reached its key memory limit (--max-key-memory): " +
+    "delete keys or add nodes; existing keys can still be written";
   return new KvError({ code: "INDEX_FULL", message });
 }
 
 export function tooShort(): KvError {
-  return new KvError({ code: "FIELD_INVALID", message: "command: too short to be one" });
+  return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }
 
 export function damageOf(group: RaftGroup): KvError | undefined {
@@ -83,7 +86,7 @@ export function assertRunning(group: RaftGroup, loss: KvError | undefined): void
 }
 
 export function lostAnswer(cause: unknown): KvError {
-  const message = "the node lost the shard's state before it could answer";
+  const message = "the node lost the shard's state before it could respond";
   return new KvError({ code: "STORE_FAILED", message, outcome: "unknown" }, { cause });
 }
 
@@ -94,7 +97,7 @@ const MAX_SHOWN_KEY_LENGTH = 64;
 /** What every read is told of a replica whose store has lost something that its commands need. */
 export function lostStore(cause: unknown): KvError {
   const words = reasonOf(cause);
-  const message = `this replica cannot go on from what its disk has kept, and is replaced: ${words}`;
+  const message = `this replica cannot recover from its data on disk and will be replaced: ${words}`;
   return new KvError({ code: "CORRUPT", message }, { cause });
 }
 

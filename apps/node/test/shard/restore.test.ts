@@ -57,7 +57,7 @@ test("whatever byte of a snapshot is wrong, it is refused, and the state stays a
     await expect(target.restore(index, bytes.subarray(0, cut))).rejects.toThrow("damaged");
   }
   const more = Buffer.concat([bytes, Buffer.from("x")]);
-  await expect(target.restore(index, more)).rejects.toThrow("behind its end");
+  await expect(target.restore(index, more)).rejects.toThrow("trailing bytes");
   expect(target.records()).toEqual(before);
   expect(await names(target.fileSystem)).toEqual(["current", "store-1"]);
   await target.put("t9", "still works");
@@ -71,7 +71,7 @@ test("a name that leads out of the directory is refused", async () => {
   const wrong = Buffer.from(bytes);
   wrong.write("/", at, "latin1");
   const target = await filled(1, "t");
-  await expect(target.restore(index, wrong)).rejects.toThrow("a name that no store gives");
+  await expect(target.restore(index, wrong)).rejects.toThrow("invalid file name");
 });
 
 test("wherever the power is cut amid a restore, the state is the old one or the new one", async () => {

@@ -211,3 +211,18 @@ test.each([
 test.each([0, 65])("a session id of %i bytes is refused", async (length) => {
   await expect(open(Buffer.alloc(length, 1))).rejects.toMatchObject({ code: "FIELD_INVALID" });
 });
+
+// Audits compare these records between releases, so rewording one makes replicas diverge.
+test.each<[string, ShardWrite]>([
+  ["keyspace: 0 is the server's own", { ...INCREMENT, keyspace: 0 }],
+  [
+    "adding 9007199254740991 would take the counter beyond ±(2^53 - 1)",
+    { ...INCREMENT, delta: Number.MAX_SAFE_INTEGER },
+  ],
+])("a session stores a refusal with its released text: %s", async (text, body) => {
+  await open();
+  await write(id(1));
+  await expect(write(id(2), 0, body)).rejects.toHaveProperty("message", text);
+  const values = [...bench.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
+  expect(values.filter((value) => value.includes(text))).toHaveLength(1);
+});

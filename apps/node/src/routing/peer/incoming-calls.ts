@@ -61,13 +61,13 @@ export class IncomingCalls {
     const { method, body, timeoutMs, sequence } = record;
     const size = body.length;
     this.#epoch ??= record.epoch;
-    if (this.#epoch !== record.epoch) throw new MalformedBytes("calls of two lives in one stream");
+    if (this.#epoch !== record.epoch) throw new MalformedBytes("the epoch changed within a stream");
     const isTooMuch =
       this.#calls >= limits.incomingCalls ||
       (this.#bytes > 0 && this.#bytes + size > limits.incomingBytes);
     if (isTooMuch) {
       stats.callsRefused += 1;
-      this.#refuse(record, "OVERLOADED", "too many calls from this node are under way");
+      this.#refuse(record, "OVERLOADED", "too many calls from this node are in flight");
       return;
     }
     const handler = handlers.get(method);
@@ -75,7 +75,7 @@ export class IncomingCalls {
       this.#refuse(record, "NOT_IMPLEMENTED", `method ${method} is not served by this node`);
       return;
     }
-    if (this.#running.has(sequence)) throw new MalformedBytes("a call with a sequence in use");
+    if (this.#running.has(sequence)) throw new MalformedBytes("duplicate call sequence number");
     const call = new IncomingCall(timeoutMs);
     this.#running.set(sequence, call);
     this.#calls += 1;
@@ -134,7 +134,7 @@ export class IncomingCalls {
   }
 
   #refuse(record: PeerRecord, code: "OVERLOADED" | "NOT_IMPLEMENTED", message: string): void {
-    if (this.#refusals >= MAX_WAITING_REFUSALS) throw new MalformedBytes("calls without end");
+    if (this.#refusals >= MAX_WAITING_REFUSALS) throw new MalformedBytes("too many rejected calls");
     this.#refusals += 1;
     const body = encodeError(new KvError({ code, message }));
     this.#send(record, RECORD.failure, body, () => {
@@ -165,7 +165,7 @@ export class IncomingCalls {
     if (known !== undefined) return known;
     this.#deps.logger.error(
       { error, peer: this.#deps.peer },
-      "a call of a peer failed unexpectedly",
+      "a call from a peer failed unexpectedly",
     );
     return new KvError({
       code: "INTERNAL",

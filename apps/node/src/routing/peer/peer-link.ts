@@ -75,7 +75,7 @@ export class PeerLink {
     this.#isUp = state === "up";
     this.#isPeerStopping = false;
     if (this.#isUp) this.#queue.hurry();
-    else this.#cut("the way to the node is lost");
+    else this.#cut("the connection was lost");
   }
 
   /**
@@ -104,13 +104,13 @@ export class PeerLink {
     );
     try {
       for await (const chunk of chunks) {
-        if (this.#incoming !== incoming) throw new Error("a later stream has taken its place");
+        if (this.#incoming !== incoming) throw new Error("replaced by a newer stream");
         reader.push(chunk);
       }
     } catch (error) {
       if (error instanceof MalformedBytes) {
         stats.malformedStreams += 1;
-        logger.warn({ peer, problem: error.message }, "a peer sent bytes that are no call");
+        logger.warn({ peer, problem: error.message }, "a peer sent a malformed call");
       }
       throw error;
     } finally {
@@ -143,7 +143,7 @@ export class PeerLink {
       this.#calls.size >= limits.calls ||
       (this.#queue.queuedBytes > 0 && this.#queue.queuedBytes + body.length > limits.queuedBytes);
     if (!isTooMuch) return undefined;
-    const message = `too much waits for node ${this.#deps.peer}; nothing was done`;
+    const message = `the queue for node ${this.#deps.peer} is full; the request was not sent`;
     return new KvError({ code: "OVERLOADED", message });
   }
 
@@ -283,7 +283,7 @@ class OutgoingCall implements QueuedRecord {
     this.#giveUp(
       new KvError({
         code: "TIMED_OUT",
-        message: `no answer within ${Math.ceil(this.timeoutMs)} ms`,
+        message: `no response within ${Math.ceil(this.timeoutMs)} ms`,
         outcome: this.isSent ? "unknown" : "not-applied",
       }),
     );
@@ -292,7 +292,7 @@ class OutgoingCall implements QueuedRecord {
   #lost(why: string): KvError {
     return new KvError({
       code: "PEER_UNREACHABLE",
-      message: this.isSent ? `the node was lost during a call: ${why}` : why,
+      message: this.isSent ? `the node became unreachable during a call: ${why}` : why,
       outcome: this.isSent ? "unknown" : "not-applied",
     });
   }

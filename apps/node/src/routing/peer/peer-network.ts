@@ -60,7 +60,7 @@ export class PeerNetwork implements PeerCalls {
 
   serve(method: PeerMethod, handler: PeerHandler): void {
     const number = PEER_METHODS[method];
-    if (this.#handlers.has(number)) throw new Error(`${method} is served already`);
+    if (this.#handlers.has(number)) throw new Error(`${method} already has a handler`);
     const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
     this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
   }

@@ -87,7 +87,7 @@ export class RecordReader {
       const left = chunk.length - at;
       const size = left < SIZE_BYTES ? 0 : u32(chunk, at);
       if (left >= SIZE_BYTES && (size < HEAD_BYTES || size > this.#maxBytes)) {
-        throw new MalformedBytes(`a record of ${size} bytes`);
+        throw new MalformedBytes(`invalid record size: ${size} bytes`);
       }
       if (left < SIZE_BYTES + size || left < SIZE_BYTES) {
         this.#hold(chunk.subarray(at), SIZE_BYTES + size);
@@ -125,7 +125,7 @@ function decodeRecord(chunk: Uint8Array, from: number, to: number): PeerRecord {
   const at = from + HEAD_BYTES;
   switch (kind) {
     case RECORD.request: {
-      if (to - from < REQUEST_HEAD_BYTES) throw new MalformedBytes("a request without a head");
+      if (to - from < REQUEST_HEAD_BYTES) throw new MalformedBytes("missing request header");
       const method = chunk[at] ?? 0;
       const timeoutMs = u32(chunk, at + 1);
       return { kind, epoch, sequence, method, timeoutMs, body: chunk.subarray(at + 5, to) };
@@ -137,7 +137,7 @@ function decodeRecord(chunk: Uint8Array, from: number, to: number): PeerRecord {
     case RECORD.stopped:
       return { kind, epoch, sequence, method: 0, timeoutMs: 0, body: chunk.subarray(at, to) };
     default:
-      throw new MalformedBytes(`a record of kind ${kind}`);
+      throw new MalformedBytes(`unknown record kind ${kind}`);
   }
 }
 

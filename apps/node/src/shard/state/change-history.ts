@@ -200,7 +200,7 @@ export class ChangeHistory {
     const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length);
     const isKnown = bytes[0] === VERSION || bytes[0] === VERSION_WITH_REFERENCES;
     if (bytes.length < ENCODED_HEADER_BYTES || !isKnown) {
-      throw new MalformedBytes("no history of this version");
+      throw new MalformedBytes("unsupported watch history version");
     }
     const floor = bytes.readDoubleLE(1);
     checkRecords(bytes, ENCODED_HEADER_BYTES, floor);

@@ -89,11 +89,12 @@ export function checkRecords(bytes: Buffer, at: number, floor: number): void {
     const isWhole =
       keyBytes >= 2 && (isPut ? storedBytes >= STORED_RECORD_HEADER_BYTES : storedBytes === 0);
     const isInOrder = Number.isSafeInteger(own) && own >= revision && own > floor;
-    if (kind === undefined || !isWhole || !isInOrder) throw new MalformedBytes("no change");
+    if (kind === undefined || !isWhole || !isInOrder)
+      throw new MalformedBytes("invalid change record");
     revision = own;
     next = recordEnd(bytes, next);
   }
   if (!Number.isSafeInteger(floor) || floor < 0 || next !== bytes.length) {
-    throw new MalformedBytes("no history");
+    throw new MalformedBytes("invalid watch history");
   }
 }

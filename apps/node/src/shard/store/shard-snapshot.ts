@@ -43,7 +43,7 @@ async function* writeSnapshot(
       for (let at = 0; at < size; ) {
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, size - at));
         const count = await handle.read(chunk, at);
-        if (count === 0) throw new Error(`${path} became shorter while it was read`);
+        if (count === 0) throw new Error(`${path} was truncated while being read`);
         const read = chunk.subarray(0, count);
         crc = crc32(read, crc);
         yield read;
@@ -70,17 +70,17 @@ export async function readSnapshot(
   const source = new ByteSource(chunks);
   try {
     const magic = await source.take(MAGIC.length);
-    if (Buffer.compare(magic, MAGIC) !== 0) throw new DamagedSnapshot("no snapshot of a shard");
+    if (Buffer.compare(magic, MAGIC) !== 0) throw new DamagedSnapshot("invalid header");
     let history: Uint8Array | undefined;
     let head = await readHead(source);
     for (; head.kind !== END; head = await readHead(source)) {
       if (head.kind === HISTORY) history = await readHistory(source, head);
       else if (head.kind === FILE) await readFile(source, head, fileSystem, directory);
-      else throw new DamagedSnapshot(`a section of kind ${head.kind}`);
+      else throw new DamagedSnapshot(`unknown section kind ${head.kind}`);
     }
     await expectCrc(source, head.crc);
-    if (head.length !== 0) throw new DamagedSnapshot("an end with content");
-    if (history === undefined) throw new DamagedSnapshot("without a history");
+    if (head.length !== 0) throw new DamagedSnapshot("the end section is not empty");
+    if (history === undefined) throw new DamagedSnapshot("the history section is missing");
     await source.expectEnd();
     await synced(syncNames(fileSystem, directory), directory);
     return history;
@@ -101,12 +101,12 @@ async function readHead(source: ByteSource): Promise<Head> {
   const kind = first[0] ?? 0;
   const name = (await source.take(first[1] ?? 0)).toString("latin1");
   const length = Number((await source.take(8)).readBigUInt64LE());
-  if (!Number.isSafeInteger(length)) throw new DamagedSnapshot("a length too large");
+  if (!Number.isSafeInteger(length)) throw new DamagedSnapshot("a section is too large");
   return { kind, name, length, crc: crc32(headOf(kind, name, length)) };
 }
 
 async function readHistory(source: ByteSource, head: Head): Promise<Uint8Array> {
-  if (head.length > MAX_HISTORY_BYTES) throw new DamagedSnapshot("a history too large");
+  if (head.length > MAX_HISTORY_BYTES) throw new DamagedSnapshot("the history is too large");
   const history = Uint8Array.from(await source.take(head.length));
   await expectCrc(source, crc32(history, head.crc));
   return history;
@@ -118,7 +118,7 @@ async function readFile(
   fileSystem: FileSystem,
   directory: string,
 ): Promise<void> {
-  if (!NAME.test(head.name)) throw new DamagedSnapshot("a name that no store gives its files");
+  if (!NAME.test(head.name)) throw new DamagedSnapshot("invalid file name");
   const path = fileSystem.join(directory, head.name);
   const handle = await fileSystem.open(path, "create-exclusive");
   try {
@@ -138,7 +138,7 @@ async function readFile(
 
 async function expectCrc(source: ByteSource, crc: number): Promise<void> {
   const bytes = await source.take(CRC_BYTES);
-  if (bytes.readUInt32LE(0) !== crc) throw new DamagedSnapshot("a checksum that does not fit");
+  if (bytes.readUInt32LE(0) !== crc) throw new DamagedSnapshot("checksum mismatch");
 }
 
 function headOf(kind: number, name: string, length: number): Buffer {
@@ -198,7 +198,7 @@ class ByteSource {
   async takeSome(most: number): Promise<Uint8Array> {
     while (this.#at >= this.#chunk.length) {
       const next = await this.#iterator.next();
-      if (next.done === true) throw new DamagedSnapshot("it ends too soon");
+      if (next.done === true) throw new DamagedSnapshot("unexpected end of data");
       this.#chunk = next.value;
       this.#at = 0;
     }
@@ -209,11 +209,11 @@ class ByteSource {
 
   /** @throws DamagedSnapshot when more comes; what the chunks throw at their end */
   async expectEnd(): Promise<void> {
-    if (this.#at < this.#chunk.length) throw new DamagedSnapshot("bytes behind its end");
+    if (this.#at < this.#chunk.length) throw new DamagedSnapshot("trailing bytes");
     for (;;) {
       const next = await this.#iterator.next();
       if (next.done === true) return;
-      if (next.value.length > 0) throw new DamagedSnapshot("bytes behind its end");
+      if (next.value.length > 0) throw new DamagedSnapshot("trailing bytes");
     }
   }
 
