@@ -104,7 +104,8 @@ export class Router {
     try {
       checkKey(key, this.limits);
     } catch (error) {
-      return Promise.reject(error as Error);
+      if (error instanceof Error) return Promise.reject(error);
+      throw error;
     }
     return this.#replicationOf(keyspace.number).get(keyspace.number, key, level, limits);
   }

@@ -1,9 +1,9 @@
 /** Replaces a replica's store with a snapshot from another replica. */
 
-import { ChangeHistory } from "./state/change-history.js";
+import type { ChangeHistory } from "./state/change-history.js";
 import { encodeHead, HEAD_KEY, readShardHead } from "./state/system-keys.js";
 import { openShardStore, type StoreOptions } from "./store/bitcask-store.js";
-import { ShardDirectory } from "./store/shard-directory.js";
+import type { ShardDirectory } from "./store/shard-directory.js";
 import { readSnapshot } from "./store/shard-snapshot.js";
 import type { ShardStore } from "./store/shard-store.js";
 

@@ -1,8 +1,8 @@
 /** Decides when a shard must log the passing of time, and delays reads until it has. */
 
 import { checkLimits, type RequestScope } from "../model/request-scope.js";
-import { ShardClock } from "./shard-clock.js";
-import { ShardMachine } from "./shard-machine.js";
+import type { ShardClock } from "./shard-clock.js";
+import type { ShardMachine } from "./shard-machine.js";
 
 /** Only a leader of an older release puts a shard's clock further ahead of the cluster's. */
 const MAX_AHEAD_MS = 5_000;

@@ -3,7 +3,7 @@
 import type { Clock } from "@titan/platform";
 import { isRaftHostError, type RaftGroup } from "@titan/raft";
 import { traced } from "../model/call-trace.js";
-import { KvError } from "../model/kv/kv-error.js";
+import type { KvError } from "../model/kv/kv-error.js";
 import { limitsRefusal, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { waitFor } from "../model/waiting.js";
@@ -15,8 +15,9 @@ import {
   writesNothing,
 } from "./commands/command-codec.js";
 import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
-import { ShardClock, waitsForTime } from "./shard-clock.js";
-import { ShardMachine } from "./shard-machine.js";
+import type { ShardClock } from "./shard-clock.js";
+import { waitsForTime } from "./shard-clock.js";
+import type { ShardMachine } from "./shard-machine.js";
 
 export interface ProposerInit {
   readonly shard: number;

@@ -134,7 +134,11 @@ async function rewriteShard(job: Job, path: string): Promise<boolean> {
     if (!(await shard.open())) return true;
     const options = resolveShardOptions(job.shard);
     const db = await openShardStore(shard.store, storeOptions(options, job.ports));
-    return await db.reencrypt().finally(() => db.close());
+    try {
+      return await db.reencrypt();
+    } finally {
+      await db.close();
+    }
   } catch (error) {
     if (isLoss(error)) return false;
     throw error;

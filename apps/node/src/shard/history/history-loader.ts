@@ -5,7 +5,7 @@ import type { ResolvedShardOptions } from "../shard-options.js";
 import { ChangeHistory } from "../state/change-history.js";
 import { readShardHead } from "../state/system-keys.js";
 import type { EnginePorts } from "../store/bitcask-store.js";
-import { ShardDirectory } from "../store/shard-directory.js";
+import type { ShardDirectory } from "../store/shard-directory.js";
 import type { ShardStore } from "../store/shard-store.js";
 import { loadEarlier } from "./earlier-history.js";
 
