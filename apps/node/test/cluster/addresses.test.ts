@@ -74,7 +74,7 @@ test("a node that is told to join another cluster than that of its data says so,
     const ada = await nodes.start({ nodeId: "ada", join: [other.address], logger });
     await expect
       .poll(() => told.join("\n"), PATIENCE)
-      .toMatch(/error a node of another cluster answers/);
+      .toMatch(/error a node of another cluster responds/);
     expect(told.join("\n")).toContain(clusterId);
     expect(await clusterIdOf(ada)).not.toBe(clusterId);
   }));
@@ -86,7 +86,7 @@ test("--peers that names nodes which the cluster does not know says so", () =>
     await (await nodes.start({ nodeId: "ada", shards: 1 })).close();
     const { logger, told } = listen();
     await nodes.start({ nodeId: "ada", peers: [ada, bob], logger });
-    expect(told.join("\n")).toMatch(/error --peers names nodes .*"unknown":\["bob"\]/);
+    expect(told.join("\n")).toMatch(/error --peers lists nodes .*"unknown":\["bob"\]/);
   }));
 
 test("a node is not admitted until it is reached at its address for other nodes", () =>
