@@ -22,9 +22,9 @@ test("every kind of field is read as it was written, while the buffer grows", ()
 test.each<[string, number[], (reader: ByteReader) => unknown]>([
   ["truncated", [1, 2, 3], (reader) => reader.u32()],
   ["truncated", [2, 0], (reader) => reader.sizedBytes()],
-  ["2 is not a valid flag", [2], (reader) => reader.flag()],
-  ["number out of range", [...Array<number>(7).fill(128), 16], (reader) => reader.varint()],
-  ["count exceeds the remaining input", [2, 0, 0, 0], (reader) => reader.count(2)],
+  ["2 is no flag", [2], (reader) => reader.flag()],
+  ["a number too large", [...Array<number>(7).fill(128), 16], (reader) => reader.varint()],
+  ["a count beyond the end", [2, 0, 0, 0], (reader) => reader.count(2)],
   ["not UTF-8", [1, 255], (reader) => reader.text()],
   ["1 bytes left over", [0], (reader) => reader.expectEnd()],
 ])("malformed input is refused: %s", (message, bytes, read) => {

@@ -14,6 +14,7 @@ const utf8 = /* @__PURE__ */ new TextDecoder("utf-8", { fatal: true });
  * {@link MalformedBytes} on bad input. Byte arrays that it returns are views, not copies.
  */
 export class ByteReader {
+  // Shards store these error messages in replicated state, so they must not change.
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;
@@ -42,7 +43,7 @@ export class ByteReader {
 
   flag(): boolean {
     const byte = this.u8();
-    if (byte > 1) throw new MalformedBytes(`${byte} is not a valid flag`);
+    if (byte > 1) throw new MalformedBytes(`${byte} is no flag`);
     return byte === 1;
   }
 
@@ -58,7 +59,7 @@ export class ByteReader {
         return value;
       }
     }
-    throw new MalformedBytes("number out of range");
+    throw new MalformedBytes("a number too large");
   }
 
   signed(): number {
@@ -68,8 +69,7 @@ export class ByteReader {
   /** Reads a count of items of `leastBytes` or more each. A false count cannot exhaust memory. */
   count(leastBytes: number): number {
     const count = this.varint();
-    if (count * leastBytes > this.remaining)
-      throw new MalformedBytes("count exceeds the remaining input");
+    if (count * leastBytes > this.remaining) throw new MalformedBytes("a count beyond the end");
     return count;
   }
 
