@@ -1,5 +1,7 @@
 /** A built checkout of Titan to measure: this one, or an earlier one to compare with. */
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import { cpus, loadavg, totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as bitcask from "@titan/bitcask";
@@ -36,12 +38,23 @@ export function fromCaller(path: string): string {
 export function toCheckout(folder: string): string {
   const checkout = fromCaller(folder);
   if (existsSync(join(checkout, "packages", "bitcask", "dist", "index.js"))) return checkout;
-  throw new TypeError(`${folder} is no checkout in which Titan is built`);
+  throw new TypeError(`${folder} is not a built checkout of Titan`);
+}
+
+/** The machine, its load and the commit, as one line. Call it before the run. */
+export function describeEnvironment(): string {
+  const commit = execFileSync("git", ["describe", "--always", "--dirty"], { cwd: ROOT });
+  return [
+    cpus()[0]?.model.trim() ?? "unknown CPU",
+    `${cpus().length} cores, ${Math.round(totalmem() / 1024 ** 3)} GiB`,
+    `${process.platform} ${process.arch}, Node.js ${process.versions.node}`,
+    `commit ${commit.toString().trim()}, load average ${loadavg()[0]?.toFixed(1)}`,
+  ].join(", ");
 }
 
 function rootAbove(directory: string): string {
   if (existsSync(join(directory, "pnpm-workspace.yaml"))) return directory;
   const parent = dirname(directory);
-  if (parent === directory) throw new Error("this file lies in no checkout of the repository");
+  if (parent === directory) throw new Error("this file is not in a checkout of the repository");
   return rootAbove(parent);
 }

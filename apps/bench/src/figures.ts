@@ -19,23 +19,14 @@ export function evenMedian(values: readonly number[]): number {
   return Math.sqrt(median(values) * quantile(ascending(values).toReversed(), 0.5));
 }
 
+export const PAIRED_COLUMNS = ["Pairs", "Improvement factor (95% interval)"];
+
 /** The median of ratios that were measured in pairs, with its confidence interval. */
 export function pairedRatio(ratios: readonly number[]): string {
   const sorted = ascending(ratios.filter(Number.isFinite));
   if (sorted.length === 0) return "–";
   const range = intervalOf(sorted)?.map((end) => fixed(end, 2));
   return `${fixed(evenMedian(sorted), 2)} (${range?.join(" to ") ?? `only ${sorted.length} pairs`})`;
-}
-
-/** A speed below this, as a multiple of another commit's, counts as slower. */
-const LEAST_SPEED = 0.95;
-
-/** Whether these speeds, one for each pair of samples, leave it open if a row is slower. */
-export function needsMorePairs(speeds: readonly number[]): boolean {
-  // Each look is a chance to stop on a fluke, so it looks only at powers of two.
-  if (!Number.isInteger(Math.log2(speeds.length))) return true;
-  const range = intervalOf(ascending(speeds.filter(Number.isFinite)));
-  return range === undefined || (range[0] < LEAST_SPEED && LEAST_SPEED <= range[1]);
 }
 
 /**
@@ -57,20 +48,9 @@ export function fixed(value: number | undefined, digits = 0): string {
   });
 }
 
-export function verdict(isMet: boolean): string {
-  return isMet ? "met" : "missed";
-}
-
-/** A figure beside its goal, such as "0.87 (≥ 2: missed)". */
-export function withGoal(value: number, digits: number, sign: "≥" | "≤", goal?: number): string {
-  if (goal === undefined || !Number.isFinite(value)) return fixed(value, digits);
-  const isMet = sign === "≥" ? value >= goal : value <= goal;
-  return `${fixed(value, digits)} (${sign} ${goal.toLocaleString("en")}: ${verdict(isMet)})`;
-}
-
 export type Row = readonly (string | number)[];
 
-export function tableRow(cells: Row): string {
+function tableRow(cells: Row): string {
   return `| ${cells.join(" | ")} |`;
 }
 

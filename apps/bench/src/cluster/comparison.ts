@@ -1,11 +1,9 @@
 /** Runs a part on two checkouts at once, which take turns at every sample. */
-import { evenMedian, fixed, needsMorePairs, pairedRatio, type Row } from "../figures.js";
+import { evenMedian, fixed, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
 /** Figures that are better when higher. All others are times and costs. */
 const RATES = ["opsPerSecond", "perCpuSecond", "perSync"];
-/** Of these, the first that a sample has decides whether more pairs are taken. */
-const LEADING = ["opsPerSecond", "cpuMicros", "ms", "p99Ms", "longestGapMs"];
 /** Counts of failed calls. They are summed, since a median would hide rare ones. */
 const FAILURES = ["failed", "failures"];
 /** Calls grow with a sample's duration, and a busier core is neither better nor worse. */
@@ -20,28 +18,15 @@ type Pair = Readonly<Record<Side, Figures>>;
  * neither does anything else.
  */
 export class Comparison {
-  readonly #mostRounds: number;
   readonly #pairs = new Map<string, Pair[]>();
   /** Takes the second side's sample, once the first side waits. */
   #meet: ((run: () => Promise<Figures>) => Promise<Pair>) | undefined;
 
-  /** @param mostRounds up to so many, a cell is sampled until its leading figure is beyond doubt */
-  constructor(mostRounds: number) {
-    this.#mostRounds = mostRounds;
-  }
-
   samplerOf(side: Side): Sampler {
-    return {
-      take: async (label, run) => (await this.#take(side, label, run))[side],
-      wantsMore: (label) => {
-        const pairs = this.#pairs.get(label) ?? [];
-        const speeds = speedsOf(pairs, fieldsOf(pairs)[0] ?? "");
-        return speeds.length < this.#mostRounds && needsMorePairs(speeds);
-      },
-    };
+    return async (label, run) => (await this.#take(side, label, run))[side];
   }
 
-  /** One row for each figure of each label: both medians, and how many times as good `now` is. */
+  /** One row for each figure of each label: both medians, and the improvement factor. */
   rows(part: string): Row[] {
     return [...this.#pairs].flatMap(([label, pairs]) =>
       fieldsOf(pairs).map((field) => [`${part}: ${label}`, field, ...cellsOf(pairs, field)]),
@@ -61,7 +46,7 @@ export class Comparison {
     });
   }
 
-  /** Who goes first is left to chance, since a fixed pattern could fall in step with the part's. */
+  /** The order is random, because a fixed pattern could correlate with the part's own. */
   async #run(label: string, now: () => Promise<Figures>, before: () => Promise<Figures>) {
     const pair =
       Math.random() < 0.5
@@ -81,10 +66,8 @@ function cellsOf(pairs: readonly Pair[], field: string): Row {
   return [...medians, pairs.length, pairedRatio(speedsOf(pairs, field))];
 }
 
-/** The figures to compare, the leading one first. */
 function fieldsOf([first]: readonly Pair[]): string[] {
-  const fields = Object.keys(first?.now ?? {}).filter((name) => !UNCOMPARED.includes(name));
-  return [...new Set([...LEADING.filter((name) => fields.includes(name)), ...fields])];
+  return Object.keys(first?.now ?? {}).filter((name) => !UNCOMPARED.includes(name));
 }
 
 function speedsOf(pairs: readonly Pair[], field: string): number[] {

@@ -7,8 +7,8 @@ export const KEYS: readonly Buffer[] = Array.from({ length: 3_000 }, (_, at) => 
 
 const RETRY_PAUSE_MS = 5;
 const PROBE_DEADLINE_MS = 250;
-/** An open loop with more calls under way has overrun the store, and would measure nothing. */
-const MOST_UNDER_WAY = 20_000;
+/** An open loop with more calls in flight has overrun the store, and would measure nothing. */
+const MAX_IN_FLIGHT = 20_000;
 
 /** One call to a store. `sequence` grows with each call. */
 export type Call = (sequence: number) => Promise<unknown>;
@@ -104,8 +104,8 @@ export async function measureOpen(call: Call, perSecond: number, durationMs: num
   while (calls.length < total) {
     const due = Math.min(total, ((performance.now() - start) * perSecond) / 1_000);
     while (calls.length < due) calls.push(begin(calls.length));
-    if (calls.length - latencies.length > MOST_UNDER_WAY)
-      throw new Error(`${perSecond}/s is too much`);
+    if (calls.length - latencies.length > MAX_IN_FLIGHT)
+      throw new Error(`the store cannot sustain ${perSecond} calls per second`);
     // Spinning would take a processor away from the stores.
     await sleep(1);
   }

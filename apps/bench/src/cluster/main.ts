@@ -1,11 +1,10 @@
-/** `bench:cluster`: nodes of Titan and hosts of Raft beside etcd and Redis, all on this machine. */
+/** `bench:cluster`: compares Titan and its Raft library with etcd and Redis on this machine. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { fromCaller, ROOT, toCheckout } from "../checkout.js";
-import { table } from "../figures.js";
-import { circumstances, commitOf, writeSection } from "../report.js";
+import { describeEnvironment, fromCaller, ROOT, toCheckout } from "../checkout.js";
+import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
 import { capacity } from "./parts/capacity.js";
 import { client } from "./parts/client.js";
@@ -46,15 +45,14 @@ const PARTS = new Map<string, Part>([
 ]);
 
 const USAGE = `npm run bench:cluster -- [options]
-  --parts a,b      of ${[...PARTS.keys()].join(", ")} [all]
-  --rounds n       interleaved rounds, whose medians are reported [3]
-  --seconds s      time of one measurement [1]
-  --trials n       kills and hand-overs [20]
-  --before dir     compares with a built checkout of another commit, and prints only that
-  --most-rounds n  with --before, goes on where the first figure may be 5 % worse, up to n rounds
-  --directory d    on the disk to measure [the system's temporary directory]
-  --no-etcd        leaves the peers out
-  --dry            does not write docs/benchmarks.md`;
+Prints the tables of docs/benchmarks.md.
+  --parts a,b      any of ${[...PARTS.keys()].join(", ")} [all]
+  --rounds n       number of interleaved rounds; medians are reported [3]
+  --seconds s      duration of one measurement [1]
+  --trials n       number of failovers and leadership transfers [20]
+  --before dir     compare with another built checkout instead of etcd and Redis
+  --directory d    data directory, on the disk to measure [the temporary directory]
+  --no-etcd        skip etcd and Redis`;
 
 function parseCommandLine() {
   const { values } = parseArgs({
@@ -63,11 +61,9 @@ function parseCommandLine() {
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "1" },
       trials: { type: "string", default: "20" },
-      "most-rounds": { type: "string", default: "1" },
       before: { type: "string" },
       directory: { type: "string", default: tmpdir() },
       "no-etcd": { type: "boolean", default: false },
-      dry: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
   });
@@ -75,12 +71,12 @@ function parseCommandLine() {
     console.log(USAGE);
     process.exit(0);
   }
-  for (const name of ["rounds", "most-rounds", "seconds", "trials"] as const) {
+  for (const name of ["rounds", "seconds", "trials"] as const) {
     if (!(Number(values[name]) > 0)) throw new TypeError(`--${name} must be a positive number`);
   }
   const parts = values.parts.split(",").map((name) => {
     const part = PARTS.get(name);
-    if (part === undefined) throw new TypeError(`there is no part "${name}"`);
+    if (part === undefined) throw new TypeError(`unknown part "${name}"`);
     return { name, part };
   });
   return { ...values, parts, before: values.before && toCheckout(values.before) };
@@ -110,34 +106,26 @@ async function run(part: Part, checkout: string, sampler: Sampler) {
     hasEtcd: etcd !== undefined,
   });
   try {
-    return { stage, text: await part(stage) };
+    return await part(stage);
   } finally {
     await stage.close();
     await rm(directory, { recursive: true, force: true });
   }
 }
 
+console.log(`${describeEnvironment()}${etcd === undefined ? "" : `, etcd ${etcd}`}\n`);
 for (const { name, part } of flags.parts) {
-  console.error(`measuring ${name} …`);
-  const where = `${circumstances()}${etcd === undefined ? "" : `, etcd ${etcd}`}`;
+  console.log(`## ${name}\n`);
   if (flags.before) {
-    const comparison = new Comparison(Number(flags["most-rounds"]));
+    const comparison = new Comparison();
     await Promise.all([
       run(part, ROOT, comparison.samplerOf("now")),
       run(part, flags.before, comparison.samplerOf("before")),
     ]);
-    const commits = [flags.before, ROOT].map(commitOf);
-    const head = ["work", "figure", ...commits, "pairs", "times as good (95 % interval)"];
+    const head = ["Workload", "Metric", "Before", "Now", ...PAIRED_COLUMNS];
     console.log(`${table(head, comparison.rows(name))}\n`);
-    continue;
+  } else {
+    console.log(`${await run(part, ROOT, (_, sample) => sample())}\n`);
   }
-  const { stage, text } = await run(part, ROOT, {
-    take: (_, sample) => sample(),
-    wantsMore: () => false,
-  });
-  const options = `--parts ${name} --rounds ${flags.rounds} --seconds ${flags.seconds}`;
-  const markdown = `${text}\n\n\`npm run bench:cluster -- ${options}\`; ${where}.`;
-  console.log(`${markdown}\n`);
-  if (!flags.dry) writeSection(name, markdown, stage.headlines);
 }
 process.exit(0);

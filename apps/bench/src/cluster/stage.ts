@@ -18,30 +18,24 @@ export interface Settings {
   readonly sampler: Sampler;
 }
 
-/** Decides when and how often a sample is taken, so that two stages can be compared. */
-export interface Sampler {
-  take(label: string, run: () => Promise<Figures>): Promise<Figures>;
-  /** Whether a cell is to be sampled beyond its rounds. */
-  wantsMore(label: string): boolean;
-}
+/** Decides when a sample is taken, so that two stages can be compared. */
+export type Sampler = (label: string, run: () => Promise<Figures>) => Promise<Figures>;
 
 export type Figures = Readonly<Record<string, number>>;
 
-/** Measures one subject, and returns its section of docs/benchmarks.md. */
+/** Measures one subject, and returns its table for docs/benchmarks.md. */
 export type Part = (stage: Stage) => Promise<string>;
 
 export class Stage {
   readonly settings: Settings;
   readonly samples = new Map<string, Figures[]>();
-  /** Figures for the table on top of the page, by their row. */
-  readonly headlines = new Map<string, string>();
   readonly #closers: (() => unknown)[] = [];
 
   constructor(settings: Settings) {
     this.settings = settings;
   }
 
-  /** Has `resource` closed when the part ends, in reverse order. */
+  /** Closes `resource` when the part ends, in reverse order. */
   use<Resource extends { close(): unknown }>(resource: Resource): Resource {
     this.#closers.unshift(() => resource.close());
     return resource;
@@ -53,18 +47,14 @@ export class Stage {
 
   /** Takes one sample, and keeps it under `label`. */
   async sample(label: string, run: () => Promise<Figures>): Promise<void> {
-    const figures = await this.settings.sampler.take(label, run);
+    const figures = await this.settings.sampler(label, run);
     this.samples.set(label, [...(this.samples.get(label) ?? []), figures]);
   }
 
-  /** Samples all cells round by round, so that a noisy moment hits them alike. */
+  /** Samples all cells round by round, so that noise affects them equally. */
   async interleave(cells: readonly Cell[], rounds = this.settings.rounds): Promise<void> {
-    for (let round = 1; ; round += 1) {
-      const due = cells.filter(
-        ([label]) => round <= rounds || this.settings.sampler.wantsMore(label),
-      );
-      if (due.length === 0) return;
-      for (const [label, run] of round % 2 === 1 ? due : due.toReversed()) {
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const [label, run] of round % 2 === 1 ? cells : cells.toReversed()) {
         await this.sample(label, run);
       }
     }

@@ -1,4 +1,4 @@
-/** What a worker process is told, and what it answers. Plain data: it travels between processes. */
+/** Messages to and from a worker process. */
 import type { StoreName } from "./engines/engine.js";
 
 /** What is measured, or prepared, by one process. */
@@ -21,9 +21,9 @@ export type Phase =
   | { readonly kind: "close" }
   | { readonly kind: "recovery" }
   | { readonly kind: "space" }
-  /** Durable puts and gets while garbage is collected, by the same without. */
+  /** Durable puts and gets while garbage is collected, relative to no merge. */
   | { readonly kind: "merge-latency" }
-  /** Reads and writes of a store that keeps an order over keys, by those of one that does not. */
+  /** Reads and writes of a store with ordered keys, relative to one without. */
   | { readonly kind: "order-cost" }
   /** Reads of the system alone, without a store. */
   | { readonly kind: "read-floor" }
@@ -45,12 +45,7 @@ export interface Job {
   readonly seed: number;
   /** Time that a measurement lasts, in seconds. */
   readonly seconds: number;
-  /** Whether it shares the machine with another worker, in turns that the parent hands out. */
-  readonly takesTurns: boolean;
 }
-
-/** The worker's descriptor on which it tells its progress, and gets its turn by one byte. */
-export const TURNS_FD = 4;
 
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;

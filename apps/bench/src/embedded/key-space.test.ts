@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createValues, Dice, KEY_BYTES, KeySpace } from "./key-space.js";
+import { createValues, KEY_BYTES, KeySpace, Random } from "./key-space.js";
 
 test("keys are 16 hexadecimal digits, distinct, in no order, and the same for the same seed", () => {
   const keys = new KeySpace(7).keys(0, 100_000);
@@ -20,13 +20,13 @@ test("first digits of keys are spread evenly, so that a scan has rows behind any
   for (const count of counts.values()) expect(Math.abs(count - 1000)).toBeLessThan(200);
 });
 
-test("dice are uniform and repeat for a seed", () => {
-  const dice = new Dice(3);
-  const draws = Array.from({ length: 10_000 }, () => dice.below(10));
+test("random are uniform and repeat for a seed", () => {
+  const random = new Random(3);
+  const draws = Array.from({ length: 10_000 }, () => random.below(10));
   expect(Math.min(...draws)).toBe(0);
   expect(Math.max(...draws)).toBe(9);
   expect(draws.reduce((sum, draw) => sum + draw, 0) / draws.length).toBeCloseTo(4.5, 0);
-  const again = new Dice(3);
+  const again = new Random(3);
   expect(draws.slice(0, 10)).toEqual(Array.from({ length: 10 }, () => again.below(10)));
 });
 

@@ -25,7 +25,7 @@ function mix32(value: number): number {
 }
 
 /** Uniform numbers of 32 bits, the same for the same seed (splitmix32). */
-export class Dice {
+export class Random {
   #state: number;
 
   constructor(seed: number) {
@@ -86,11 +86,11 @@ export class KeySpace {
 
 /** `VALUE_COUNT` values of `valueBytes`, the caller's to read only. */
 export function createValues(seed: number, valueBytes: number): readonly Buffer[] {
-  const dice = new Dice(seed);
+  const random = new Random(seed);
   const pool = Buffer.alloc(VALUE_POOL_BYTES + valueBytes);
-  for (let at = 0; at + 4 <= pool.length; at += 4) pool.writeUInt32LE(dice.next(), at);
+  for (let at = 0; at + 4 <= pool.length; at += 4) pool.writeUInt32LE(random.next(), at);
   return Array.from({ length: VALUE_COUNT }, () => {
-    const from = dice.below(VALUE_POOL_BYTES);
+    const from = random.below(VALUE_POOL_BYTES);
     return pool.subarray(from, from + valueBytes);
   });
 }

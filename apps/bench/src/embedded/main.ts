@@ -1,29 +1,26 @@
-/**
- * @titan/bitcask beside lmdb, classic-level, better-sqlite3 and rocksdb, one process per store and
- * phase, interleaved, with their targets. `--help` says how to run less of it.
- */
+/** `bench:embedded`: compares @titan/bitcask with other stores, one process per store and phase. */
 import { rmSync } from "node:fs";
 import { mkdtemp, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { circumstances, writeSection } from "../report.js";
+import { describeEnvironment } from "../checkout.js";
 import { type Arguments, parseArguments, USAGE } from "./arguments.js";
 import { isPeer } from "./engines/engine.js";
 import { preparePeers } from "./peers.js";
 import { BenchmarkRun } from "./run.js";
-import { headlinesOf, toMarkdown } from "./table.js";
+import { toMarkdown } from "./table.js";
 
 /** Linux's statfs(2) reports this for a file system in memory, where an fsync does nothing. */
 const TMPFS_MAGIC = 0x01021994;
 
 async function benchmark(options: Arguments): Promise<number> {
   if ((await statfs(options.directory)).type === TMPFS_MAGIC) {
-    console.error(`${options.directory} is in memory; name a directory on a disk by --directory`);
+    console.error(`${options.directory} is in memory; use --directory to choose one on a disk`);
     return 2;
   }
-  const peers = await preparePeers(options.stores);
-  const stores = options.stores.filter((store) => !isPeer(store) || peers.versions.has(store));
-  const where = circumstances();
-  console.error(`seed ${options.seed}; ${where}`);
+  const peers = preparePeers(options.stores);
+  const stores = options.stores.filter((store) => !isPeer(store) || peers.has(store));
+  const versions = [...peers].map((peer) => peer.join(" "));
+  console.log([describeEnvironment(), `seed ${options.seed}`, ...versions].join(", "));
   const directory = await mkdtemp(join(options.directory, "titan-bench-"));
   const interrupted = (): never => {
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
@@ -32,21 +29,11 @@ async function benchmark(options: Arguments): Promise<number> {
   process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
   try {
     const outcome = await new BenchmarkRun(options, stores, directory).run();
-    const report = { options, peers, outcome, circumstances: where };
-    console.log(toMarkdown(report));
-    const page = toMarkdown({ ...report, options: withoutBefore(options) });
-    if (options.mayWrite) writeSection("embedded", page, headlinesOf(options.rows, outcome));
-    else console.log("docs/benchmarks.md is left as it is: the run is reduced, or --dry was given");
+    console.log(`\n${toMarkdown(options, outcome)}`);
     return outcome.failures.length === 0 ? 0 : 1;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-}
-
-/** The page shows this commit beside peers and goals, even after a run with `--before`. */
-function withoutBefore(options: Arguments): Arguments {
-  const stores = options.stores.filter((store) => store !== "titan-before");
-  return { ...options, stores, before: undefined };
 }
 
 function checkedArguments(): Arguments | undefined {

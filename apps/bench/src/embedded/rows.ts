@@ -1,7 +1,6 @@
-/** The rows of the table, with the targets that they should meet. */
+/** The rows of the tables. */
 import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
 import type { Phase, ValueCache } from "./job.js";
-import { atLeast, atMost, type Target } from "./targets.js";
 
 /** What the stores hold while a row is measured. */
 export interface Dataset {
@@ -27,7 +26,8 @@ export interface Row {
   readonly isOwn?: boolean;
   /** The only peer that is run for it. @default all */
   readonly peer?: PeerName;
-  readonly targets: readonly Target[];
+  /** Its position in a separate table that shows only Titan. */
+  readonly grid?: { readonly title: string; readonly line: string; readonly column: string };
 }
 
 const SMALL: Dataset = { name: "100 B", keysFactor: 1, valueBytes: 100 };
@@ -44,34 +44,22 @@ function read(keys: "uniform" | "zipf" | "missing", cache: ValueCache): Phase {
   return { kind: "read", keys, cache };
 }
 
-const DURABLE_TARGETS = new Map([
-  [1, atLeast(1.3, "best")],
-  [16, atLeast(2, "best")],
-  [256, atLeast(2.5, "best")],
-  [4096, atLeast(2.5, "best")],
-]);
-
 function durablePuts(dataset: Dataset, suffix: string): Row[] {
-  return [...DURABLE_TARGETS].map(([callers, target]) => {
-    const largeTarget = callers < 16 ? [] : [atLeast(2, "best")];
-    return {
-      id: `durable-put-${callers}${suffix}`,
-      label: `durable put, ${callers} ${callers === 1 ? "caller" : "callers"}`,
-      dataset,
-      phase: { kind: "durable-put", callers },
-      ...RATE,
-      targets: dataset === SMALL ? [target] : largeTarget,
-    };
-  });
+  return [1, 16, 256, 4096].map((callers) => ({
+    id: `durable-put-${callers}${suffix}`,
+    label: `durable put, ${callers} ${callers === 1 ? "caller" : "callers"}`,
+    dataset,
+    phase: { kind: "durable-put", callers },
+    ...RATE,
+  }));
 }
 
 const FLOOR: Omit<Row, "dataset"> = {
   id: "read-floor",
-  label: "a record's bytes by `fs.readSync`, no store: what a get that is not cached cannot exceed",
+  label: "`fs.readSync` alone (upper bound for uncached gets)",
   phase: { kind: "read-floor" },
   ...RATE,
   isOwn: true,
-  targets: [],
 };
 
 const GET_ROWS: readonly Omit<Row, "dataset">[] = [
@@ -80,7 +68,6 @@ const GET_ROWS: readonly Omit<Row, "dataset">[] = [
     label: "get uniform, values not cached",
     phase: read("uniform", "none"),
     ...RATE,
-    targets: [atLeast(0.75, "lmdb"), atLeast(1.6, "rest")],
   },
   {
     id: "get-uniform-cached",
@@ -88,14 +75,12 @@ const GET_ROWS: readonly Omit<Row, "dataset">[] = [
     phase: read("uniform", "none"),
     titanPhase: read("uniform", "all"),
     ...RATE,
-    targets: [atLeast(1.5, "lmdb")],
   },
   {
     id: "get-zipf",
     label: "get zipf, cache of 10 %",
     phase: read("zipf", "tenth"),
     ...RATE,
-    targets: [atLeast(1, "lmdb")],
   },
 ];
 
@@ -108,7 +93,6 @@ function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
     titanPhase: { kind: "read", keys, cache: "default", isAwaited },
     ...RATE,
     peer: "lmdb",
-    targets: [atLeast(1.5, "lmdb")],
   };
 }
 
@@ -123,7 +107,6 @@ const MANY_ROWS: readonly Row[] = [
     dataset: SMALL,
     phase: read("missing", "none"),
     ...RATE,
-    targets: [atLeast(2, "best")],
   },
   {
     id: "get-many",
@@ -131,7 +114,6 @@ const MANY_ROWS: readonly Row[] = [
     dataset: SMALL,
     phase: { kind: "get-many", cache: "none" },
     ...RATE,
-    targets: [atLeast(0.7, "lmdb")],
   },
   {
     id: "get-many-cached",
@@ -140,29 +122,22 @@ const MANY_ROWS: readonly Row[] = [
     phase: { kind: "get-many", cache: "none" },
     titanPhase: { kind: "get-many", cache: "all" },
     ...RATE,
-    targets: [atLeast(1, "lmdb")],
   },
 ];
 
 /** Updates last: what was loaded stays as it was for the rows before. */
 function mixes(dataset: Dataset, suffix: string): Row[] {
-  const row = (name: string, readShare: number, targets: readonly Target[]): Row => ({
+  const row = (name: string, readShare: number): Row => ({
     id: `ycsb-${name.toLowerCase()}${suffix}`,
     label: `YCSB ${name}, cache of 10 %`,
     dataset,
     phase: { kind: "mix", readShare },
     ...RATE,
-    targets,
   });
-  const isSmall = dataset === SMALL;
-  return [
-    row("C", 1, isSmall ? [atLeast(0.8, "best")] : []),
-    row("B", 0.95, isSmall ? [atLeast(1.8, "best")] : []),
-    row("A", 0.5, [atLeast(3, "best")]),
-  ];
+  return [row("C", 1), row("B", 0.95), row("A", 0.5)];
 }
 
-function scans(dataset: Dataset, suffix: string, ratio: number): Row[] {
+function scans(dataset: Dataset, suffix: string): Row[] {
   const base = { dataset, phase: { kind: "scan" } } as const;
   return [
     {
@@ -171,7 +146,6 @@ function scans(dataset: Dataset, suffix: string, ratio: number): Row[] {
       label: "scan of 100 after a warm-up, rows",
       metric: "rowsPerSecond",
       unit: "per second",
-      targets: [atLeast(ratio, "lmdb")],
     },
     {
       ...base,
@@ -179,7 +153,6 @@ function scans(dataset: Dataset, suffix: string, ratio: number): Row[] {
       label: "first scan after open",
       metric: "firstMs",
       unit: "ms",
-      targets: dataset === SMALL ? [atMost(10)] : [],
     },
   ];
 }
@@ -191,61 +164,64 @@ function load(dataset: Dataset, suffix: string): Row {
     dataset,
     phase: { kind: "load" },
     ...RATE,
-    targets: [atLeast(2, "best")],
   };
 }
 
 const MERGING = { dataset: SMALL, phase: { kind: "merge-latency" }, isOwn: true } as const;
-const RANKS = ["p50", "p99", "p99.9", "max"];
+const MERGE_TITLE = "Latency during a merge";
+const RANKS = ["p50", "p99", "p99.9", "Max"];
 
 const LATENCY_ROWS: readonly Row[] = ["put", "get"].flatMap((call) =>
   RANKS.map((rank) => ({
     ...MERGING,
-    id: `merge-${call}-${rank}`,
-    label: `${call} during a merge, ${rank}, by that without`,
+    id: `merge-${call}-${rank.toLowerCase()}`,
+    label: `${call} during a merge, ${rank}, relative to no merge`,
+    grid: { title: MERGE_TITLE, line: `${call}, relative to no merge`, column: rank },
     metric: `${call} ${rank}`,
     unit: "times",
-    targets: [atMost(2)],
   })),
 );
 
-/** A ratio also rises when puts without a merge get faster, so the times stand beside it. */
+/** A ratio also rises when puts without a merge get faster, so the times are shown too. */
 const PUT_TIME_ROWS: readonly Row[] = RANKS.map((rank) => ({
   ...MERGING,
-  id: `merge-put-${rank}-ms`,
+  id: `merge-put-${rank.toLowerCase()}-ms`,
   label: `put during a merge, ${rank}`,
+  grid: { title: MERGE_TITLE, line: "put, ms", column: rank },
   metric: `put ${rank} ms`,
   unit: "ms",
-  targets: [],
 }));
 
 const ORDER_ROWS: readonly Row[] = (["fresh put", "overwrite", "get"] as const).map((call) => ({
   id: `order-${call.replace(" ", "-")}`,
-  label: `${call} with an order over keys, processor time by that without`,
+  label: `${call} CPU time, ordered ÷ unordered`,
   dataset: SMALL,
   phase: { kind: "order-cost" },
   metric: `order: ${call}`,
   unit: "times",
   isOwn: true,
-  targets: [atMost(1.15)],
 }));
 
 const COST_ROWS: readonly Row[] = [
-  "put, many at once",
+  "put, concurrent",
   "put, one caller",
   "getSync",
   "get",
-  "getMany of 100, by key",
+  "getMany of 100, per key",
 ].flatMap((call) =>
   (["bytes", "promises"] as const).map((what) => ({
     id: `cost-${call.toLowerCase().replaceAll(/[ ,]+/g, "-")}-${what}`,
-    label: `${call}: ${what === "bytes" ? "allocated on the JavaScript heap" : "promises"}`,
+    label: `${call}: ${what}`,
+    grid: {
+      title: "Titan operation",
+      line: call,
+      column: what === "bytes" ? "Heap allocated, bytes" : "Promises",
+    },
     dataset: SMALL,
     phase: { kind: "call-cost" },
     metric: `${call}: ${what}`,
     unit: what === "bytes" ? "bytes" : "count",
     isOwn: true,
-    targets: [],
   })),
 );
 
@@ -253,7 +229,7 @@ const COST_ROWS: readonly Row[] = [
 export const ROWS: readonly Row[] = [
   load(SMALL, ""),
   ...durablePuts(SMALL, ""),
-  { ...OPEN, id: "open", label: "open to first get", dataset: SMALL, targets: [atMost(60)] },
+  { ...OPEN, id: "open", label: "open to first get", dataset: SMALL },
   { ...FLOOR, dataset: SMALL },
   ...GET_ROWS.map((row) => ({ ...row, dataset: SMALL })),
   defaultGet("uniform", false),
@@ -261,7 +237,7 @@ export const ROWS: readonly Row[] = [
   defaultGet("zipf", false),
   defaultGet("zipf", true),
   ...MANY_ROWS,
-  ...scans(SMALL, "", 0.6),
+  ...scans(SMALL, ""),
   ...mixes(SMALL, ""),
   ...COST_ROWS,
   {
@@ -270,39 +246,35 @@ export const ROWS: readonly Row[] = [
     dataset: SMALL,
     phase: { kind: "remove" },
     ...RATE,
-    targets: [atLeast(0.8, "classic-level")],
   },
   {
     id: "space",
-    label: "disk after 5× overwrite and merge, by live data",
+    label: "disk after 5× overwrite and merge ÷ live data",
     dataset: SMALL,
     phase: { kind: "space" },
     metric: "timesLive",
     unit: "times",
-    targets: [atMost(1.3)],
   },
   {
     id: "space-closed",
-    label: "the same, with the image of the index that a closed store has",
+    label: "disk including the index image ÷ live data",
     dataset: SMALL,
     phase: { kind: "space" },
     metric: "timesLiveClosed",
     unit: "times",
     isOwn: true,
-    targets: [],
   },
   ...ORDER_ROWS,
   ...PUT_TIME_ROWS,
   ...LATENCY_ROWS,
   {
     id: "recovery-stall",
-    label: "longest stall of the event loop while the index is rebuilt, as after a crash",
+    label: "longest event loop stall during crash recovery",
     dataset: SMALL,
     phase: { kind: "recovery" },
     metric: "stallMs",
     unit: "ms",
     isOwn: true,
-    targets: [atMost(20)],
   },
   load(LARGE, "-4k"),
   ...durablePuts(LARGE, "-4k"),
@@ -311,21 +283,19 @@ export const ROWS: readonly Row[] = [
     ...row,
     id: `${row.id}-4k`,
     dataset: LARGE,
-    targets: [atLeast(0.5, "lmdb"), atLeast(2, "rest")],
   })),
-  ...scans(LARGE, "-4k", 0.8),
+  ...scans(LARGE, "-4k"),
   ...mixes(LARGE, "-4k"),
-  { ...OPEN_HUGE, id: "open-many", label: "open to first get", targets: [atMost(700)] },
+  { ...OPEN_HUGE, id: "open-many", label: "open to first get" },
   {
     ...OPEN_HUGE,
     id: "rss",
     label: "memory per key after open",
     metric: "residentBytesPerKey",
     unit: "bytes",
-    targets: [atMost(64)],
   },
-  { ...CLOSE, id: "close", label: "close after one put", metric: "closeMs", targets: [atMost(50)] },
-  { ...CLOSE, id: "reopen", label: "the next open", metric: "reopenMs", targets: [atMost(700)] },
+  { ...CLOSE, id: "close", label: "close after one put", metric: "closeMs" },
+  { ...CLOSE, id: "reopen", label: "the next open", metric: "reopenMs" },
 ];
 
 export function isMeasured(row: Row, store: StoreName): boolean {

@@ -2,12 +2,11 @@
  * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
  * result to the parent, or prints it when there is none.
  */
-import { readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
 import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
-import { type Job, type JobMessage, type Metrics, type Phase, TURNS_FD } from "./job.js";
-import { Dice, KeySpace } from "./key-space.js";
+import type { Job, JobMessage, Metrics, Phase } from "./job.js";
+import { KeySpace, Random } from "./key-space.js";
 import { runCallCost } from "./phases/call-cost.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
 import { mix } from "./phases/mix.js";
@@ -35,25 +34,14 @@ Object.assign(globalThis, { BALLAST });
 async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
-  const giveWay = async (progress = 0): Promise<void> => {
-    if (job.takesTurns) waitForTurn(progress);
-  };
-  await giveWay();
   await cacheDirectory(directory);
   return phaseRun(job.phase)({
     job,
-    giveWay,
     keySpace: new KeySpace(job.seed),
-    dice: new Dice(job.seed + 1),
+    random: new Random(job.seed + 1),
     open: async ({ folder = "", ...settings } = {}) =>
       openEngine({ ...CHEAPEST, directory: join(directory, folder), ...settings }),
   });
-}
-
-/** It blocks, so that what the store does in the background, such as a merge, waits too. */
-function waitForTurn(progress: number): void {
-  writeSync(TURNS_FD, progress.toFixed(2));
-  readSync(TURNS_FD, Buffer.alloc(1));
 }
 
 function report(message: JobMessage): void {

@@ -2,13 +2,13 @@
  * Numbers that follow Zipf's law with exponent 0.99, as YCSB draws them (Gray et al., "Quickly
  * generating billion-record synthetic databases", SIGMOD 1994, figure 4; YCSB's ScrambledZipfian).
  */
-import { Dice } from "./key-space.js";
+import { Random } from "./key-space.js";
 
 const EXPONENT = 0.99;
 
 export class Zipf {
   readonly #count: number;
-  readonly #dice: Dice;
+  readonly #random: Random;
   readonly #zeta: number;
   readonly #eta: number;
   readonly #alpha = 1 / (1 - EXPONENT);
@@ -18,7 +18,7 @@ export class Zipf {
   /** @param count numbers are drawn from [0, count) */
   constructor(count: number, seed: number) {
     this.#count = count;
-    this.#dice = new Dice(seed);
+    this.#random = new Random(seed);
     let zeta = 0;
     for (let rank = 1; rank <= count; rank += 1) zeta += rank ** -EXPONENT;
     this.#zeta = zeta;
@@ -28,7 +28,7 @@ export class Zipf {
   }
 
   next(): number {
-    const fraction = this.#dice.fraction();
+    const fraction = this.#random.fraction();
     const scaled = fraction * this.#zeta;
     if (scaled < 1) return this.#scatter(0);
     if (scaled < 1 + 2 ** -EXPONENT) return this.#scatter(1);

@@ -1,7 +1,7 @@
 /** What three nodes can do below gRPC: a driver in each of them feeds its router. */
 import { join } from "node:path";
 import { freeAddresses } from "@titan/testkit";
-import { table, withGoal } from "../../figures.js";
+import { table } from "../../figures.js";
 import { pick } from "../load.js";
 import { startWorker } from "../servers/processes.js";
 import type { Part } from "../stage.js";
@@ -13,12 +13,12 @@ const LOADS = [
   { work: "put", callers: 1 },
   { work: "put", callers: 64 },
   { work: "put", callers: 1024 },
-  { work: "put", callers: 4096, goal: 60_000 },
-  { work: "batch", callers: 48, goal: 60_000 },
+  { work: "put", callers: 4096 },
+  { work: "batch", callers: 48 },
   { work: "get", callers: 1 },
   { work: "get", callers: 64 },
   { work: "get", callers: 1024 },
-  { work: "get", callers: 4096, goal: 200_000 },
+  { work: "get", callers: 4096 },
 ] as const;
 
 export const capacity: Part = async (stage) => {
@@ -56,13 +56,7 @@ export const capacity: Part = async (stage) => {
   );
   const rows = LOADS.map((load) => {
     const label = `${load.work} ${load.callers}`;
-    const goal = "goal" in load ? withGoal(stage.median(label), 0, "≥", load.goal) : "";
-    return [load.work, load.callers, stage.describe(label), goal];
+    return [load.work, load.callers, stage.describe(label)];
   });
-  return `## Below gRPC
-
-A driver in each node feeds its router, so two of three writes go to another node. A batch is ${BATCH} puts on one shard,
-and counts as so many. Latencies are the slowest node's.
-
-${table(["work", "callers", "operations per second", "goal"], rows)}`;
+  return table(["Workload", "Callers", "Operations per second"], rows);
 };

@@ -1,5 +1,5 @@
-/** The SDK, pipelined and not, beside etcd from Node and from Go, and Redis. */
-import { table, withGoal } from "../../figures.js";
+/** The SDK, pipelined and not, compared with etcd from Node and from Go, and Redis. */
+import { fixed, table } from "../../figures.js";
 import { measure, type Store, warmUp, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
@@ -11,25 +11,13 @@ const LOADS = (["put", "get", "mix"] as const).flatMap((work) =>
 );
 const WARM_UP_MS = 20_000;
 
-/** Ratios to etcd from Node, to etcd from Go, and to Redis. */
-const GOALS: Readonly<Record<string, { node?: number; go?: number; redis?: number }>> = {
-  "put 1": { node: 1, go: 1.2 },
-  "put 64": { node: 3, go: 2 },
-  "put 256": { node: 6, go: 3, redis: 0.35 },
-  "put 1024": { node: 10, go: 4 },
-  "get 1": { go: 2 },
-  "get 64": { node: 6 },
-  "get 256": { node: 12, go: 6 },
-  "mix 256": { node: 10 },
-};
-
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.loadKeys();
   const stores = new Map<string, Store>([
     ["Titan", await titan.connect()],
     ["exactlyOnce", await titan.connect({ exactlyOnce: true })],
-    ["not pipelined", await titan.connect({ pipelining: false })],
+    ["Not pipelined", await titan.connect({ pipelining: false })],
   ]);
   const etcd = await Etcd.start(stage);
   if (etcd !== undefined) {
@@ -56,23 +44,14 @@ export const client: Part = async (stage) => {
 
   const columns = [...stores.keys(), "etcd, Go"];
   const rows = LOADS.map(({ work, callers, name }) => {
-    const by = (goal: number | undefined, ...peers: string[]): string => {
+    const ratio = (...peers: string[]): string => {
       const best = Math.max(...peers.map((peer) => stage.median(`${name}, ${peer}`)));
-      return withGoal(stage.median(`${name}, Titan`) / best, 2, "≥", goal);
+      return fixed(stage.median(`${name}, Titan`) / best, 2);
     };
-    const { node, go, redis } = GOALS[name] ?? {};
-    const [byGo, byRedis] = [by(go, "etcd, Go"), by(redis, "Redis")];
-    stage.headlines.set(`${work}, ${callers} at once, by etcd's Go client`, byGo);
-    stage.headlines.set(`${work}, ${callers} at once, by one Redis`, byRedis);
+    const ratios = [ratio("etcd, unary", "etcd, etcd3"), ratio("etcd, Go"), ratio("Redis")];
     const figures = columns.map((store) => stage.describe(`${name}, ${store}`));
-    return [work, callers, ...figures, by(node, "etcd, unary", "etcd, etcd3"), byGo, byRedis];
+    return [work, callers, ...figures, ...ratios];
   });
-  return `## The SDK beside etcd and Redis
-
-\`@titan/client\` with its defaults, with \`exactlyOnce\`, and without pipelining. One call in 20 of a mix is a put.
-etcd is asked by nice-grpc at its leader, by the npm package etcd3, and by its own Go client.
-Redis is one server without a replica, with \`appendfsync always\`, asked by ioredis with autopipelining.
-Each client from Node first makes calls for ${WARM_UP_MS / 1_000} s, so that V8 has optimised it and Titan's nodes.
-
-${table(["work", "callers", ...columns, "by etcd from Node", "by etcd from Go", "by Redis"], rows)}`;
+  const ratioColumns = ["Titan ÷ etcd from Node", "Titan ÷ etcd from Go", "Titan ÷ Redis"];
+  return table(["Workload", "Callers", ...columns, ...ratioColumns], rows);
 };

@@ -39,13 +39,8 @@ export const cores: Part = async (stage) => {
       rows.push([work, count, fixed(rate), ...ratios]);
     }
   }
-  const busy = ["cores busy: node", "its main thread", "client"];
-  return `## One node on more cores
-
-A single node, confined by \`taskset\`, with ${CALLERS} callers. The client runs on the last core, so a node that
-has all cores shares one with it.
-
-${table(["work", "cores", "calls per second", "by one core", ...busy], rows)}`;
+  const busy = ["Cores busy: node", "Its main thread", "Client"];
+  return table(["Workload", "Cores", "Calls per second", "Relative to one core", ...busy], rows);
 };
 
 /** In a container they need not begin with 0. */

@@ -1,5 +1,5 @@
-/** From kill -9 of a node to the next successful write on every shard, beside etcd's. */
-import { table, withGoal } from "../../figures.js";
+/** From kill -9 of a node to the next successful write on every shard, compared with etcd's. */
+import { fixed, table } from "../../figures.js";
 import { pick, untilAnswered, VALUE } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { Titan } from "../servers/titan.js";
@@ -13,17 +13,10 @@ export const failover: Part = async (stage) => {
   if (etcd !== undefined) cells.push(["etcd", () => killEtcd(etcd)]);
   await stage.interleave(cells, stage.settings.trials);
   const rows = cells.map(([store]) => {
-    const [medianGoal, worstGoal] = store === "Titan" ? [1_000, 2_000] : [];
-    const median = withGoal(stage.median(store, "ms"), 0, "≤", medianGoal);
-    stage.headlines.set(`ms of a failover, ${store}`, median);
-    return [store, median, withGoal(Math.max(...stage.all(store, "ms")), 0, "≤", worstGoal)];
+    const median = fixed(stage.median(store, "ms"));
+    return [store, median, fixed(Math.max(...stage.all(store, "ms")))];
   });
-  return `## Failover
-
-From \`kill -9\` of the node that leads most shards to a successful write on each of ${keys.length} shards, through the
-other nodes; ${stage.settings.trials} trials. etcd loses the leader of its one group.
-
-${table(["store", "median, ms", "worst, ms"], rows)}`;
+  return table(["Store", "Median, ms", "Worst, ms"], rows);
 };
 
 async function killTitan(titan: Titan, keys: readonly Buffer[]) {

@@ -45,19 +45,16 @@ export const floor: Part = async (stage) => {
       loads.map(({ label, servers }): Cell => [label, () => cpuPerCall(servers)]),
     );
     for (const { name, label, servers } of loads) {
-      const byEtcd = fixed(stage.median(label) / stage.median(`${work}, etcd`), 2);
+      const etcdRatio = fixed(stage.median(label) / stage.median(`${work}, etcd`), 2);
       const micros = fixed(stage.median(label, "cpuMicros"));
       const systemCalls = fixed((await sampleSystemCalls(stage, label, servers)).get("total"), 1);
-      rows.push([work, name, stage.describe(label), byEtcd, micros, systemCalls]);
+      rows.push([work, name, stage.describe(label), etcdRatio, micros, systemCalls]);
     }
   }
-  return `## The floor for one caller
-
-"I/O alone" is three processes of Node without any store or protocol: a message comes by HTTP/2, goes to the followers
-by TCP, and for a put to each disk by the thread pool. Titan warms up for ${WARM_UP_MS / 1_000} s, and all for ${(2 * FIRST_RUN_MS) / 1_000} s. Costs are those of the three
-servers together, and etcd is asked by its Go client.
-
-${table(["work", "servers", "calls per second", "by etcd", "µs", "system calls"], rows)}`;
+  return table(
+    ["Workload", "Servers", "Calls per second", "Relative to etcd", "µs", "System calls"],
+    rows,
+  );
 };
 
 async function startBare(stage: Stage): Promise<Subject> {

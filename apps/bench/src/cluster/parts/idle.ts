@@ -1,6 +1,6 @@
 /** What a cluster costs that nobody asks for anything. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { cpuMicros, residentBytes } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
@@ -23,10 +23,6 @@ export const idle: Part = async (stage) => {
   }
   const percent = stage.median("busiest node", "cpuMicros") / MEASURED_MS / 10;
   const megabytes = Math.max(...stage.all("busiest node", "megabytes"));
-  const row = [withGoal(percent, 2, "≤", 2), withGoal(megabytes, 0, "≤", 200)];
-  return `## An idle cluster
-
-Three nodes with ${SHARDS} shards and no calls, in rounds of ${MEASURED_MS / 1_000} s.
-
-${table(["busiest node, % of a core", "most resident memory, MB"], [row])}`;
+  const row = [fixed(percent, 2), fixed(megabytes)];
+  return table(["Busiest node, % of a core", "Maximum resident memory, MB"], [row]);
 };

@@ -1,7 +1,7 @@
 /** Moving a shard of 100 MB from one node to another under load. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "@titan/testkit";
-import { fixed, table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { type Call, KEYS, observe, pick, repeat, VALUE } from "../load.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
@@ -15,25 +15,15 @@ export const move: Part = async (stage) => {
     await sampleMove(stage);
     await stage.close();
   }
-  const rows = ["calm", "moving"].map((label) => {
+  const rows = ["baseline", "moving"].map((label) => {
     const failures = stage.all(label, "failures").reduce((sum, one) => sum + one);
-    const slowdown = stage.median(label, "p99Ms") / stage.median("calm", "p99Ms");
+    const slowdown = stage.median(label, "p99Ms") / stage.median("baseline", "p99Ms");
     const figures = ["p99Ms", "longestGapMs"].map((field) => fixed(stage.median(label, field), 1));
-    const byCalm = label === "calm" ? "" : withGoal(slowdown, 2, "≤", 2);
-    return [
-      label,
-      fixed(stage.median(label, "ms") / 1_000, 1),
-      withGoal(failures, 0, "≤", 0),
-      ...figures,
-      byCalm,
-    ];
+    const ratio = label === "baseline" ? "" : fixed(slowdown, 2);
+    return [label, fixed(stage.median(label, "ms") / 1_000, 1), fixed(failures), ...figures, ratio];
   });
-  const head = ["", "seconds", "failed calls", "p99, ms", "longest silence, ms", "p99 by calm"];
-  return `## Moving a shard
-
-A shard of ${SHARD_MB} MB moves from a node that leaves to one that joins, while ${CALLERS} callers put and get on the two others.
-
-${table(head, rows)}`;
+  const head = ["", "Seconds", "Failed calls", "p99, ms", "Longest pause, ms", "p99 ÷ baseline"];
+  return table(head, rows);
 };
 
 async function sampleMove(stage: Stage): Promise<void> {
@@ -61,7 +51,7 @@ async function sampleMove(stage: Stage): Promise<void> {
     await waitUntil(hasMoved, { what: "the shard to have moved" });
   };
   await observe(call, CALLERS, () => sleep(2_000));
-  await stage.sample("calm", async () => {
+  await stage.sample("baseline", async () => {
     const { failures, p99Ms, longestGapMs } = await observe(call, CALLERS, () => sleep(5_000));
     return { failures, p99Ms, longestGapMs };
   });

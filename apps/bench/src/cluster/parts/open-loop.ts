@@ -1,7 +1,7 @@
-/** Latencies of puts at a given rate, beside etcd's, and the memory of a call that waits in line. */
+/** Latencies of puts at a given rate, compared with etcd's, and the memory of a queued call. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { fixed, table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { type Call, KEYS, measure, measureOpen, pick, VALUE, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { Titan } from "../servers/titan.js";
@@ -10,7 +10,7 @@ import type { Part } from "../stage.js";
 const CALLERS = 256;
 const RATES = [1_000, 2_000, 5_000, 10_000];
 /** Asked from Node, etcd cannot keep up with more on two cores. */
-const MOST_ETCD_RATE = 2_000;
+const MAX_ETCD_RATE = 2_000;
 const QUEUED = 50_000;
 
 export const openLoop: Part = async (stage) => {
@@ -22,38 +22,33 @@ export const openLoop: Part = async (stage) => {
   for (const put of puts.values()) await measure(put, CALLERS, 5_000);
   for (const rate of RATES) {
     for (const [store, put] of puts) {
-      if (store === "Titan" || rate <= MOST_ETCD_RATE) loads.push({ store, put, rate });
+      if (store === "Titan" || rate <= MAX_ETCD_RATE) loads.push({ store, put, rate });
     }
   }
   const ms = 3 * stage.settings.ms;
   await stage.interleave(
     loads.map(({ store, put, rate }) => [`${store} ${rate}`, () => measureOpen(put, rate, ms)]),
   );
-  await stage.sample("in line", async () => ({ bytes: await bytesPerQueuedCall(titan) }));
+  await stage.sample("queued", async () => ({ bytes: await bytesPerQueuedCall(titan) }));
   const rows = loads.map(({ store, rate }) => {
     const of = (field: string, who = store): number => stage.median(`${who} ${rate}`, field);
     const latencies = ["p50Ms", "p99Ms", "p999Ms", "maxMs"].map((field) => fixed(of(field), 1));
-    const byEtcd = store === "etcd" ? "" : withGoal(of("p99Ms") / of("p99Ms", "etcd"), 2, "≤", 1);
-    return [store, fixed(rate), ...latencies, of("failed"), byEtcd];
+    const etcdRatio = store === "etcd" ? "" : fixed(of("p99Ms") / of("p99Ms", "etcd"), 2);
+    return [store, fixed(rate), ...latencies, of("failed"), etcdRatio];
   });
   const head = [
-    "store",
-    "puts per second",
+    "Store",
+    "Puts per second",
     "p50 ms",
     "p99",
     "p99.9",
-    "max",
-    "failed",
-    "p99 by etcd",
+    "Max",
+    "Failed",
+    "p99 ÷ etcd",
   ];
-  return `## Latency at a given rate
+  return `${table(head, rows)}
 
-Puts on a schedule, timed from when each was due. Titan is asked by its SDK, etcd by nice-grpc at its leader,
-and only at the rates that it can keep up with that way.
-
-${table(head, rows)}
-
-A put that waits in line in the SDK holds ${fixed(stage.median("in line", "bytes"))} bytes.`;
+A put queued in the SDK uses ${fixed(stage.median("queued", "bytes"))} bytes.`;
 };
 
 async function bytesPerQueuedCall(titan: Titan): Promise<number> {

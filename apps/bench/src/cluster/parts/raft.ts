@@ -1,10 +1,10 @@
-/** Three members of `@titan/raft`, each a process, beside etcd and beside disk and wire alone. */
+/** Three members of `@titan/raft`, each a process, compared with etcd and beside disk and wire alone. */
 import { once } from "node:events";
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { freeAddresses } from "@titan/testkit";
-import { fixed, table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { measure, pick } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { startWorker } from "../servers/processes.js";
@@ -13,7 +13,6 @@ import type { startEcho } from "../workers/echo.js";
 import type { startMember } from "../workers/raft-member.js";
 
 const BYTES = 128;
-const GOALS: Readonly<Record<string, number>> = { "put 64": 25_000, "put 1024": 100_000 };
 const LOADS = (["put", "get"] as const).flatMap((work) =>
   [1, 64, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
 );
@@ -43,25 +42,15 @@ export const raft: Part = async (stage) => {
     work === "put" ? "propose" : "ReadIndex",
     callers,
     stage.describe(name),
-    work === "put"
-      ? withGoal(stage.median(name, "perSync"), 1, "≥", callers > 1 ? 5 : undefined)
-      : "",
+    work === "put" ? fixed(stage.median(name, "perSync"), 1) : "",
     stage.describe(`${name}, etcd`),
     fixed(stage.median(name) / stage.median(`${name}, etcd`), 1),
-    work === "put"
-      ? withGoal(stage.median(name), 0, "≥", GOALS[name])
-      : `by proposals: ${withGoal(stage.median(name) / stage.median(`put ${callers}`), 1, "≥", 5)}`,
   ]);
   const [syncMs, tripMs] = [stage.median("sync", "p50Ms"), stage.median("round trip", "p50Ms")];
-  const byFloor = withGoal(stage.median("put 1", "p50Ms") / (syncMs + tripMs), 2, "≤", 2);
-  return `## @titan/raft beside etcd
+  const ratio = fixed(stage.median("put 1", "p50Ms") / (syncMs + tripMs), 2);
+  return `${table(["Call", "Callers", "Titan", "Proposals per sync", "etcd", "Titan ÷ etcd"], rows)}
 
-Three members, each a process; proposals of ${BYTES} bytes, called in the leader's process. etcd gets puts and linearizable
-gets from its Go client over gRPC, as it cannot be called otherwise.
-
-${table(["call", "callers", "Titan", "proposals per sync", "etcd", "by etcd", "goal"], rows)}
-
-Alone, a write with its fdatasync takes ${fixed(syncMs, 2)} ms and a round trip ${fixed(tripMs, 2)} ms. One proposal's latency by their sum is ${byFloor}.`;
+One proposal takes ${ratio} times the sum of a synced write (${fixed(syncMs, 2)} ms) and a round trip (${fixed(tripMs, 2)} ms).`;
 };
 
 /** What disk and wire take alone for a small commit, which is the floor of its latency. */

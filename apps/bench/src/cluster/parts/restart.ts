@@ -1,7 +1,7 @@
-/** The time from starting all three nodes until every shard takes a write, beside etcd's. */
+/** The time from starting all three nodes until every shard takes a write, compared with etcd's. */
 import { KvServiceDefinition } from "@titan/proto";
 import { type Channel, createChannel, createClient, waitForChannelReady } from "nice-grpc";
-import { fixed, table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { KEYS, keyOf, repeat, untilAnswered, VALUE } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { etcdKv } from "../servers/etcd-rpc.js";
@@ -9,32 +9,23 @@ import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
-const SIZES = [
-  { keys: KEYS.length, goalMs: 1_500 },
-  { keys: 1_000_000, goalMs: 2_000 },
-];
+const SIZES = [KEYS.length, 1_000_000];
 const ETCD_TXN_PUTS = 100;
 
 export const restart: Part = async (stage) => {
   const rows = [];
-  for (const { keys, goalMs } of SIZES) {
+  for (const keys of SIZES) {
     for (const sample of [sampleTitan, sampleEtcd]) {
       await sample(stage, keys);
       await stage.close();
     }
     const of = (how: string, field = "ms"): number => stage.median(`${keys} keys, ${how}`, field);
-    const killed = withGoal(of("kill"), 0, "≤", goalMs);
-    stage.headlines.set(`ms to serve after all nodes were killed, ${fixed(keys)} keys`, killed);
+    const killed = fixed(of("kill"));
     const others = [of("kill", "cpuMs"), of("terminate"), of("etcd")];
     rows.push([fixed(keys), killed, ...others.map((ms) => fixed(ms))]);
   }
-  const head = ["keys", "killed", "the nodes' processor time", "stopped cleanly", "etcd, killed"];
-  return `## Restart
-
-Milliseconds from starting all three processes until every shard has taken a write.
-Titan got its keys by single puts, and etcd by transactions of ${ETCD_TXN_PUTS}.
-
-${table(head, rows)}`;
+  const head = ["Keys", "Killed", "CPU time after kill", "Stopped cleanly", "etcd, killed"];
+  return table(head, rows);
 };
 
 async function sampleTitan(stage: Stage, count: number): Promise<void> {

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { TestAuthority, type TestNodeFiles } from "@titan/testkit";
-import { fixed, median, table, withGoal } from "../../figures.js";
+import { fixed, median, table } from "../../figures.js";
 import { measure, pick, type Store, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { hasTls, Titan } from "../servers/titan.js";
@@ -21,7 +21,7 @@ const TURNS = 8;
 export const security: Part = async (stage) => {
   const { checkouts, directory, rounds, ms } = stage.settings;
   const isSecurable = checkouts.length === 1 || checkouts.every(hasTls);
-  if (!isSecurable) console.error("without the secured cluster: one of the commits has no TLS");
+  if (!isSecurable) console.error("skipping the secured cluster: one of the commits has no TLS");
   const files = await (await TestAuthority.create(directory)).node();
   const titans = Object.entries({
     Titan: worksOf(await (await Titan.start(stage)).connect()),
@@ -48,16 +48,14 @@ export const security: Part = async (stage) => {
     await stage.interleave(theirs);
     const [open, secured] = [stage.all(`${name}, Titan`), stage.all(`${name}, Titan, secured`)];
     const kept = median(secured.map((rate, turn) => rate / pick(open, turn)));
-    const byEtcd = median(secured) / stage.median(`${name}, etcd, secured`);
+    const etcdRatio = median(secured) / stage.median(`${name}, etcd, secured`);
     const figures = stores.map((store) => stage.describe(`${name}, ${store}`));
-    rows.push([work, callers, ...figures, withGoal(kept, 2, "≥", 0.85), fixed(byEtcd, 2)]);
+    rows.push([work, callers, ...figures, fixed(kept, 2), fixed(etcdRatio, 2)]);
   }
-  return `## TLS and access control
-
-Secured means TLS to clients, mutual TLS between nodes, and the token of a user whose role covers one prefix.
-etcd is asked by its Go client. Titan's two clusters take ${rounds * TURNS} short turns each, and their ratio is the median of these pairs.
-
-${table(["work", "callers", ...stores, "Titan: secured by open", "secured: Titan by etcd"], rows)}`;
+  return table(
+    ["Workload", "Callers", ...stores, "Titan: secured ÷ unsecured", "Secured: Titan ÷ etcd"],
+    rows,
+  );
 };
 
 /** An administrator would skip the check of each key, so the load runs as an ordinary user. */

@@ -1,6 +1,6 @@
-/** Planned hand-over of leadership under load, beside etcd's. */
+/** Planned hand-over of leadership under load, compared with etcd's. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { type Call, KEYS, observe, pick, VALUE } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import type { EtcdKv } from "../servers/etcd-rpc.js";
@@ -28,19 +28,9 @@ export const transfer: Part = async (stage) => {
   const rows = cells.map(([store]) => {
     const sum = (field: string): number => stage.all(store, field).reduce((all, one) => all + one);
     const worstMs = Math.max(...stage.all(store, "longestGapMs"));
-    const goal = store === "Titan" ? 100 : undefined;
-    return [
-      store,
-      sum("calls"),
-      withGoal(sum("failures"), 0, "≤", goal && 0),
-      withGoal(worstMs, 0, "≤", goal),
-    ];
+    return [store, sum("calls"), fixed(sum("failures")), fixed(worstMs)];
   });
-  return `## Handing leadership over
-
-${stage.settings.trials} planned hand-overs of one shard, while ${CALLERS} callers put through all nodes in turn.
-
-${table(["store", "calls", "failed", "longest silence, ms"], rows)}`;
+  return table(["Store", "Calls", "Failed", "Longest pause, ms"], rows);
 };
 
 async function underLoad(nodes: readonly { kv: Pick<EtcdKv, "put"> }[], act: () => Promise<void>) {

@@ -1,7 +1,7 @@
 /** Plain gRPC calls without the SDK: Titan, etcd, and a server that only echoes. */
 import { KvServiceDefinition } from "@titan/proto";
 import { createChannel, createClient } from "nice-grpc";
-import { table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { type Call, KEYS, measure, pick, VALUE } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import type { EtcdKv } from "../servers/etcd-rpc.js";
@@ -39,9 +39,9 @@ async function startServers(stage: Stage): Promise<ReadonlyMap<string, Calls>> {
   const leaderOf = (at: number) => pick(leaders, pick(shards, at)).kv;
   const ledByFirst = [...KEYS.keys()].filter((at) => leaderOf(at) === titan.first.kv);
   const ways = new Map([
-    ["leaders", titanCalls(leaderOf)],
-    ["one leader", titanCalls(leaderOf, ledByFirst)],
-    ["any node", titanCalls((at) => pick(titan.nodes, at).kv)],
+    ["Leaders", titanCalls(leaderOf)],
+    ["One leader", titanCalls(leaderOf, ledByFirst)],
+    ["Any node", titanCalls((at) => pick(titan.nodes, at).kv)],
   ]);
   const etcd = await Etcd.start(stage);
   if (etcd === undefined) return ways;
@@ -51,7 +51,7 @@ async function startServers(stage: Stage): Promise<ReadonlyMap<string, Calls>> {
     .set("etcd, leader", etcdCalls([await etcd.leader()]))
     .set("etcd, any node", etcdCalls(etcd.members))
     .set(
-      "echo",
+      "Echo",
       titanCalls(() => echoKv),
     );
 }
@@ -70,22 +70,17 @@ export const unary: Part = async (stage) => {
     ),
   );
   const rows = LOADS.map(({ work, callers, name }) => {
-    const by = (ours: string, theirs: string, goal?: number): string =>
-      withGoal(stage.median(`${name}, ${ours}`) / stage.median(`${name}, ${theirs}`), 2, "≥", goal);
+    const ratio = (ours: string, theirs: string): string =>
+      fixed(stage.median(`${name}, ${ours}`) / stage.median(`${name}, ${theirs}`), 2);
     return [
       work,
       callers,
       ...[...ways.keys()].map((way) => stage.describe(`${name}, ${way}`)),
-      by("leaders", "etcd, leader", 1),
-      by("any node", "leaders", 0.8),
-      by("one leader", "echo", work === "get" ? 0.8 : undefined),
+      ratio("Leaders", "etcd, leader"),
+      ratio("Any node", "Leaders"),
+      ratio("One leader", "Echo"),
     ];
   });
-  const ratios = ["leaders by etcd", "any node by leaders", "one leader by echo"];
-  return `## Unary gRPC calls
-
-Without the SDK. "Leaders" sends each call to the leader of its key's shard; "one leader" uses only the keys that one
-node leads. The echo is a nice-grpc server that stores nothing.
-
-${table(["work", "callers", ...ways.keys(), ...ratios], rows)}`;
+  const ratios = ["Leaders ÷ etcd", "Any node ÷ leaders", "One leader ÷ echo"];
+  return table(["Workload", "Callers", ...ways.keys(), ...ratios], rows);
 };

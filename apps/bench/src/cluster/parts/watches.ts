@@ -1,5 +1,5 @@
 /** What writes cost beside watches of other keys. */
-import { fixed, table, withGoal } from "../../figures.js";
+import { fixed, table } from "../../figures.js";
 import { measure } from "../load.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
@@ -35,12 +35,8 @@ export const watches: Part = async (stage) => {
   ]);
   const rows = [...stage.samples.keys()].map((label) => {
     const micros = stage.median(label, "cpuMicros");
-    const ratio = withGoal(micros / stage.median("none", "cpuMicros"), 2, "≤", 1.1);
+    const ratio = fixed(micros / stage.median("none", "cpuMicros"), 2);
     return [label, fixed(stage.median(label)), fixed(micros), label === "none" ? "" : ratio];
   });
-  return `## Writes beside watches
-
-${CALLERS} callers put values of 1 kB, alone and beside watches of keys and prefixes that nobody writes.
-
-${table(["watches", "puts per second", "the nodes' µs per put", "by none"], rows)}`;
+  return table(["Watches", "Puts per second", "Server CPU µs per put", "Relative CPU time"], rows);
 };

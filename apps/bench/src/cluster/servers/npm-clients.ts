@@ -58,7 +58,7 @@ export async function startRedis(stage: Stage): Promise<Store | undefined> {
   try {
     execFileSync("redis-server", ["--version"]);
   } catch {
-    console.error("without Redis: redis-server is not installed");
+    console.error("skipping Redis: redis-server is not installed");
     return undefined;
   }
   const address = await freeAddress();

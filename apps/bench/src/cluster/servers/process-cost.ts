@@ -83,7 +83,7 @@ async function countSystemCalls(
     });
   });
   if (!(await Promise.race([attached, closed]))) {
-    console.error(`without system calls: ${output}`);
+    console.error(`cannot count system calls: ${output}`);
     return undefined;
   }
   try {

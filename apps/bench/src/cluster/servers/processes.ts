@@ -36,7 +36,7 @@ export async function startWorker<Of extends Start>(
   const child = fork(script, { execArgv: ["--expose-gc"] });
   const ask = (...[message]: unknown[]) =>
     new Promise<never>((resolve, reject) => {
-      const fail = (): void => reject(new Error(`the worker ${name} has ended`));
+      const fail = (): void => reject(new Error(`worker ${name} exited`));
       child.once("exit", fail).once("message", (answer: { result: never; error?: string }) => {
         child.off("exit", fail);
         if (answer.error === undefined) resolve(answer.result);

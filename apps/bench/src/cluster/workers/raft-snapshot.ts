@@ -89,6 +89,7 @@ export async function sendSnapshot(place: Place, mebibytes: number) {
   const meanwhile: number[] = [];
   while (newcomer.restored < size) meanwhile.push(await p99Over(1_000));
   const ms = performance.now() - startedAt;
-  if (link.cutsLeft > 0) throw new Error(`the snapshot arrived with ${link.cutsLeft} cuts left`);
+  if (link.cutsLeft > 0)
+    throw new Error(`the snapshot arrived with ${link.cutsLeft} interruptions remaining`);
   return { ms, sentShare: link.bytes / size, slowdown: median(meanwhile) / before };
 }

@@ -69,8 +69,6 @@ export interface Engine {
   sync(): Promise<unknown>;
   /** Gives back space as far as the store can while open. */
   compact(): Promise<unknown>;
-  /** The steps of merges so far, with the share of the one under way. */
-  mergeProgress?(): number;
   close(): Promise<unknown>;
 }
 

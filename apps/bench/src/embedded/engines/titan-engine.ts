@@ -8,7 +8,6 @@ export async function importTitan(checkout: string) {
 }
 
 async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
-  let begunSteps = 0;
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // Merges are asked for by the phase that measures them.
@@ -16,9 +15,6 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     valueCacheBytes: settings.valueCacheBytes,
     ordered: settings.isOrdered,
     indexImage: settings.hasIndexImage,
-    onEvent: ({ type }) => {
-      if (type === "merge-begun") begunSteps += 1;
-    },
   });
   const batch = (puts: readonly Put[]) =>
     store.batch(puts.map(({ key, value }) => ({ type: "put", key, value })));
@@ -49,14 +45,10 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       for (const key of keys) if (store.has(key)) count += 1;
       // Their order, too.
       for (const { length } of store.keysSync()) if (length > 0) count -= 1;
-      if (count !== 0) throw new Error(`${count} keys more by lookup than by scan`);
+      if (count !== 0) throw new Error(`lookups found ${count} more keys than the scan`);
     },
     sync: () => store.sync(),
     compact: () => store.merge(),
-    mergeProgress() {
-      const { currentBytes, currentTotalBytes } = store.stats().merge;
-      return begunSteps + currentBytes / Math.max(1, currentTotalBytes);
-    },
     close: () => store.close(),
   };
 }

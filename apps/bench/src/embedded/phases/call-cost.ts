@@ -17,7 +17,7 @@ export const runCallCost: PhaseRun = async (context) => {
   const values = createValues(job.seed, job.valueBytes);
   const value = values[0] ?? Buffer.alloc(0);
   const calls: Record<string, (keys: readonly string[]) => unknown> = {
-    "put, many at once": async (keys) => {
+    "put, concurrent": async (keys) => {
       let last: unknown;
       for (const key of keys) last = engine.put(key, value);
       await last;
@@ -31,7 +31,7 @@ export const runCallCost: PhaseRun = async (context) => {
     get: async (keys) => {
       for (const key of keys) await engine.get?.(key);
     },
-    "getMany of 100, by key": async (keys) => {
+    "getMany of 100, per key": async (keys) => {
       for (let from = 0; from < keys.length; from += 100) {
         await engine.getMany(keys.slice(from, from + 100));
       }
@@ -39,7 +39,7 @@ export const runCallCost: PhaseRun = async (context) => {
   };
   const metrics: Record<string, number> = {};
   for (const [name, call] of Object.entries(calls)) {
-    const keys = () => keySpace.keys(context.dice.below(job.keys - CALLS), CALLS);
+    const keys = () => keySpace.keys(context.random.below(job.keys - CALLS), CALLS);
     // Until it is compiled: that, too, allocates.
     for (let round = 0; round < 10; round += 1) await call(keys());
     metrics[`${name}: bytes`] = (await heapBytes(call, keys)) / CALLS;

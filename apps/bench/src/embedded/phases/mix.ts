@@ -22,7 +22,7 @@ interface Turn {
 
 /** @param readShare share of reads among the operations, in [0, 1] */
 export function mix(readShare: number): PhaseRun {
-  return async ({ job, keySpace, dice, open, giveWay }) => {
+  return async ({ job, keySpace, random, open }) => {
     const engine = await open({ valueCacheBytes: valueCacheBytes(job, "tenth") });
     const zipf = new Zipf(job.keys, job.seed);
     const values = createValues(job.seed, job.valueBytes);
@@ -31,8 +31,8 @@ export function mix(readShare: number): PhaseRun {
       const updates: Put[] = [];
       for (let caller = 0; caller < CALLERS; caller += 1) {
         const key = keySpace.key(zipf.next());
-        if (dice.fraction() < readShare) reads.push(key);
-        else updates.push({ key, value: values[dice.below(values.length)] ?? Buffer.alloc(0) });
+        if (random.fraction() < readShare) reads.push(key);
+        else updates.push({ key, value: values[random.below(values.length)] ?? Buffer.alloc(0) });
       }
       return { reads, updates };
     };
@@ -40,7 +40,6 @@ export function mix(readShare: number): PhaseRun {
       let elapsedMs = 0;
       let count = 0;
       while (elapsedMs < seconds * 1000) {
-        await giveWay();
         const turns = Array.from({ length: CHUNK_TURNS }, makeTurn);
         const startedAt = performance.now();
         for (const turn of turns) await takeTurn(engine, turn, job.valueBytes);

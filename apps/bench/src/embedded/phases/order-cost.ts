@@ -37,11 +37,11 @@ export const runOrderCost: PhaseRun = async (context) => {
     for (const key of keys) bytes += engine.getSync?.(key)?.length ?? 0;
     assertCount(bytes, keys.length * job.valueBytes, "bytes read");
   };
-  const random = () => context.dice.below(job.keys);
+  const randomKey = () => context.random.below(job.keys);
   // This warm-up uses keys of its own.
   await compare(context, engines, { work: put, count: job.keys / 3, pick: (at) => job.keys + at });
   const fresh = await compare(context, engines, { work: put, count: job.keys, pick: (at) => at });
-  const later = { count: job.keys / 2, pick: random };
+  const later = { count: job.keys / 2, pick: randomKey };
   const overwrite = await compare(context, engines, { work: put, ...later });
   const read = await compare(context, engines, { work: get, ...later });
   for (const engine of engines.values()) await engine.close();
@@ -62,7 +62,7 @@ async function compare(
     for (const name of order) {
       const keys = numbers.map((number) => keySpace.key(number));
       const engine = engines.get(name);
-      if (engine === undefined) throw new Error("assertion: both are open");
+      if (engine === undefined) throw new Error("assertion: both stores must be open");
       const before = process.cpuUsage();
       await work(engine, keys);
       const { user, system } = process.cpuUsage(before);

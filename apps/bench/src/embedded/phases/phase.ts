@@ -1,18 +1,13 @@
 /** What the phases have in common. */
 import type { Engine, EngineSettings } from "../engines/engine.js";
 import type { Job, Metrics, ValueCache } from "../job.js";
-import { type Dice, KEY_BYTES, type KeySpace } from "../key-space.js";
+import { KEY_BYTES, type KeySpace, type Random } from "../key-space.js";
 
 /** A job, with its keys and its random numbers. */
 export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
-  readonly dice: Dice;
-  /**
-   * Lets the other worker run, if there is one. It is called between timed pieces of work.
-   * @param progress the worker with less goes first, so that work of unequal length stays in step
-   */
-  readonly giveWay: (progress?: number) => Promise<unknown>;
+  readonly random: Random;
   /**
    * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
    */
@@ -28,20 +23,6 @@ export const WARM_UP_SHARE = 0.4;
 
 /** A cache that holds only part of the data needs a longer warm-up, to learn what is popular. */
 export const PART_CACHE_WARM_UP_SHARE = 1.5;
-
-/** Runs a measurement that has no pieces of its own, in slices if the job takes turns. */
-export async function inSlices(
-  { job, giveWay }: PhaseContext,
-  rateOver: (seconds: number) => Promise<number>,
-): Promise<number> {
-  const slices = job.takesTurns ? 10 : 1;
-  let sum = 0;
-  for (let slice = 0; slice < slices; slice += 1) {
-    await giveWay();
-    sum += await rateOver(job.seconds / slices);
-  }
-  return sum / slices;
-}
 
 /** Bytes of keys and values. */
 export function dataBytes({ keys, valueBytes }: Job): number {
@@ -63,5 +44,5 @@ export function readLength({ getSync, getAsync }: Engine, key: string): number |
 
 /** Fails the measurement when a store gives a wrong answer. */
 export function assertCount(actual: number, expected: number, what: string): void {
-  if (actual !== expected) throw new Error(`${what}: ${actual} instead of ${expected}`);
+  if (actual !== expected) throw new Error(`${what}: expected ${expected}, got ${actual}`);
 }

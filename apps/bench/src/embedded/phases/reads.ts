@@ -8,7 +8,6 @@ import type { Phase } from "../job.js";
 import { Zipf } from "../zipf.js";
 import {
   assertCount,
-  inSlices,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseContext,
   type PhaseRun,
@@ -65,13 +64,13 @@ export function readMany(phase: Extract<Phase, { kind: "get-many" }>): PhaseRun 
   };
 }
 
-function picker({ job, dice }: PhaseContext, keys: ReadPhase["keys"]): () => number {
+function picker({ job, random }: PhaseContext, keys: ReadPhase["keys"]): () => number {
   if (keys === "zipf") {
     const zipf = new Zipf(job.keys, job.seed);
     return () => zipf.next();
   }
   const first = keys === "missing" ? job.keys : 0;
-  return () => first + dice.below(job.keys);
+  return () => first + random.below(job.keys);
 }
 
 /** Reads everything once, so that caches hold as much as they can. */
@@ -83,7 +82,7 @@ async function readAll({ job, keySpace }: PhaseContext, engine: Engine): Promise
 
 /** @returns keys per second of the time spent in `work` */
 async function timed(
-  { keySpace, giveWay }: PhaseContext,
+  { keySpace }: PhaseContext,
   pick: () => number,
   seconds: number,
   work: (keys: readonly string[]) => Promise<void>,
@@ -91,7 +90,6 @@ async function timed(
   let elapsedMs = 0;
   let count = 0;
   while (elapsedMs < seconds * 1000) {
-    await giveWay();
     const keys = Array.from({ length: CHUNK_KEYS }, () => keySpace.key(pick()));
     const startedAt = performance.now();
     await work(keys);
@@ -110,7 +108,7 @@ async function readChunk(engine: Engine, keys: readonly string[]): Promise<numbe
     for (const key of keys) bytes += getSync(key)?.length ?? 0;
     return bytes;
   }
-  if (getAsync === undefined) throw new Error("the store has no way to read");
+  if (getAsync === undefined) throw new Error("the store has no read method");
   return readConcurrently(getAsync, keys);
 }
 
@@ -150,10 +148,10 @@ const ROWS = 100;
  * has been read once, many.
  */
 export const runScan: PhaseRun = async (context) => {
-  const { job, keySpace, dice, open } = context;
+  const { job, keySpace, random, open } = context;
   const engine = await open({ valueCacheBytes: PEER_CACHE_BYTES });
   // From the upper end fewer rows would follow; half of the keys are behind any such start.
-  const start = () => `${dice.below(8).toString(16)}${keySpace.key(dice.next()).slice(1)}`;
+  const start = () => `${random.below(8).toString(16)}${keySpace.key(random.next()).slice(1)}`;
   const scan = async () => assertCount(await engine.scan(start(), ROWS), ROWS, "rows");
   const openedAt = performance.now();
   await scan();
@@ -170,7 +168,7 @@ export const runScan: PhaseRun = async (context) => {
     return (rows / (now - startedAt)) * 1000;
   };
   await run(job.seconds * WARM_UP_SHARE);
-  const rowsPerSecond = await inSlices(context, run);
+  const rowsPerSecond = await run(job.seconds);
   await engine.close();
   return { firstMs, rowsPerSecond };
 };
@@ -185,7 +183,7 @@ const RECORD_HEADER_BYTES = 24;
  * memory that is there already. No store that asks the system for each value can be faster in Node.
  */
 export const runReadFloor: PhaseRun = async (context) => {
-  const { job, dice } = context;
+  const { job, random } = context;
   const size = RECORD_HEADER_BYTES + 16 + job.valueBytes;
   const files = readdirSync(job.directory)
     .filter((name) => name.endsWith(".data"))
@@ -198,9 +196,9 @@ export const runReadFloor: PhaseRun = async (context) => {
     let count = 0;
     while (elapsedMs < seconds * 1000) {
       const places = Array.from({ length: CHUNK_READS }, () => {
-        const file = files[dice.below(files.length)];
-        if (file === undefined) throw new Error("there is nothing to read");
-        return { descriptor: file.descriptor, at: size * dice.below(Math.floor(file.slots)) };
+        const file = files[random.below(files.length)];
+        if (file === undefined) throw new Error("no data files to read");
+        return { descriptor: file.descriptor, at: size * random.below(Math.floor(file.slots)) };
       });
       let bytes = 0;
       const startedAt = performance.now();
@@ -212,7 +210,7 @@ export const runReadFloor: PhaseRun = async (context) => {
     return (count / elapsedMs) * 1000;
   };
   run(job.seconds * WARM_UP_SHARE);
-  const opsPerSecond = await inSlices(context, async (seconds) => run(seconds));
+  const opsPerSecond = run(job.seconds);
   for (const { descriptor } of files) closeSync(descriptor);
   return { opsPerSecond };
 };

@@ -4,7 +4,7 @@ import { allocatedBytes } from "../disk.js";
 import { type Engine, isPeer } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
 import { coprimeTo } from "../zipf.js";
-import { dataBytes, inSlices, type PhaseContext, type PhaseRun } from "./phase.js";
+import { dataBytes, type PhaseContext, type PhaseRun } from "./phase.js";
 
 /** Bytes that one batch of a load has at most. */
 const BATCH_BYTES = 4 * 1024 * 1024;
@@ -16,10 +16,8 @@ export const runLoad: PhaseRun = async (context) => {
   const startedAt = performance.now();
   await engine.sync();
   const syncMs = performance.now() - startedAt;
-  // What closing writes would slow the other worker's last sync.
-  await context.giveWay();
   await engine.close();
-  return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000, syncMs };
+  return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000 };
 };
 
 /**
@@ -28,7 +26,7 @@ export const runLoad: PhaseRun = async (context) => {
  * @returns the time that the store took, in ms
  */
 export async function loadKeys(
-  { job, keySpace, giveWay }: PhaseContext,
+  { job, keySpace }: PhaseContext,
   engine: Engine,
   order: (index: number) => number,
 ): Promise<number> {
@@ -46,7 +44,6 @@ export async function loadKeys(
         value: values[number % values.length] ?? Buffer.alloc(0),
       };
     });
-    await giveWay();
     const startedAt = performance.now();
     await engine.load(puts);
     elapsedMs += performance.now() - startedAt;
@@ -79,7 +76,7 @@ export function durablePut(callers: number): PhaseRun {
       return (puts / (performance.now() - startedAt)) * 1000;
     };
     await run(job.seconds / 4);
-    const opsPerSecond = await inSlices(context, run);
+    const opsPerSecond = await run(job.seconds);
     await engine.close();
     return { opsPerSecond };
   };
@@ -98,7 +95,7 @@ function keySource({ keySpace }: PhaseContext): () => string {
 const LIMIT_FACTOR = 4;
 
 /** Removes keys in no order, in batches, and makes that durable once at the end. */
-export const runRemove: PhaseRun = async ({ job, keySpace, open, giveWay }) => {
+export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
   const engine = await open();
   const stride = coprimeTo(job.keys);
   let elapsedMs = 0;
@@ -109,7 +106,6 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open, giveWay }) => {
     const keys = Array.from({ length: count }, (_, index) =>
       keySpace.key(((first + index) * stride) % job.keys),
     );
-    await giveWay();
     const startedAt = performance.now();
     await engine.removeAll(keys);
     elapsedMs += performance.now() - startedAt;
@@ -118,7 +114,6 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open, giveWay }) => {
   const startedAt = performance.now();
   await engine.sync();
   elapsedMs += performance.now() - startedAt;
-  await giveWay();
   await engine.close();
   return { opsPerSecond: (removed / elapsedMs) * 1000 };
 };
@@ -136,13 +131,11 @@ export const runSpace: PhaseRun = async (context) => {
   for (let pass = 0; pass <= OVERWRITES; pass += 1) {
     await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
   }
-  const startedAt = performance.now();
   await engine.compact();
-  const compactMs = performance.now() - startedAt;
   await engine.close();
   const closedBytes = await allocatedBytes(job.directory);
   if (!isPeer(job.store)) await (await context.open({ hasIndexImage: false })).close();
   const bytes = await allocatedBytes(job.directory);
   const live = dataBytes(job);
-  return { timesLive: bytes / live, timesLiveClosed: closedBytes / live, compactMs };
+  return { timesLive: bytes / live, timesLiveClosed: closedBytes / live };
 };
