@@ -1,10 +1,10 @@
 /** Everything that goes wrong. A fault resolves when it is over; faults overlap freely. */
 import { type Dice, Machine } from "@titan/testkit/world";
-import { FIRST_SHARD_GROUP } from "./judges/replicas.js";
-import { MAX_DRIFT } from "./judges/time.js";
-import { SimClient } from "./sim-client.js";
-import type { SimCluster } from "./sim-cluster.js";
-import type { SimNode } from "./sim-node.js";
+import { FIRST_SHARD_GROUP } from "./cluster/replica-checker.js";
+import { SimClient } from "./cluster/sim-client.js";
+import type { SimCluster } from "./cluster/sim-cluster.js";
+import type { SimNode } from "./cluster/sim-node.js";
+import { MAX_DRIFT } from "./cluster/time-checker.js";
 
 export interface Strike {
   readonly cluster: SimCluster;

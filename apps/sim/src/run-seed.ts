@@ -1,11 +1,11 @@
 /** One run: found a cluster, work under faults, heal, and judge. */
 import { Dice } from "@titan/testkit/world";
+import { META_GROUP } from "./cluster/replica-checker.js";
+import { SimClient } from "./cluster/sim-client.js";
+import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { FAULTS } from "./faults.js";
-import { describeGroups, unsettled } from "./judges/placement.js";
-import { META_GROUP } from "./judges/replicas.js";
+import { describeGroups, unsettled } from "./placement-check.js";
 import type { PlannedFault, Scenario } from "./scenario.js";
-import { SimClient } from "./sim-client.js";
-import { type Releases, SimCluster } from "./sim-cluster.js";
 import { WORKLOADS } from "./workloads/all.js";
 
 const HEAL_WITHIN_MS = 120_000;

@@ -3,9 +3,8 @@
  * uses only a few kinds of faults and workloads, since a mix of all would hide most situations
  * (Groce et al., "Swarm Testing", 2012).
  */
-import type { NodeOptions } from "@titan/node";
-import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
 import { Dice } from "@titan/testkit/world";
+import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FAULTS, type FaultName } from "./faults.js";
 import { WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
@@ -19,29 +18,9 @@ export interface PlannedFault {
   readonly seed: number;
 }
 
-export interface Scenario {
-  readonly seed: number;
-  readonly nodes: number;
-  /** Whether the nodes found the cluster together, or one does and the others join it. */
-  readonly founding: "peers" | "join";
-  /** Whether the faults begin while the cluster is still being founded. */
-  readonly startsEarly: boolean;
-  /** Whether the nodes begin on the first release. */
-  readonly isUpgrade: boolean;
-  /** Whether it lasts for hours, which drifting clocks and slow leaks need to show. */
-  readonly isLong: boolean;
-  readonly latencyMs: number;
-  readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
-  /** Always set, since the default cache is shared by all stores of a real process. */
-  readonly cacheBytes: number;
-  readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
-  readonly store: { readonly dataFileMaxBytes?: number };
-  readonly ticks: RaftHostOptions;
-  readonly compaction: CompactionOptions;
+export interface Scenario extends ClusterPlan {
   readonly workloads: readonly WorkloadName[];
   readonly faults: readonly PlannedFault[];
-  /** Clients call mostly around these times, in ascending order. */
-  readonly burstsMs: readonly number[];
 }
 
 /** The part of a scenario that is run; all of it by default. */

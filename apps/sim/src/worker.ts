@@ -1,7 +1,7 @@
 /** A process that runs seeds, one at a time, as `runner.ts` asks. */
 import type { Violation } from "@titan/testkit/world";
+import { loadRelease, type Release } from "./cluster/release.js";
 import { renderNote } from "./history.js";
-import { loadRelease, type Release } from "./release.js";
 import { runScenario } from "./run-seed.js";
 import { type Selection, scenarioOf } from "./scenario.js";
 

@@ -2,10 +2,10 @@ export { freeAddress, freeAddresses } from "@titan/platform";
 // Histories: what concurrent clients did, and whether it can have been.
 export type { HistoryCounts, RecordedCall } from "./history/history.js";
 export { History } from "./history/history.js";
-export type { Action, Answer, Operation, Value } from "./history/operation.js";
 export type { HistoryVerdict } from "./linearizability/check-history.js";
 export { checkHistory } from "./linearizability/check-history.js";
 export type { CheckLimits } from "./linearizability/check-key.js";
+export type { Action, Answer, Operation, Value } from "./linearizability/operation.js";
 export { renderCounterexample } from "./linearizability/render.js";
 export type { Counterexample } from "./linearizability/shrink.js";
 // Processes and the network between them.

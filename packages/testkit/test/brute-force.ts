@@ -1,5 +1,5 @@
 /** The slow, obvious twin of the checker: tries every order of effects. For a dozen operations at most. */
-import type { Operation, Value } from "../src/history/operation.js";
+import type { Operation, Value } from "../src/linearizability/operation.js";
 import { step } from "../src/linearizability/register.js";
 
 export function isLinearizableByBruteForce(

@@ -2,7 +2,7 @@
  * Another twin of the checker, for histories of hundreds of operations: the depth-first search of Wing and Gong with Lowe's
  * memory of what was tried, and none of the shortcuts. What it finds is an order, and is checked as such.
  */
-import type { Operation, Value } from "../src/history/operation.js";
+import type { Operation, Value } from "../src/linearizability/operation.js";
 import { step } from "../src/linearizability/register.js";
 
 /** An order that explains all answers; undefined when there is none, `"undecided"` after `maxSteps`. */

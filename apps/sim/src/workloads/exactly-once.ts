@@ -1,11 +1,11 @@
 /** Writes that leave a trace each time that they are applied, set against what callers were told. */
-import type { Result, SimClient } from "../sim-client.js";
+import type { Result, SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 export type Outcomes = Map<string, Result<unknown>["outcome"]>;
 
 /** @param timesApplied how often the write of that name has taken effect */
-export function judgeOutcomes(
+export function checkOutcomes(
   judge: SimClient,
   outcomes: Outcomes,
   timesApplied: (name: string) => number,
@@ -28,7 +28,7 @@ export const ledger: Workload = ({ clients }) => {
     const stray = entries.find(([key], at) => key <= (entries[at - 1]?.[0] ?? ""));
     if (stray !== undefined) client.fail("scans in order", `${stray[0]} is out of order`);
     const found = new Map(entries);
-    judgeOutcomes(client, before, (key) => Number(found.get(key) ?? 0));
+    checkOutcomes(client, before, (key) => Number(found.get(key) ?? 0));
   };
   for (const client of clients) {
     client.repeat(async () => {
@@ -53,7 +53,7 @@ export const ledger: Workload = ({ clients }) => {
   return async (judge) => {
     judgeScan(judge, increments, await judge.insist("scan", (sdk) => scanAll(sdk, "ledger/")));
     const list = (await judge.insist("get list", (sdk) => sdk.get("list")))?.split(" ") ?? [];
-    judgeOutcomes(judge, updates, (key) => list.filter((added) => added === key).length);
+    checkOutcomes(judge, updates, (key) => list.filter((added) => added === key).length);
   };
 };
 
@@ -83,6 +83,6 @@ export const queue: Workload = ({ clients }) => {
     const all = [...taken, ...left.map(([key]) => key)];
     const gone = [...jobs.keys()].filter((key) => jobs.get(key) === "ok" && !all.includes(key));
     all.push(...gone.slice(0, unanswered));
-    judgeOutcomes(judge, jobs, (key) => all.filter((other) => other === key).length);
+    checkOutcomes(judge, jobs, (key) => all.filter((other) => other === key).length);
   };
 };

@@ -1,7 +1,7 @@
 /** What ends by itself: times to live, locks and leases. Judged by the true time of the world. */
 import type { Lock } from "@titan/client";
-import { MAX_DRIFT } from "../judges/time.js";
-import { SimClient } from "../sim-client.js";
+import { SimClient } from "../cluster/sim-client.js";
+import { MAX_DRIFT } from "../cluster/time-checker.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const TTLS_MS = [2_000, 4_000, 8_000];

@@ -7,8 +7,8 @@ import {
   History,
   renderCounterexample,
 } from "@titan/testkit/history";
-import { SimClient } from "../sim-client.js";
-import type { SimCluster } from "../sim-cluster.js";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Workload } from "./workload.js";
 
 type Perform = (

@@ -1,6 +1,6 @@
 /** More calls at once than a node admits. It must stay within its bound, and give all places back. */
-import type { SimClient } from "../sim-client.js";
-import { judgeOutcomes, type Outcomes } from "./exactly-once.js";
+import type { SimClient } from "../cluster/sim-client.js";
+import { checkOutcomes, type Outcomes } from "./exactly-once.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CALLS_AT_ONCE = 14;
@@ -38,7 +38,7 @@ export const overload: Workload = (cluster) => {
   }
   return async (judge) => {
     const found = new Map(await judge.insist("scan", (sdk) => scanAll(sdk, "flood/")));
-    judgeOutcomes(judge, outcomes, (key) => Number(found.get(key) ?? 0));
+    checkOutcomes(judge, outcomes, (key) => Number(found.get(key) ?? 0));
     const endMs = judge.nowMs + DRAIN_WITHIN_MS;
     do {
       if (judge.nowMs > endMs) judge.fail("bounded", `calls never end: ${[...inFlight].join(" ")}`);

@@ -1,7 +1,7 @@
 /** Watches must tell every change once and in order, and mirrors must end up equal to the cluster. */
 import { isDeepStrictEqual } from "node:util";
 import type { Mirror, TitanClient, WatchEvent, WatchPosition } from "@titan/client";
-import type { SimClient } from "../sim-client.js";
+import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CATCH_UP_WITHIN_MS = 60_000;

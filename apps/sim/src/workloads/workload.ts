@@ -1,6 +1,6 @@
 import type { TitanClient } from "@titan/client";
-import type { SimClient } from "../sim-client.js";
-import type { SimCluster } from "../sim-cluster.js";
+import type { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
 
 /** Sets the cluster's clients to work. @returns the verdict, for when the cluster has healed */
 export type Workload = (cluster: SimCluster) => (judge: SimClient) => Promise<void>;

@@ -13,6 +13,7 @@ import type { Snapshot } from "../core/storage.js";
 import type { PeerState, Transport } from "../transport/transport.js";
 import { DiskHealth } from "./disk-health.js";
 import { RaftHostError } from "./errors.js";
+import type { GroupHost } from "./group/group-host.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import { ByteBudget } from "./group/proposals.js";
 import { PeerRanking } from "./group/read-probes.js";
@@ -23,8 +24,8 @@ import { FlushTimer, Outbox } from "./outbox.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import type { RaftHostDeps } from "./raft-host.js";
 import type { SnapshotFiles } from "./snapshot/snapshot-files.js";
-import { SnapshotReceiver } from "./snapshot/snapshot-receiver.js";
-import { SnapshotSender } from "./snapshot/snapshot-sender.js";
+import { SnapshotReceiver } from "./snapshot-receiver.js";
+import { SnapshotSender } from "./snapshot-sender.js";
 import { Ticker } from "./ticker.js";
 import { decodeFrame } from "./wire/frame-codec.js";
 import { isResumeMessage, type WireMessage } from "./wire/host-message.js";
@@ -37,7 +38,7 @@ const MEMBERS_ONLY: ReadonlySet<WireMessage["type"]> = new Set([
 ] as const);
 
 /** Runs the turns, and holds what all groups of the host share. */
-export class HostEngine {
+export class HostEngine implements GroupHost {
   readonly nodeId: NodeId;
   readonly options: ResolvedHostOptions;
   readonly observer: HostObserver;

@@ -4,15 +4,19 @@ import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
 import type { Clock } from "../wal/ports.js";
-import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostMeter } from "./observer.js";
 import { FrameBuilder } from "./wire/frame-codec.js";
 import type { WireMessage } from "./wire/host-message.js";
 
+interface SendingGroup {
+  readonly id: number;
+  reportUnreachable(peer: NodeId): void;
+}
+
 interface OpenFrame {
   builder: FrameBuilder;
   /** The groups whose messages are in the frame. */
-  readonly groups: Set<HostedGroup>;
+  readonly groups: Set<SendingGroup>;
 }
 
 export class Outbox {
@@ -28,7 +32,7 @@ export class Outbox {
   }
 
   /** Puts a message into the peer's frame of this turn. */
-  add(group: HostedGroup, message: WireMessage): void {
+  add(group: SendingGroup, message: WireMessage): void {
     const { to } = message;
     const frame = this.#frames.get(to) ?? this.#open(to);
     const { builder, groups } = frame;
@@ -53,7 +57,7 @@ export class Outbox {
   }
 
   #open(to: NodeId): OpenFrame {
-    const frame = { builder: new FrameBuilder(), groups: new Set<HostedGroup>() };
+    const frame = { builder: new FrameBuilder(), groups: new Set<SendingGroup>() };
     this.#frames.set(to, frame);
     return frame;
   }

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { parseMemberChanges } from "../../src/core/config-change.js";
-import { Pace } from "../../src/host/snapshot/snapshot-sender.js";
+import { Pace } from "../../src/host/snapshot-sender.js";
 import { HostWorld } from "./support/host-world.js";
 import { bytes, DiskJournalMachine, JournalMachine } from "./support/journal-machine.js";
 

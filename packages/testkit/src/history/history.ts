@@ -1,5 +1,5 @@
 /** Records what concurrent clients of one process do, in the order in which it happens. */
-import type { Action, Answer, Operation } from "./operation.js";
+import type { Action, Answer, Operation } from "../linearizability/operation.js";
 
 /** A call under way. Exactly one of the three is to be called, once. */
 export interface RecordedCall {

@@ -1,5 +1,5 @@
 /** Histories and their check alone, for programs that start no processes. */
 export { checkHistory } from "../linearizability/check-history.js";
+export type { Action, Answer } from "../linearizability/operation.js";
 export { renderCounterexample } from "../linearizability/render.js";
 export { History } from "./history.js";
-export type { Action, Answer } from "./operation.js";

@@ -1,6 +1,7 @@
 /** Checks whole histories, key by key: a history is linearizable when that of every key is (Herlihy and Wing, 1990). */
-import type { Operation } from "../history/operation.js";
+
 import { type CheckLimits, checkKey } from "./check-key.js";
+import type { Operation } from "./operation.js";
 import { type Counterexample, shrink } from "./shrink.js";
 
 /** What a check found. */

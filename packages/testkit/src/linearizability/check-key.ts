@@ -13,8 +13,9 @@
  * - a put that nobody sees has no moment of its own, see `Configuration.absorbed`;
  * - an operation that was never answered takes effect only when somebody could tell.
  */
-import type { Operation, Value } from "../history/operation.js";
+
 import { type Configuration, ConfigurationSet } from "./configurations.js";
+import type { Operation, Value } from "./operation.js";
 import { type Pending, PendingOperations } from "./pending-operations.js";
 import { step } from "./register.js";
 import { Sightings } from "./sightings.js";

@@ -1,5 +1,5 @@
 /** The states that the operations so far may have led to, without redundant ones. */
-import type { Value } from "../history/operation.js";
+import type { Value } from "./operation.js";
 
 /**
  * One possible state. Each pending operation is a bit: in `done` and `absorbed` if it is answered

@@ -1,6 +1,7 @@
 /** The operations under way at a moment of a history, and which of them could matter now. */
-import type { Operation, Value } from "../history/operation.js";
+
 import type { Configuration } from "./configurations.js";
+import type { Operation, Value } from "./operation.js";
 import { blindWriteOf, describeAction, isObserver } from "./register.js";
 import type { Sightings } from "./sightings.js";
 import { WantedStates } from "./wanted-states.js";

@@ -1,5 +1,5 @@
 /** What one key does, one operation after another: the specification that histories are checked against. */
-import type { Action, Operation, Value } from "../history/operation.js";
+import type { Action, Operation, Value } from "./operation.js";
 
 export const NUMBER = /^-?\d+$/;
 

@@ -1,5 +1,5 @@
 /** A counterexample as text: one line per operation, with its span on a time line. */
-import type { Operation } from "../history/operation.js";
+import type { Operation } from "./operation.js";
 import { describeAction, describeValue } from "./register.js";
 import type { Counterexample } from "./shrink.js";
 

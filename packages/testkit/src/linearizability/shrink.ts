@@ -1,6 +1,7 @@
 /** Makes a violation small enough to be read. */
-import type { Operation, Value } from "../history/operation.js";
+
 import { type Beginning, type CheckLimits, checkKey } from "./check-key.js";
+import type { Operation, Value } from "./operation.js";
 import { isObserver } from "./register.js";
 
 /** A violation, with only the operations that are needed to show it. */

@@ -1,5 +1,5 @@
 /** Records, for each value, the last time at which an operation depends on it. */
-import type { Operation, Value } from "../history/operation.js";
+import type { Operation, Value } from "./operation.js";
 import { NUMBER } from "./register.js";
 
 export class Sightings {

@@ -1,5 +1,5 @@
 /** The states that pending operations need. The search can skip writes that lead elsewhere. */
-import type { Operation, Value } from "../history/operation.js";
+import type { Operation, Value } from "./operation.js";
 
 /** Beyond this many wanted states, every state counts as wanted. */
 const MAX_STATES = 1_000;

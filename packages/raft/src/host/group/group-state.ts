@@ -3,19 +3,19 @@
 import { isError } from "@titan/platform";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import { RaftHostError } from "../errors.js";
-import type { HostEngine } from "../host-engine.js";
 import { catchUp } from "../logged-commands.js";
 import { decodeSessions, encodeSessions } from "../session/session-codec.js";
 import type { SessionTable } from "../session/session-table.js";
 import { encodeChunks, joinState, splitState } from "../snapshot/snapshot-format.js";
 import { heldCommand, snapshotFile, stateFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
+import type { GroupHost } from "./group-host.js";
 import type { HostedGroup } from "./hosted-group.js";
 
 export interface GroupState {
   readonly machine: StateMachine;
   readonly sessions: SessionTable;
-  readonly host: HostEngine;
+  readonly host: GroupHost;
 }
 
 /** @returns the index of the last command that the state machine holds */

@@ -19,7 +19,6 @@ import type { ApplyTask } from "../../core/ready.js";
 import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
-import type { HostEngine } from "../host-engine.js";
 import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
@@ -35,6 +34,7 @@ import { AppendTasks } from "./append-tasks.js";
 import { ApplyPipeline } from "./apply-pipeline.js";
 import { CommitNotices } from "./commit-notices.js";
 import { Compaction } from "./compaction.js";
+import type { GroupHost } from "./group-host.js";
 import { type GroupState, restoreState } from "./group-state.js";
 import { HandOver, StepDown } from "./hand-over.js";
 import type { TimedLease } from "./leader-lease.js";
@@ -59,7 +59,7 @@ export interface GroupParts extends Omit<GroupState, "host"> {
 
 export class HostedGroup implements GroupState {
   readonly id: number;
-  readonly host: HostEngine;
+  readonly host: GroupHost;
   readonly core: RaftCore;
   readonly machine: StateMachine;
   readonly sessions: SessionTable;
@@ -85,7 +85,7 @@ export class HostedGroup implements GroupState {
   /** Whether the next turn may send the heartbeats of a tick. */
   #hasTicked = false;
 
-  constructor(host: HostEngine, parts: GroupParts) {
+  constructor(host: GroupHost, parts: GroupParts) {
     const { id, core, snapshot, limits } = parts;
     const { commitNoticeDelayMs, readProbeDelayMs } = limits;
     this.id = id;

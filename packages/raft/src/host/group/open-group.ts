@@ -7,12 +7,12 @@ import { RaftCore } from "../../core/raft-core.js";
 import type { HardState, LogStorage, Snapshot } from "../../core/storage.js";
 import { ENVELOPE_BYTES } from "../envelope.js";
 import { onFiles, onMachine } from "../errors.js";
-import type { HostEngine } from "../host-engine.js";
 import { assertFramesFit, type GroupOptions, resolveGroupOptions } from "../options.js";
 import { SessionTable } from "../session/session-table.js";
 import { snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
 import { type Founders, foundIfNew } from "./founding.js";
+import type { GroupHost } from "./group-host.js";
 import { openState } from "./group-state.js";
 import { HostedGroup } from "./hosted-group.js";
 import { TimedLease } from "./leader-lease.js";
@@ -36,7 +36,7 @@ export interface GroupInit {
 }
 
 /** @throws as `RaftHost.openGroup` */
-export async function openGroup(host: HostEngine, init: GroupInit): Promise<HostedGroup> {
+export async function openGroup(host: GroupHost, init: GroupInit): Promise<HostedGroup> {
   const { log, files, nodeId } = host;
   const { group, stateMachine: machine } = init;
   const { compaction, limits: given } = resolveGroupOptions(init.options ?? {}, log.maxBatchBytes);
@@ -83,7 +83,7 @@ export async function openGroup(host: HostEngine, init: GroupInit): Promise<Host
   return hosted;
 }
 
-function leaseOf({ options, ports }: HostEngine, mayHavePromised: boolean) {
+function leaseOf({ options, ports }: GroupHost, mayHavePromised: boolean) {
   if (!options.leaderLease) return undefined;
   return new TimedLease({
     clock: ports.clock,

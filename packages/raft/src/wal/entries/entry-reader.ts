@@ -2,10 +2,14 @@
 
 import type { Entry } from "../../core/entry.js";
 import { RaftWalError } from "../errors.js";
-import type { GroupLog } from "../group-log.js";
 import type { SegmentFiles } from "../segment-files.js";
 import { decodeEntry } from "./entry-codec.js";
-import type { EntryPlace } from "./entry-index.js";
+import type { EntryIndex, EntryPlace } from "./entry-index.js";
+
+interface IndexedLog {
+  readonly group: number;
+  readonly index: EntryIndex;
+}
 
 /** A gap of up to this size between two entries is cheaper to read than to skip. */
 const MAX_GAP_BYTES = 4096;
@@ -22,7 +26,7 @@ interface Span {
 /** Reads the entries `[from, to)`, all of which `log` must hold. It blocks. */
 export function readEntries(
   files: SegmentFiles,
-  log: GroupLog,
+  log: IndexedLog,
   from: number,
   to: number,
 ): readonly Entry[] {
@@ -42,7 +46,7 @@ export function readEntries(
   return entries;
 }
 
-function spanFrom(log: GroupLog, from: number, to: number): Span {
+function spanFrom(log: IndexedLog, from: number, to: number): Span {
   const first = placeOf(log, from);
   const span: Span = { ...first, places: [first] };
   for (let index = from + 1; index < to; index += 1) {
@@ -60,7 +64,7 @@ function spanFrom(log: GroupLog, from: number, to: number): Span {
   return span;
 }
 
-function placeOf(log: GroupLog, index: number): EntryPlace {
+function placeOf(log: IndexedLog, index: number): EntryPlace {
   const place = log.index.placeAt(index);
   if (place === undefined) throw new Error(`assertion: group ${log.group} has no entry ${index}`);
   return place;

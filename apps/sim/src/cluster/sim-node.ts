@@ -3,10 +3,10 @@ import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
-import { renderDetails } from "./history.js";
-import { MAX_DRIFT } from "./judges/time.js";
+import { renderDetails } from "../history.js";
 import { NODES } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
+import { MAX_DRIFT } from "./time-checker.js";
 
 export const GRPC_PORT = 7420;
 export const RAFT_PORT = 7421;

@@ -4,14 +4,14 @@
  */
 import { crc32 } from "node:zlib";
 import type { ApplyResults, Command, StateMachine } from "@titan/raft";
-import type { SimCluster } from "../sim-cluster.js";
-import type { SimNode } from "../sim-node.js";
+import type { SimCluster } from "./sim-cluster.js";
+import type { SimNode } from "./sim-node.js";
 
 export const META_GROUP = 1;
 export const FIRST_SHARD_GROUP = 2;
 const DIGEST_EVERY = 32;
 
-/** What the judges read of the node's cluster map. */
+/** What the checks read of the node's cluster map. */
 export interface ClusterMap {
   readonly clusterId: string;
   readonly epoch: number;
@@ -26,18 +26,18 @@ export interface ClusterMap {
 }
 
 /** What they read of the node's `MetaMachine` and `ShardMachine`. */
-export interface Inside {
+export interface MachineInternals {
   readonly map?: ClusterMap;
   readonly loss?: Error;
   readonly appliedIndex: number;
   readonly db: { entriesSync(range: object): Iterable<{ key: Uint8Array; value: Uint8Array }> };
 }
 
-export function insideOf(node: SimNode, group: number): Inside | undefined {
-  return node.stateMachines.get(group) as Inside | undefined;
+export function internalsOf(node: SimNode, group: number): MachineInternals | undefined {
+  return node.stateMachines.get(group) as MachineInternals | undefined;
 }
 
-export class ReplicaJudge {
+export class ReplicaChecker {
   /** The newest map that any node has applied. */
   map: ClusterMap | undefined;
   readonly #cluster: SimCluster;
@@ -51,9 +51,9 @@ export class ReplicaJudge {
     node.stateMachines.set(group, machine);
     const apply = machine.apply.bind(machine);
     machine.apply = (commands) => {
-      const judge = (results: ApplyResults) => this.#onApplied(node, group, commands, results);
+      const check = (results: ApplyResults) => this.#onApplied(node, group, commands, results);
       const results = apply(commands);
-      return results instanceof Promise ? results.then(judge) : judge(results);
+      return results instanceof Promise ? results.then(check) : check(results);
     };
     const restore = machine.restore.bind(machine) as (snapshot: unknown) => Promise<void>;
     machine.restore = (snapshot: unknown) => {
@@ -64,11 +64,11 @@ export class ReplicaJudge {
 
   /** Compares the records of a shard's replica with what others held at its index. */
   compareState(node: SimNode, group: number): void {
-    const inside = insideOf(node, group);
-    if (inside === undefined || !node.isUpgraded) return;
+    const internals = internalsOf(node, group);
+    if (internals === undefined || !node.isUpgraded) return;
     let hash = 0;
     try {
-      for (const { key, value } of inside.db.entriesSync({})) {
+      for (const { key, value } of internals.db.entriesSync({})) {
         if (!isHead(key)) hash = crc32(Buffer.concat([key, value]), hash);
       }
     } catch (error) {
@@ -77,7 +77,7 @@ export class ReplicaJudge {
         return;
       throw error;
     }
-    this.#agree(node, `the records of group ${group} at index ${inside.appliedIndex}`, hash);
+    this.#agree(node, `the records of group ${group} at index ${internals.appliedIndex}`, hash);
   }
 
   /** Whether all groups have three voters or more, as every running node sees them. */
@@ -112,7 +112,7 @@ export class ReplicaJudge {
   }
 
   #onMap(node: SimNode): void {
-    const map = insideOf(node, META_GROUP)?.map;
+    const map = internalsOf(node, META_GROUP)?.map;
     if (map === undefined) return;
     const { world } = this.#cluster;
     if (map.clusterId !== (this.map ?? map).clusterId) {

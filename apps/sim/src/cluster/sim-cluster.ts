@@ -1,12 +1,12 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
-import { type ClusterMap, ReplicaJudge } from "./judges/replicas.js";
-import { TimeJudge } from "./judges/time.js";
+import type { ClusterPlan } from "./cluster-plan.js";
 import type { Release } from "./release.js";
-import type { Scenario } from "./scenario.js";
+import { type ClusterMap, ReplicaChecker } from "./replica-checker.js";
 import { SimClient } from "./sim-client.js";
 import { RAFT_PORT, SimNode } from "./sim-node.js";
+import { TimeChecker } from "./time-checker.js";
 
 export interface Releases {
   readonly checkout: Release;
@@ -18,10 +18,10 @@ const RECOVERY_MS = 60_000;
 
 export class SimCluster {
   readonly world: World;
-  readonly scenario: Scenario;
+  readonly scenario: ClusterPlan;
   readonly releases: Releases;
-  readonly replicas: ReplicaJudge = new ReplicaJudge(this);
-  readonly time: TimeJudge = new TimeJudge(this);
+  readonly replicas: ReplicaChecker = new ReplicaChecker(this);
+  readonly time: TimeChecker = new TimeChecker(this);
   /** The clients of the workloads. */
   readonly clients: SimClient[] = [];
   /** How often each thing happened, to show what the seeds have covered. */
@@ -35,7 +35,7 @@ export class SimCluster {
   readonly #all: SimNode[] = [];
   #lastHost = 0;
 
-  constructor(scenario: Scenario, releases: Releases) {
+  constructor(scenario: ClusterPlan, releases: Releases) {
     this.scenario = scenario;
     this.releases = releases;
     this.world = new World(scenario.seed);
@@ -143,8 +143,8 @@ export class SimCluster {
   onLeft(node: SimNode): void {
     const { faults, settings } = this.scenario;
     const awayMs = faults.reduce((sum, { forMs }) => sum + forMs + RECOVERY_MS, 0);
-    const mostSilentMs = Math.min(awayMs, this.world.nowMs - this.beganMs - (faults[0]?.atMs ?? 0));
-    if (!node.isLeaving && mostSilentMs < Number(settings.replaceAfter)) {
+    const maxSilentMs = Math.min(awayMs, this.world.nowMs - this.beganMs - (faults[0]?.atMs ?? 0));
+    if (!node.isLeaving && maxSilentMs < Number(settings.replaceAfter)) {
       this.world.fail("placement", `${node.id} was taken out before --replace-after`);
     }
     this.count("nodes that left");

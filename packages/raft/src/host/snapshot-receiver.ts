@@ -5,15 +5,15 @@
  * Bounds: one snapshot per sender and group; `MAX_TRANSFERS` under way, and as many interrupted.
  */
 
-import type { NodeId } from "../../core/ids.js";
-import type { SnapshotRequest } from "../../core/message.js";
-import { RaftHostError, type RaftHostErrorCode } from "../errors.js";
-import type { HostedGroup } from "../group/hosted-group.js";
-import type { HostEngine } from "../host-engine.js";
-import type { ResumeMessage } from "../wire/host-message.js";
-import type { PartialFile } from "./snapshot-files.js";
-import { decodeHeader, type StreamHeader } from "./snapshot-format.js";
-import { fileData } from "./snapshot-pointer.js";
+import type { NodeId } from "../core/ids.js";
+import type { SnapshotRequest } from "../core/message.js";
+import { RaftHostError, type RaftHostErrorCode } from "./errors.js";
+import type { HostedGroup } from "./group/hosted-group.js";
+import type { HostEngine } from "./host-engine.js";
+import type { PartialFile } from "./snapshot/snapshot-files.js";
+import { decodeHeader, type StreamHeader } from "./snapshot/snapshot-format.js";
+import { fileData } from "./snapshot/snapshot-pointer.js";
+import type { ResumeMessage } from "./wire/host-message.js";
 
 const MAX_TRANSFERS = 8;
 

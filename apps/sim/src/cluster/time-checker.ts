@@ -1,13 +1,13 @@
 /** How exact the cluster's time has to be, by the rules on time in `docs/reference/guarantees.md`. */
 import type { Machine } from "@titan/testkit/world";
-import type { SimCluster } from "../sim-cluster.js";
+import type { SimCluster } from "./sim-cluster.js";
 
 /** The share by which a monotonic clock runs fast or slow: five times that of a poor quartz. */
 export const MAX_DRIFT = 0.0005;
 /** Nodes compare clocks over round trips of up to a second, and ignore sleeps under half of one. */
 const RESOLUTION_MS = 1_000;
 
-export class TimeJudge {
+export class TimeChecker {
   readonly #cluster: SimCluster;
   readonly #wereSet = new Set<Machine>();
   /** Machines that had only a wrong wall clock to tell how long they were off. */

@@ -9,16 +9,16 @@
  * files kept, and `maxSnapshotBytesPerSecond`.
  */
 
-import type { LogIndex, NodeId } from "../../core/ids.js";
-import type { SnapshotRequest } from "../../core/message.js";
-import type { SnapshotMeta } from "../../core/storage.js";
-import type { Clock } from "../../wal/ports.js";
-import { takeSnapshot } from "../group/group-state.js";
-import type { HostedGroup } from "../group/hosted-group.js";
-import type { HostEngine } from "../host-engine.js";
-import type { ResumeMessage } from "../wire/host-message.js";
-import { encodeHeader } from "./snapshot-format.js";
-import { snapshotFile } from "./snapshot-pointer.js";
+import type { LogIndex, NodeId } from "../core/ids.js";
+import type { SnapshotRequest } from "../core/message.js";
+import type { SnapshotMeta } from "../core/storage.js";
+import type { Clock } from "../wal/ports.js";
+import { takeSnapshot } from "./group/group-state.js";
+import type { HostedGroup } from "./group/hosted-group.js";
+import type { HostEngine } from "./host-engine.js";
+import { encodeHeader } from "./snapshot/snapshot-format.js";
+import { snapshotFile } from "./snapshot/snapshot-pointer.js";
+import type { ResumeMessage } from "./wire/host-message.js";
 
 const MAX_TRANSFERS = 8;
 

@@ -1,7 +1,13 @@
 /** What a cluster must come to by itself once the faults are over. */
-import type { SimCluster } from "../sim-cluster.js";
-import type { SimNode } from "../sim-node.js";
-import { type ClusterMap, FIRST_SHARD_GROUP, insideOf, META_GROUP } from "./replicas.js";
+
+import {
+  type ClusterMap,
+  FIRST_SHARD_GROUP,
+  internalsOf,
+  META_GROUP,
+} from "./cluster/replica-checker.js";
+import type { SimCluster } from "./cluster/sim-cluster.js";
+import type { SimNode } from "./cluster/sim-node.js";
 
 /** The first thing that is not yet as it should be; undefined when the cluster is settled. */
 export function unsettled(cluster: SimCluster): string | undefined {
@@ -25,7 +31,7 @@ function* problemsOf(cluster: SimCluster): Generator<string, void> {
     const entry = cluster.entryOf(node);
     if (entry?.state === "left") yield `${node.id} does not know that it has left`;
     if (entry?.grpcAddr !== node.address) yield `the map lacks the address of ${node.id}`;
-    if (insideOf(node, META_GROUP)?.map?.epoch !== map.epoch) yield `${node.id} has an old map`;
+    if (internalsOf(node, META_GROUP)?.map?.epoch !== map.epoch) yield `${node.id} has an old map`;
     if (node.raft?.status().failedGroups !== 0) yield `a group has failed on ${node.id}`;
   }
   if (map.featureLevel === undefined && nodes.every(({ isUpgraded }) => isUpgraded)) {
@@ -49,7 +55,7 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
     const isKept = node.raft?.group(group) !== undefined;
     if (isKept !== holders.includes(node))
       yield `${node.id} ${isKept ? "keeps" : "lacks"} shard ${shard}`;
-    if (isKept && insideOf(node, group)?.loss) yield `${node.id} has lost shard ${shard}`;
+    if (isKept && internalsOf(node, group)?.loss) yield `${node.id} has lost shard ${shard}`;
   }
   yield* groupProblems(`shard ${shard}`, group, holders, wanted);
   if (holders[0]?.raft?.group(group)?.leader !== replicas[0]) {

@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
-import { ROOT } from "./folders.js";
-import type * as Product from "./product.js";
+import { ROOT } from "../folders.js";
+import type * as Product from "../product.js";
 import type { SimNode } from "./sim-node.js";
 
 export type Release = typeof Product;

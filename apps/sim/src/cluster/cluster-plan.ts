@@ -1,0 +1,27 @@
+import type { NodeOptions } from "@titan/node";
+import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
+
+/** The part of a scenario that configures nodes and clients. */
+export interface ClusterPlan {
+  readonly seed: number;
+  readonly nodes: number;
+  /** Whether the nodes found the cluster together, or one does and the others join it. */
+  readonly founding: "peers" | "join";
+  /** Whether the faults begin while the cluster is still being founded. */
+  readonly startsEarly: boolean;
+  /** Whether the nodes begin on the first release. */
+  readonly isUpgrade: boolean;
+  /** Whether it lasts for hours, which drifting clocks and slow leaks need to show. */
+  readonly isLong: boolean;
+  readonly latencyMs: number;
+  readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
+  /** Always set, since the default cache is shared by all stores of a real process. */
+  readonly cacheBytes: number;
+  readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
+  readonly store: { readonly dataFileMaxBytes?: number };
+  readonly ticks: RaftHostOptions;
+  readonly compaction: CompactionOptions;
+  readonly faults: readonly { readonly atMs: number; readonly forMs: number }[];
+  /** Clients call mostly around these times, in ascending order. */
+  readonly burstsMs: readonly number[];
+}
