@@ -7,22 +7,22 @@ import { WORKLOADS } from "./workloads/all.js";
 
 export const HELP = `Runs whole clusters under faults, in virtual time. See docs/internals/simulation.md.
 
-  pnpm sim --seed N         one seed; a failure is shrunk and explained
-  pnpm sim --seeds A..B     a range, or a list such as 3,17,100..200
-  pnpm sim --minutes M      fresh seeds for so long; with --seeds, a time limit
-  pnpm sim --planted        finds every planted bug, and prints the table
+  pnpm sim --seed N         run one seed; minimize and explain a failure
+  pnpm sim --seeds A..B     run a range, or a list such as 3,17,100..200
+  pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
+  pnpm sim --planted        search for every planted bug and print a table
 
-  --history                 prints all that happened, and does not shrink
-  --faults 1,3 | none       keeps only these faults of the schedule
-  --workloads a,b | none    keeps only these of its workloads
-  --plant NAME              plants one bug; with --planted, looks only for that one
-  --record                  with --planted: saves the seeds, to be tried first next time
-  --twice                   runs each seed twice, and compares the traces
-  --keep-going              lists all failing seeds, and explains none
-  --coverage                counts the faults and calls
+  --history                 print the full history and do not minimize
+  --faults 1,3 | none       inject only these faults of the schedule
+  --workloads a,b | none    run only these workloads of the scenario
+  --plant NAME              plant one bug; with --planted, search only for that bug
+  --record                  with --planted: save the seeds, to be tried first next time
+  --twice                   run each seed twice and compare the traces
+  --keep-going              list all failing seeds without explaining them
+  --coverage                count the faults and calls
   --jobs N                  processes to use [default: all cores]
 
-Exits with 0 if all is well, 1 after a violation, and 2 for a wrong command line.`;
+Exits with 0 on success, 1 after a violation, and 2 for a usage error.`;
 
 const MAX_SEED = 2 ** 32 - 1;
 const TEXT = { type: "string" } as const;
@@ -50,12 +50,12 @@ export type Arguments = ReturnType<typeof parseArguments>;
 export function parseArguments(args: string[]) {
   const { values } = parseArgs({ args, options: OPTIONS });
   const { seed, seeds = seed, minutes, jobs, plant } = values;
-  if (seed !== undefined && seeds !== seed) throw new Error("give --seed or --seeds, not both");
+  if (seed !== undefined && seeds !== seed) throw new Error("specify --seed or --seeds, not both");
   if (minutes !== undefined && !(Number(minutes) > 0)) {
-    throw new Error(`--minutes takes a number above 0, not "${minutes}"`);
+    throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
   if ((seeds ?? minutes) === undefined && !values.planted && !values.help) {
-    throw new Error("say what to run: --seed, --seeds, --minutes or --planted");
+    throw new Error("specify one of --seed, --seeds, --minutes or --planted");
   }
   const bugNames = PLANTED_BUGS.map(({ name }) => name);
   return {
@@ -74,13 +74,13 @@ function toRange(text: string): readonly [first: number, last: number] {
   const first = toWhole("a seed", from, 0, MAX_SEED);
   return [
     first,
-    rest.length === 0 ? first : toWhole("a range's end", rest.join(".."), first, MAX_SEED),
+    rest.length === 0 ? first : toWhole("the end of a range", rest.join(".."), first, MAX_SEED),
   ];
 }
 
 function toWhole(what: string, text: string, least: number, most: number): number {
   if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= most) return Number(text);
-  throw new Error(`${what} must be a whole number from ${least} to ${most}, not "${text}"`);
+  throw new Error(`${what} must be an integer from ${least} to ${most}, not "${text}"`);
 }
 
 function toList(text: string | undefined): string[] | undefined {
@@ -89,5 +89,5 @@ function toList(text: string | undefined): string[] | undefined {
 
 function oneOf(name: string, names: readonly string[]): string {
   if (names.includes(name)) return name;
-  throw new Error(`"${name}" is none of: ${names.join(", ")}`);
+  throw new Error(`"${name}" must be one of: ${names.join(", ")}`);
 }

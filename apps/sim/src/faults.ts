@@ -291,7 +291,7 @@ const DISK_FAULTS = {
 
   async "copied folder"({ cluster, dice, node, last, tell }: Strike) {
     if (cluster.entryOf(node) === undefined) return;
-    tell(`${node.id} goes on from a copy on another machine`);
+    tell(`${node.id} restarts from a copy on another machine`);
     await node.restart(dice.pick(ENDINGS), () => {
       const { disk, name } = node.machine;
       node.machine = new Machine(cluster.world, `${name}'`);

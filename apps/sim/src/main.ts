@@ -47,7 +47,7 @@ async function runTwice(runner: Runner, job: Job): Promise<Report> {
   const first = await runner.run(job);
   const { trace } = await runner.run(job);
   if (trace === first.trace) return first;
-  const message = `two runs left the traces ${first.trace} and ${trace}`;
+  const message = `two runs produced different traces: ${first.trace} and ${trace}`;
   return { ...first, violation: { judge: "repeatable", message, atMs: 0 } };
 }
 
@@ -76,7 +76,7 @@ async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
   await Promise.all(runners.map(work));
   clearInterval(progress);
   if (failed !== undefined && !args.history && !["worker", "repeatable"].includes(failed.judge)) {
-    console.error("... shrinking it");
+    console.error("... minimizing it");
     console.log(await explain(failed.runner, failed.job, failed.judge, args.plant));
   }
   for (const runner of runners) runner.close();

@@ -18,7 +18,7 @@ export function unsettled(cluster: SimCluster): string | undefined {
 function* problemsOf(cluster: SimCluster): Generator<string, void> {
   const { nodes, replicas } = cluster;
   const { map } = replicas;
-  for (const node of nodes) if (node.running === undefined) yield `${node.id} does not serve`;
+  for (const node of nodes) if (node.running === undefined) yield `${node.id} is not serving`;
   if (map === undefined) {
     yield "there is no cluster map";
     return;
@@ -35,7 +35,7 @@ function* problemsOf(cluster: SimCluster): Generator<string, void> {
     if (node.raft?.status().failedGroups !== 0) yield `a group has failed on ${node.id}`;
   }
   if (map.featureLevel === undefined && nodes.every(({ isUpgraded }) => isUpgraded)) {
-    yield "the feature level has not risen";
+    yield "the feature level was not raised";
   }
   const voters = Math.min(5, nodes.length - 1 + (nodes.length % 2));
   yield* groupProblems("the meta group", META_GROUP, nodes, voters);

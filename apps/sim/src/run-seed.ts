@@ -36,7 +36,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     await settle(cluster);
     await probeNodes(cluster);
   });
-  if (cluster.time.toleranceMs === Infinity) cluster.count("runs whose time was not judged");
+  if (cluster.time.toleranceMs === Infinity) cluster.count("runs without expiry time checks");
   return cluster;
 }
 
@@ -84,7 +84,7 @@ async function settle(cluster: SimCluster): Promise<void> {
 async function finish(cluster: SimCluster, clients: readonly SimClient[]): Promise<void> {
   const withinMs = HEAL_WITHIN_MS + (cluster.scenario.burstsMs.at(-1) ?? 0);
   await cluster.until(() => !clients.some(({ isBusy }) => isBusy), withinMs);
-  clients.find(({ isBusy }) => isBusy)?.fail("deadlines", "its work never ends");
+  clients.find(({ isBusy }) => isBusy)?.fail("deadlines", "the workload did not finish");
 }
 
 /** A closed client must let its process end. */

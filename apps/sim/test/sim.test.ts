@@ -16,8 +16,8 @@ test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {
 });
 
 test.each([
-  ["--twice", /say what to run/],
-  ["--seed x", /whole number/],
+  ["--twice", /specify one of/],
+  ["--seed x", /must be an integer/],
   ["--seeds 9..3", /from 9/],
   ["--seed 1 --seeds 2", /not both/],
   ["--minutes 0", /above 0/],

@@ -72,7 +72,7 @@ export class WireReader extends protobuf.Reader {
   }
 
   #malformed(found: string, options?: ErrorOptions): ProtoError {
-    const message = `not a message: ${found}, at byte ${this.pos}`;
+    const message = `malformed message: ${found}, at byte ${this.pos}`;
     return new ProtoError("PROTO_MALFORMED", message, options);
   }
 }

@@ -61,6 +61,6 @@ describe("a plan of replicas", () => {
   });
 
   test("is refused between different numbers of shards", () => {
-    expect(() => planReplicaMoves([["a"]], [])).toThrow(/1 shards cannot become 0/);
+    expect(() => planReplicaMoves([["a"]], [])).toThrow(/shard count from 1 to 0/);
   });
 });

@@ -19,7 +19,7 @@ export interface ReplicaMove {
  */
 export function planReplicaMoves(from: Placement, to: Placement): ReplicaMove[] {
   if (from.length !== to.length) {
-    throw new RangeError(`${from.length} shards cannot become ${to.length}`);
+    throw new RangeError(`cannot change the shard count from ${from.length} to ${to.length}`);
   }
   return from.flatMap((before, shard) => {
     const after = to[shard] ?? [];

@@ -49,9 +49,9 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   if (!(loadFactor >= 1 && loadFactor <= 10)) {
     throw new RangeError(`loadFactor must be from 1 to 10: ${loadFactor}`);
   }
-  if (ring.nodes.length === 0) throw new RangeError("a ring without nodes has no room for shards");
+  if (ring.nodes.length === 0) throw new RangeError("cannot place shards on a ring without nodes");
   if (previous !== undefined && previous.length !== shards) {
-    throw new RangeError(`previous places ${previous.length} shards, not ${shards}`);
+    throw new RangeError(`the previous placement has ${previous.length} shards, not ${shards}`);
   }
   const wanted = Math.min(replicas, ring.nodes.length);
   const loads = new Loads(ring.nodes, { shards, wanted, loadFactor });
@@ -97,5 +97,5 @@ function fill(ring: Ring, loads: Loads, lowFirst: boolean): void {
 
 function requireWhole(name: string, value: number, most: number): void {
   if (Number.isSafeInteger(value) && value >= 1 && value <= most) return;
-  throw new RangeError(`${name} must be a whole number from 1 to ${most}: ${value}`);
+  throw new RangeError(`${name} must be an integer from 1 to ${most}: ${value}`);
 }

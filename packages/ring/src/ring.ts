@@ -116,7 +116,7 @@ export class Ring {
 
   #preferred(token: U64, count: number): string[] {
     if (!Number.isSafeInteger(count) || count < 0) {
-      throw new RangeError(`count must be a whole number from 0: ${count}`);
+      throw new RangeError(`count must be a non-negative integer: ${count}`);
     }
     if (this.#points.count === 0) return [];
     const start = pointAt(this.#points, token);

@@ -51,8 +51,8 @@ describe("ranges", () => {
     const of = (...starts: bigint[]) => new TokenRanges(starts as Token[]);
     expect(() => of()).toThrow(RangeError);
     expect(() => of(1n)).toThrow(/begin at token 0/);
-    expect(() => of(0n, 5n, 5n)).toThrow(/not behind 5/);
-    expect(() => of(0n, TOKEN_SPACE)).toThrow(/not a token/);
+    expect(() => of(0n, 5n, 5n)).toThrow(/must begin after 5/);
+    expect(() => of(0n, TOKEN_SPACE)).toThrow(/invalid token/);
     for (const count of [0, 1.5, 1_000_001])
       expect(() => TokenRanges.even(count)).toThrow(RangeError);
   });

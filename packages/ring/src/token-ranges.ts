@@ -24,9 +24,9 @@ export class TokenRanges {
     for (const [at, start] of starts.entries()) {
       const before = at === 0 ? undefined : starts[at - 1];
       if (before !== undefined && before >= start) {
-        throw new RangeError(`range ${at} begins at ${start}, not behind ${before}`);
+        throw new RangeError(`range ${at} begins at ${start}, but must begin after ${before}`);
       }
-      if (start >= TOKEN_SPACE) throw new RangeError(`not a token: ${start}`);
+      if (start >= TOKEN_SPACE) throw new RangeError(`invalid token: ${start}`);
       split(start, half);
       this.#hi[at] = half.hi;
       this.#lo[at] = half.lo;

@@ -20,7 +20,7 @@ export const TOKEN_SPACE = 2n ** 64n;
 
 /** @throws RangeError when `value` is not in [0, 2^64) */
 export function toToken(value: bigint): Token {
-  if (value < 0n || value >= TOKEN_SPACE) throw new RangeError(`not a token: ${value}`);
+  if (value < 0n || value >= TOKEN_SPACE) throw new RangeError(`invalid token: ${value}`);
   return value as Token;
 }
 

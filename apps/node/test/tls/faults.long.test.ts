@@ -250,7 +250,7 @@ describe("between nodes", () => {
     expect(await dialRaft(await rig.node(files))).toBe("unauthorized");
     await rig.logged(/unauthorized.*connection is plaintext/);
     void dialRaft(plainNode, asClient(files));
-    await rig.logged(/it speaks TLS, but this port is plaintext/);
+    await rig.logged(/the peer uses TLS, but this port is plaintext/);
   });
 });
 

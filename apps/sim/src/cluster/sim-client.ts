@@ -96,7 +96,7 @@ export class SimClient {
     world.note(this.name, `${what} ...`);
     const cancel = this.process.schedule(ANSWER_WITHIN_MS, () => {
       if (this.process.runningSinceMs > beganMs) return;
-      world.fail("deadlines", `${this.name}: ${what} is still under way long after its deadline`);
+      world.fail("deadlines", `${this.name}: ${what} is still in flight long after its deadline`);
     });
     try {
       const answer = await call(this.sdk, options);

@@ -145,7 +145,7 @@ export class SimCluster {
     const awayMs = faults.reduce((sum, { forMs }) => sum + forMs + RECOVERY_MS, 0);
     const maxSilentMs = Math.min(awayMs, this.world.nowMs - this.beganMs - (faults[0]?.atMs ?? 0));
     if (!node.isLeaving && maxSilentMs < Number(settings.replaceAfter)) {
-      this.world.fail("placement", `${node.id} was taken out before --replace-after`);
+      this.world.fail("placement", `${node.id} was removed before --replace-after`);
     }
     this.count("nodes that left");
     node.retire();

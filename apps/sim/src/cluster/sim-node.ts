@@ -106,7 +106,7 @@ export class SimNode {
       await world.sleep(100);
       if (process.runningSinceMs < world.nowMs && disk.syncMs < 100) waitedMs += 100;
       if (waitedMs < STOP_WITHIN_MS) continue;
-      if (this.isUpgraded) world.fail("stops", `${this.id} does not end after SIGTERM`);
+      if (this.isUpgraded) world.fail("stops", `${this.id} did not exit after SIGTERM`);
       return;
     }
   }
@@ -145,9 +145,9 @@ export class SimNode {
       cluster.onLeft(this);
     } else if (/^NODE_(DATA_|CLUSTER_REFUSED|CONFIG)/.test(error.code ?? "")) {
       if (cluster.victim === this) cluster.replace(this);
-      else cluster.world.fail("starts", `${this.id} does not start: ${inspect(error)}`);
+      else cluster.world.fail("starts", `${this.id} failed to start: ${inspect(error)}`);
     } else if (!this.hadDiskErrors || error.code === undefined) {
-      cluster.world.fail("no crash", `${this.id} has ended: ${inspect(error)}`);
+      cluster.world.fail("no crash", `${this.id} exited: ${inspect(error)}`);
     }
   }
 
@@ -177,8 +177,8 @@ export class SimNode {
       // The other replicas would mend it, and so hide a bug that loses data on a single node.
       if (message.includes("has lost data") && this.cluster.victim !== this) {
         world.fail(
-          "stores whole",
-          `${this.id} has lost data that nobody damaged: ${renderDetails(fields)}`,
+          "stores intact",
+          `${this.id} lost data without injected corruption: ${renderDetails(fields)}`,
         );
       }
       if (!DEFECTS.test(message)) return;

@@ -15,7 +15,7 @@ export function checkOutcomes(
     if (times > 1) judge.fail("exactly once", `${name} was applied ${times} times`);
     if (times === 0 && outcome === "ok") judge.fail("nothing lost", `${name} is missing`);
     if (times > 0 && outcome === "not-applied") {
-      judge.fail("not applied", `${name} was applied, but its caller was told that it was not`);
+      judge.fail("not applied", `${name} was applied, but was reported as not applied`);
     }
   }
 }

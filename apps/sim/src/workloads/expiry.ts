@@ -17,7 +17,7 @@ async function judgeGone(judge: SimClient, prefix: string): Promise<void> {
     const isLate = judge.nowMs > endMs;
     const [left] = await judge.insist(`scan ${prefix}`, (sdk) => scanAll(sdk, prefix));
     if (left === undefined) return;
-    if (isLate) judge.fail("not for ever", `${left[0]} does not expire`);
+    if (isLate) judge.fail("not for ever", `${left[0]} did not expire`);
     await judge.process.sleep(3_000);
   }
 }
@@ -47,7 +47,7 @@ export const timesToLive: Workload = ({ clients, time }) => {
   const promised = new Map<string, number>();
   const judgeAbsent = (client: SimClient, key: string): void => {
     const earlyMs = (promised.get(key) ?? 0) - client.nowMs;
-    if (earlyMs > time.toleranceMs) client.fail("not early", `${key} is gone ${earlyMs} ms early`);
+    if (earlyMs > time.toleranceMs) client.fail("not early", `${key} expired ${earlyMs} ms early`);
   };
   const put = async (client: SimClient, key: string, ttlMs?: number): Promise<boolean> => {
     const untilMs = client.nowMs + (ttlMs ?? Infinity) / (1 + MAX_DRIFT);
@@ -146,7 +146,7 @@ export const leases: Workload = ({ clients, time }) => {
     if (put.outcome === "ok" && read.outcome === "ok" && !read.answer) {
       await client.process.sleep(Math.min(time.toleranceMs, lease.ttlMs));
       if (!lease.signal.aborted && isAlert(client) && time.toleranceMs < lease.ttlMs) {
-        client.fail("leases hold", `${key} is gone, but its lease does not say so`);
+        client.fail("leases hold", `${key} is missing, but its lease was not reported lost`);
       }
     }
     // The keys of a lease that was lost have to go by themselves.

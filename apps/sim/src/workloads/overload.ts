@@ -18,7 +18,7 @@ export const overload: Workload = (cluster) => {
         const { requestsInFlight = 0 } = (await running?.status().catch(() => undefined)) ?? {};
         inFlight.set(id, requestsInFlight);
         if (requestsInFlight <= bound) return;
-        cluster.world.fail("bounded", `${id} works on ${requestsInFlight} calls at once`);
+        cluster.world.fail("bounded", `${id} has ${requestsInFlight} calls in flight`);
       });
     }
   };
@@ -41,7 +41,8 @@ export const overload: Workload = (cluster) => {
     checkOutcomes(judge, outcomes, (key) => Number(found.get(key) ?? 0));
     const endMs = judge.nowMs + DRAIN_WITHIN_MS;
     do {
-      if (judge.nowMs > endMs) judge.fail("bounded", `calls never end: ${[...inFlight].join(" ")}`);
+      if (judge.nowMs > endMs)
+        judge.fail("bounded", `calls did not finish: ${[...inFlight].join(" ")}`);
       inFlight.clear();
       askNodes();
       await judge.process.sleep(500);

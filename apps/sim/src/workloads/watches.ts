@@ -90,17 +90,18 @@ class Follower {
 
   #take(event: WatchEvent<string>): void {
     const client = this.#client;
-    client.cluster.world.note(client.name, "is told", event);
+    client.cluster.world.note(client.name, "receives", event);
     if (event.type === "progress") {
       this.#begunMs = Math.min(this.#begunMs, client.nowMs);
       return;
     }
     const { key, shard, revision } = event;
     const name = `${key}@${revision}`;
-    if (this.#values.has(name)) client.fail("watches in order", `${name} is told twice`);
+    if (this.#values.has(name)) client.fail("watches in order", `${name} was delivered twice`);
     if (revision < (this.#revisions.get(shard) ?? 0))
-      client.fail("watches in order", `${name} is late`);
-    if (!key.startsWith("watched/")) client.fail("watches whole", `${name} is outside the range`);
+      client.fail("watches in order", `${name} was delivered out of order`);
+    if (!key.startsWith("watched/"))
+      client.fail("watches complete", `${name} is outside the range`);
     this.#revisions.set(shard, revision);
     this.#values.set(name, event.type === "put" ? event.value : "");
     client.cluster.count("changes watched");
@@ -121,7 +122,7 @@ export const watches: Workload = (cluster) => {
       // The history is far from full, and survives everything but crashes and disk errors.
       const hadErrors = cluster.victim || cluster.nodes.some((node) => node.hadDiskErrors);
       if (cluster.counts["crashes"] === undefined && !hadErrors) {
-        watcher.fail("watches whole", "the history is gone, though no node has crashed");
+        watcher.fail("watches complete", "the history was lost although no node crashed");
       }
     }
   });
@@ -142,13 +143,13 @@ export const watches: Workload = (cluster) => {
     });
   }
   return (judge) =>
-    eventually(judge, "watches whole", async () => {
-      if (watcher.process.isAlive && !followers.at(-1)?.hasBegun) return "the watch never begins";
+    eventually(judge, "watches complete", async () => {
+      if (watcher.process.isAlive && !followers.at(-1)?.hasBegun) return "the watch did not start";
       const phantom = refused.find((value) => followers.some((one) => one.wasTold(value)));
       if (phantom !== undefined)
-        return `${watcher.name} was told ${phantom}, which was not applied`;
+        return `${watcher.name} received ${phantom}, which was not applied`;
       const [change] = followers.flatMap((follower) => follower.missing(changes) ?? []);
-      return change && `${watcher.name} was never told ${change.key}@${change.revision}`;
+      return change && `${watcher.name} never received ${change.key}@${change.revision}`;
     });
 };
 

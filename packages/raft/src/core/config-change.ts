@@ -120,7 +120,7 @@ export function parseMemberChanges(text: string): MemberChange[] {
   return tokens.map((token) => {
     const operation = OPERATIONS.find((known) => LETTERS[known] === token[0]);
     if (operation === undefined || !/^\d{1,15}$/.test(token.slice(1))) {
-      throw malformed(`not a change: ${token}`);
+      throw malformed(`invalid change: ${token}`);
     }
     return { operation, node: toNodeOrZero(Number(token.slice(1))) };
   });

@@ -82,6 +82,6 @@ export function adoptConfig(node: NodeState, config: ConfigState): void {
   node.membership = restoreMembership(config, tracking);
   node.configChangedAt = config.changedAt;
   const restored = toConfigState(node.membership.config, config.changedAt);
-  invariant(isSameMembership(config, restored), () => "a stored configuration does not restore");
+  invariant(isSameMembership(config, restored), () => "cannot restore the stored configuration");
   node.observe({ type: "configuration-changed", at: config.changedAt });
 }

@@ -33,19 +33,20 @@ export function isAsUpToDate(end: LogPosition, other: LogPosition): boolean {
 
 /** @throws RangeError when `value` is not a safe integer of at least 0 */
 export function toTerm(value: number): Term {
-  if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`not a term: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`invalid term: ${value}`);
   return value as Term;
 }
 
 /** @throws RangeError when `value` is not a safe integer of at least 0 */
 export function toLogIndex(value: number): LogIndex {
-  if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`not a log index: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new RangeError(`invalid log index: ${value}`);
   return value as LogIndex;
 }
 
 /** @throws RangeError when `value` is not a safe integer of at least 1 */
 export function toNodeId(value: number): NodeId {
-  if (!Number.isSafeInteger(value) || value < 1) throw new RangeError(`not a node id: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 1) throw new RangeError(`invalid node id: ${value}`);
   return value as NodeId;
 }
 

@@ -60,7 +60,7 @@ export function enterJoint(
   changes: readonly MemberChange[],
   tracking: NewProgress & { readonly autoLeave: boolean },
 ): Membership {
-  if (isJoint(before.config)) throw refused("already-joint", "the configuration is joint already");
+  if (isJoint(before.config)) throw refused("already-joint", "the configuration is already joint");
   if (before.config.voters.incoming.size === 0) {
     throw refused("no-voters", "a configuration without voters cannot become joint");
   }

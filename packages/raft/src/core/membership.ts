@@ -127,7 +127,8 @@ export function checkConfiguration(config: Configuration, progress: ProgressMap)
     if (!progress.has(id)) throw inconsistent(`member ${id} has no progress`);
   }
   for (const id of learnersNext) {
-    if (!voters.outgoing.has(id)) throw inconsistent(`staged learner ${id} is no outgoing voter`);
+    if (!voters.outgoing.has(id))
+      throw inconsistent(`staged learner ${id} is not an outgoing voter`);
     if (progress.get(id)?.isLearner) throw inconsistent(`staged learner ${id} is tracked as one`);
   }
   for (const id of learners) {

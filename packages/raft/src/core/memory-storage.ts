@@ -84,7 +84,7 @@ export class MemoryStorage implements LogStorage {
     const first = fresh[0];
     if (first === undefined) return;
     const keep = first.index - this.#compacted.index - 1;
-    invariant(keep <= this.#entries.length, () => `a hole before entry ${first.index}`);
+    invariant(keep <= this.#entries.length, () => `gap before entry ${first.index}`);
     this.#entries.length = keep;
     for (const entry of fresh) this.#entries.push(entry);
   }

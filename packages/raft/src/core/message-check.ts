@@ -21,31 +21,31 @@ const ENTRY_TYPES: ReadonlySet<string> = new Set<EntryType>([
 /** What is wrong with `message` as one addressed to `self`; undefined when nothing is. */
 export function whatIsWrong(message: PeerMessage, self: NodeId): string | undefined {
   if (message.to !== self) return "addressed to another node";
-  if (!isCount(message.from) || message.from === 0) return "impossible sender";
-  if ("term" in message && !isCount(message.term)) return "impossible term";
+  if (!isCount(message.from) || message.from === 0) return "invalid sender";
+  if ("term" in message && !isCount(message.term)) return "invalid term";
   switch (message.type) {
     case "vote-request":
     case "pre-vote-request":
-      if (!Number.isSafeInteger(message.priority)) return "impossible priority";
+      if (!Number.isSafeInteger(message.priority)) return "invalid priority";
       return wrongPosition(message.last) ?? wrongCommitted(message);
     case "append-request":
       return wrongAppend(message);
     case "append-response":
-      if (!isCount(message.index)) return "impossible index";
+      if (!isCount(message.index)) return "invalid index";
       return message.rejectedHint === undefined ? undefined : wrongPosition(message.rejectedHint);
     case "heartbeat-request":
-      if (!isCount(message.commit)) return "impossible commit index";
-      return isCount(message.readPosition) ? undefined : "impossible read position";
+      if (!isCount(message.commit)) return "invalid commit index";
+      return isCount(message.readPosition) ? undefined : "invalid read position";
     case "heartbeat-response":
-      return isCount(message.readPosition) ? undefined : "impossible read position";
+      return isCount(message.readPosition) ? undefined : "invalid read position";
     case "snapshot-request":
       return wrongSnapshot(message.snapshot.meta);
     case "read-request":
-      return Number.isSafeInteger(message.context) ? undefined : "impossible read context";
+      return Number.isSafeInteger(message.context) ? undefined : "invalid read context";
     case "read-response":
-      return isCount(message.index) ? undefined : "impossible index";
+      return isCount(message.index) ? undefined : "invalid index";
     case "transfer-request":
-      return isCount(message.transferee) ? undefined : "impossible transferee";
+      return isCount(message.transferee) ? undefined : "invalid transferee";
     case "propose-request":
       if (message.entries.length === 0) return "a proposal without entries";
       return message.entries.every(isKnownType) ? undefined : "entries of an unknown type";
@@ -63,17 +63,17 @@ export function whatIsWrong(message: PeerMessage, self: NodeId): string | undefi
  * Entries follow `previous` without a hole, in terms that never go back nor beyond the leader's.
  */
 function wrongAppend(message: AppendRequest): string | undefined {
-  if (!isCount(message.commit)) return "impossible commit index";
+  if (!isCount(message.commit)) return "invalid commit index";
   const wrong = wrongPosition(message.previous);
   if (wrong !== undefined) return wrong;
   if (message.previous.term > message.term) return "previous entry of a later term";
   let { index, term }: { index: number; term: number } = message.previous;
   for (const entry of message.entries) {
     index += 1;
-    if (entry.index !== index) return "entries with a hole";
+    if (entry.index !== index) return "non-contiguous entries";
     if (!isKnownType(entry)) return "entries of an unknown type";
     if (!isCount(entry.term) || entry.term < term || entry.term > message.term) {
-      return "entries with impossible terms";
+      return "entries with invalid terms";
     }
     term = entry.term;
   }
@@ -88,7 +88,7 @@ function wrongSnapshot(meta: SnapshotMeta): string | undefined {
   if (meta.index === 0) return "an empty snapshot";
   if (!isCount(config.changedAt) || config.changedAt > meta.index) return "a later configuration";
   if (config.voters.length === 0) return "a configuration without voters";
-  return isRestorable(config) ? wrongPosition(meta) : "an impossible configuration";
+  return isRestorable(config) ? wrongPosition(meta) : "an invalid configuration";
 }
 
 function wrongCommitted(message: { readonly committed?: LogPosition }): string | undefined {
@@ -96,7 +96,7 @@ function wrongCommitted(message: { readonly committed?: LogPosition }): string |
 }
 
 function wrongPosition(position: LogPosition): string | undefined {
-  return isCount(position.index) && isCount(position.term) ? undefined : "impossible log position";
+  return isCount(position.index) && isCount(position.term) ? undefined : "invalid log position";
 }
 
 /** The limit leaves room to count on, so that every number has a successor. */

@@ -45,7 +45,7 @@ export function acceptProposal(
     }
   }
   if (isOverLimit(node, accepted)) {
-    return refuse("RAFT_BACKLOG_FULL", `${node.uncommittedBytes} bytes are uncommitted already`);
+    return refuse("RAFT_BACKLOG_FULL", `${node.uncommittedBytes} bytes are already uncommitted`);
   }
   node.pendingConfigIndex = pendingConfigIndex;
   node.appendAsLeader(accepted);
@@ -68,12 +68,15 @@ function refusalOf(node: NodeState, entries: readonly ProposedEntry[]): RaftErro
     return refuse("RAFT_REMOVED", "this leader is no longer a member");
   }
   if (node.transferee !== undefined) {
-    return refuse("RAFT_TRANSFER_IN_PROGRESS", `handing leadership to ${node.transferee}`);
+    return refuse("RAFT_TRANSFER_IN_PROGRESS", `transferring leadership to ${node.transferee}`);
   }
   const { maxEntryBytes } = node.options;
   for (const entry of entries) {
     if (entry.data.length > maxEntryBytes) {
-      return refuse("RAFT_ENTRY_TOO_LARGE", `${entry.data.length} bytes, limit ${maxEntryBytes}`);
+      return refuse(
+        "RAFT_ENTRY_TOO_LARGE",
+        `${entry.data.length} bytes exceed the entry size limit of ${maxEntryBytes}`,
+      );
     }
     const malformed = isConfigEntry(entry) ? decodingError(entry) : undefined;
     if (malformed !== undefined) return malformed;

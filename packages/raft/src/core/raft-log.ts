@@ -215,7 +215,7 @@ export class RaftLog {
     const low = shiftIndex(this.#applying, 1);
     const high = shiftIndex(this.#maxAppliable(allowUnstable), 1);
     const entries = this.slice(low, high, this.#maxApplyingBytes - this.#applyingBytes);
-    invariant(entries !== undefined, () => `unapplied entries from ${low} on are compacted away`);
+    invariant(entries !== undefined, () => `unapplied entries starting at ${low} were compacted`);
     return entries;
   }
 

@@ -73,7 +73,7 @@ function maybeSendSnapshot(node: NodeState, to: NodeId, progress: Progress): boo
     node.observe({ type: "snapshot-needed", to, from: node.configChangedAt });
     return false;
   }
-  invariant(snapshot.meta.index > 0, () => "the storage offers an empty snapshot");
+  invariant(snapshot.meta.index > 0, () => "the storage returned an empty snapshot");
   progress.becomeSnapshot(snapshot.meta.index);
   node.send({ type: "snapshot-request", from: node.id, to, term: node.term, snapshot });
   node.observe({ type: "snapshot-sent", to, index: snapshot.meta.index });

@@ -129,7 +129,7 @@ export class UnstableLog {
     const first = entries[0];
     if (first === undefined) return;
     const from = first.index;
-    invariant(from <= this.end, () => `entry ${from} would leave a hole after ${this.end - 1}`);
+    invariant(from <= this.end, () => `entry ${from} would leave a gap after ${this.end - 1}`);
     if (from === this.end) {
       for (const entry of entries) this.#entries.push(entry);
       return;

@@ -118,11 +118,11 @@ function unwrapSession(data: Uint8Array): Envelope {
     case CLOSE_SESSION:
       return { kind: "close-session", client: reader.varint() };
     default:
-      throw unreadable(`kind ${kind}, which this release does not know`);
+      throw unreadable(`kind ${kind} is not supported by this release`);
   }
 }
 
 function unreadable(what: string): RaftHostError {
-  const message = `a committed entry that cannot be read: ${what}`;
+  const message = `cannot decode a committed entry: ${what}`;
   return new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
 }

@@ -92,7 +92,7 @@ export function onLog<Result>(work: Promise<Result>): Promise<Result> {
     const isOfWal = isRaftWalError(error);
     const code = (isOfWal ? SHORTAGES.get(error.code) : undefined) ?? "RAFT_HOST_LOG_FAILED";
     const outcome = isOfWal ? error.outcome : "unknown";
-    const message = `the log: ${reasonOf(error)}`;
+    const message = `log operation failed: ${reasonOf(error)}`;
     throw new RaftHostError({ code, outcome, message }, { cause: error });
   });
 }
@@ -101,7 +101,7 @@ export function onLog<Result>(work: Promise<Result>): Promise<Result> {
 export function onFiles<Result>(work: Promise<Result>): Promise<Result> {
   return work.catch((error: unknown) => {
     if (isTyped(error)) throw error;
-    const message = `the files of snapshots: ${reasonOf(error)}`;
+    const message = `snapshot file operation failed: ${reasonOf(error)}`;
     throw new RaftHostError({ code: "RAFT_HOST_FILES_FAILED", message }, { cause: error });
   });
 }
@@ -112,7 +112,7 @@ export async function onMachine<Result>(work: () => Promise<Result>): Promise<Re
     return await work();
   } catch (error) {
     if (isTyped(error)) throw error;
-    const message = `the state machine: ${reasonOf(error)}`;
+    const message = `state machine failed: ${reasonOf(error)}`;
     const init = { code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message } as const;
     throw new RaftHostError(init, { cause: error });
   }

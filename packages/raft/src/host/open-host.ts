@@ -48,7 +48,7 @@ export async function openHost(
   options: OpenHostOptions = {},
 ): Promise<OpenHost> {
   const { nodeId, cluster, directory, peers, listen = peers[nodeId] } = init;
-  if (listen === undefined) throw new RangeError(`no address to listen at for node ${nodeId}`);
+  if (listen === undefined) throw new RangeError(`no listen address for node ${nodeId}`);
   const ports = nodeHostPorts();
   const transport = new TcpTransport(
     { nodeId, cluster, listen, ports },

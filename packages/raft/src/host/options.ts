@@ -126,7 +126,9 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   if (readProbeDelayMs !== 0) requirePositive("readProbeDelayMs", readProbeDelayMs);
   if (commitNoticeDelayMs !== 0) requirePositive("commitNoticeDelayMs", commitNoticeDelayMs);
   if (maxEntryBytes > room) {
-    throw new RangeError(`maxEntryBytes ${maxEntryBytes}, but the log's batches take ${room}`);
+    throw new RangeError(
+      `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}`,
+    );
   }
   return {
     compaction: resolveCompaction(compaction),

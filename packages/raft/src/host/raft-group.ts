@@ -234,11 +234,11 @@ export class RaftGroup {
     if (this.#hosted.refusal !== undefined) return this.#hosted.refusal;
     const { isOutOfSpace, isShortOfSpace, isIndexFull } = this.#engine.health;
     if (freesSpace ? isOutOfSpace : isShortOfSpace) {
-      const message = "space is short where the log is; reads go on";
+      const message = "the log's disk is low on space; reads are still served";
       return new RaftHostError({ code: "RAFT_HOST_NO_SPACE", message });
     }
     if (freesSpace || !isIndexFull) return undefined;
-    const message = "the index of the log is full: groups are cutting their logs";
+    const message = "the log index is full; groups are compacting their logs";
     return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message });
   }
 

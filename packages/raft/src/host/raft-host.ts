@@ -107,7 +107,7 @@ export class RaftHost {
     this.#assertUsable();
     const { group: id } = init;
     if (this.#handles.has(id) || this.#changing.has(id)) {
-      const message = `group ${id} is open already`;
+      const message = `group ${id} is already open`;
       throw new RaftHostError({ code: "RAFT_HOST_GROUP_OPEN", message });
     }
     this.#changing.add(id);

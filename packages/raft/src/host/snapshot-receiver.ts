@@ -50,10 +50,13 @@ export class SnapshotReceiver {
     const decoded = decodeHeader(header, { from, to: this.#host.nodeId });
     const group = this.#host.groups.get(decoded.group);
     if (group === undefined || group.state !== "running") {
-      throw refusal("RAFT_HOST_UNKNOWN_GROUP", `group ${decoded.group} does not run here`);
+      throw refusal(
+        "RAFT_HOST_UNKNOWN_GROUP",
+        `group ${decoded.group} is not running on this host`,
+      );
     }
     if (this.#isClosed || this.#underWay.size >= MAX_TRANSFERS) {
-      const message = `${this.#underWay.size} snapshots are on their way here`;
+      const message = `${this.#underWay.size} snapshots are already being received`;
       throw refusal("RAFT_HOST_OVERLOADED", message);
     }
     const received = this.#receive(group, from, decoded, chunks);
@@ -120,12 +123,18 @@ export class SnapshotReceiver {
     const { group, name, offset, message } = header;
     const before = this.#transfers.get(key);
     if (before?.isUnderWay === true) {
-      throw refusal("RAFT_HOST_OVERLOADED", "a snapshot of the group is on its way from there");
+      throw refusal(
+        "RAFT_HOST_OVERLOADED",
+        "a snapshot of this group is already being received from that node",
+      );
     }
     const isNext = before !== undefined && before.name === name && before.file.bytes === offset;
     if (isNext) return before;
     if (offset > 0) {
-      throw refusal("RAFT_HOST_SNAPSHOT_DAMAGED", `nothing here that ends at byte ${offset}`);
+      throw refusal(
+        "RAFT_HOST_SNAPSHOT_DAMAGED",
+        `no partial snapshot to resume at byte ${offset}`,
+      );
     }
     if (before !== undefined) await this.#discard(key, before);
     await this.#makeRoom();

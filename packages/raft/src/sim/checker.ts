@@ -170,7 +170,7 @@ export class Checker {
     const progress = this.#progressOf(node, handle);
     const { term, commitIndex: commit } = handle;
     if (term === 0) return;
-    if (term < progress.term) this.report("commit-monotonic", `node ${node.id}: term went back`);
+    if (term < progress.term) this.report("commit-monotonic", `node ${node.id}: term decreased`);
     progress.term = term;
     if (commit < progress.commit) {
       const message = `group ${handle.id}: node ${node.id} goes from commit ${progress.commit} to ${commit}`;

@@ -72,7 +72,7 @@ const MAX_RUNS = 400;
  */
 export async function shrinkRun(failed: SimResult, options: SimOptions = {}): Promise<ShrunkRun> {
   let { schedule, violation } = failed;
-  if (violation === undefined) throw new RangeError(`seed ${failed.seed} breaks nothing`);
+  if (violation === undefined) throw new RangeError(`seed ${failed.seed} does not fail`);
   const { invariant } = violation;
   let runs = 0;
   for (let size = Math.ceil(schedule.length / 2); size >= 1; size = Math.ceil(size / 2)) {

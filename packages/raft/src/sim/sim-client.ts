@@ -192,7 +192,10 @@ export class SimClient {
       if (appliedAt !== index) coverage.hit("session-answered-again");
       const answer = facts.states.get(appliedAt)?.result;
       if (answer !== undefined && answer !== Buffer.from(result).toString("hex")) {
-        checker.report("exactly-once", `group ${this.#group}: another answer than at ${appliedAt}`);
+        checker.report(
+          "exactly-once",
+          `group ${this.#group}: the result differs from that at ${appliedAt}`,
+        );
       }
       if (appliedAt <= floor) {
         const message = `group ${this.#group}: operation ${operation} began after ${floor}, and is at ${appliedAt}`;

@@ -46,7 +46,7 @@ export class SimTransport implements Transport {
         const receiver = this.#network.ends.get(to);
         const isReachable = receiver !== undefined && !this.#network.isCut(this.id, to);
         if (!isReachable || receiver.handler === undefined || receiver.process.isPaused) {
-          reject(transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} does not answer`));
+          reject(transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} is not responding`));
           return;
         }
         const { offset } = decodeHeader(copy, { from: this.id as NodeId, to });
@@ -137,7 +137,7 @@ export class SimStream implements OutgoingStream {
   /** Interrupts the stream. Both ends hear of it after a delay. */
   abort(): void {
     if (this.#failure !== undefined || this.#isAnswered) return;
-    const cut = transportError("RAFT_TRANSPORT_STREAM_CUT", "the stream has broken off");
+    const cut = transportError("RAFT_TRANSPORT_STREAM_CUT", "the stream was interrupted");
     this.#failure = cut;
     this.#network.streams.delete(this);
     this.#network.world.coverage.hit("snapshot-stream-cut");

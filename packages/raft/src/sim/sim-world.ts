@@ -108,7 +108,8 @@ export class SimWorld {
       endMs,
       () => this.#afterStep(),
       () => {
-        if (loop.steps > MAX_STEPS) checker.report("liveness", `${MAX_STEPS} steps, and no end`);
+        if (loop.steps > MAX_STEPS)
+          checker.report("liveness", `the run did not finish within ${MAX_STEPS} steps`);
         return checker.violation !== undefined || isOver();
       },
     );
@@ -147,7 +148,7 @@ export class SimWorld {
     await this.#runUntil(endMs, () => open.size === 0 && !this.administrator.isReplacing);
     if (this.checker.violation !== undefined) return;
     if (open.size === 0 && !this.administrator.isReplacing) return;
-    const message = `no progress in ${settings.healMs} ms of peace: ${this.#describe([...open])}`;
+    const message = `no progress in ${settings.healMs} ms without faults: ${this.#describe([...open])}`;
     this.checker.report("liveness", message);
   }
 

@@ -125,7 +125,7 @@ export class MachineWatch {
     if (state === undefined) return;
     state.result ??= text;
     if (state.result !== text)
-      this.#report(`members answer differently to the command at ${index}`);
+      this.#report(`members returned different results for the command at ${index}`);
   }
 
   #compareFingerprint(): void {
@@ -134,7 +134,9 @@ export class MachineWatch {
     if (fingerprint === undefined || state === undefined) return;
     state.fingerprint ??= fingerprint;
     if (state.fingerprint === fingerprint) return;
-    this.#report(`node ${this.#place.node} has another state after ${this.index} than others`);
+    this.#report(
+      `node ${this.#place.node} differs from the other members after index ${this.index}`,
+    );
   }
 
   /** @param held may be the index of a snapshot, and so of an entry that is not a command */

@@ -22,7 +22,7 @@ export class SeededRandom implements Random {
 
   nextInt(bound: number): number {
     if (!Number.isInteger(bound) || bound < 1 || bound > MAX_BOUND) {
-      throw new RangeError(`a bound is an integer from 1 to 2^32, not ${bound}`);
+      throw new RangeError(`bound must be an integer from 1 to 2^32, not ${bound}`);
     }
     return Math.floor((this.#next() / MAX_BOUND) * bound);
   }

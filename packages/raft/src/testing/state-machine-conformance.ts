@@ -45,7 +45,7 @@ type Cases<Machine extends StateMachine> = Record<
 >;
 
 const cases: Cases<StateMachine> = {
-  "the same commands give the same state and answers, however they are cut into batches": async (
+  "the same commands produce the same state and results, regardless of batching": async (
     subject,
   ) => {
     const [one, other] = [await started(subject), await started(subject)];
@@ -54,13 +54,13 @@ const cases: Cases<StateMachine> = {
     assert.deepEqual(await applyAll(other, commands, [1]), answers);
     assert.deepEqual(await lookAt(subject, other), await lookAt(subject, one));
   },
-  "commands are left as they are": async (subject) => {
+  "commands are not modified": async (subject) => {
     const machine = await started(subject);
     const commands = commandsOf(subject, 0, COMMANDS);
     await applyAll(machine, commands);
     assert.deepEqual(commands, commandsOf(subject, 0, COMMANDS));
   },
-  "a snapshot brings another one to the same state, in pieces of any size": async (subject) => {
+  "a snapshot restores the same state, with chunks of any size": async (subject) => {
     const commands = commandsOf(subject, 0, COMMANDS);
     const more = commandsOf(subject, COMMANDS, 2 * COMMANDS);
     const machine = await started(subject);
@@ -72,16 +72,16 @@ const cases: Cases<StateMachine> = {
       const copy = await started(subject);
       await restore(copy, commands.at(-1)?.index ?? 0, inPieces(bytes, pieceBytes));
       assert.deepEqual(await lookAt(subject, copy), state);
-      assert.deepEqual(await applyAll(copy, more), answers, "and goes on alike");
+      assert.deepEqual(await applyAll(copy, more), answers, "after further commands");
     }
   },
-  "a snapshot of nothing is one, too": async (subject) => {
+  "an empty snapshot can be restored": async (subject) => {
     const [empty, copy] = [await started(subject), await started(subject)];
     const bytes = await gather(await takeSnapshot(empty));
     await restore(copy, 1, inPieces(bytes, 16));
     assert.deepEqual(await lookAt(subject, copy), await lookAt(subject, empty));
   },
-  "a snapshot stays as it was taken while commands are applied": async (subject) => {
+  "a snapshot is not affected by later commands": async (subject) => {
     const machine = await started(subject);
     const commands = commandsOf(subject, 0, COMMANDS);
     await applyAll(machine, commands);
@@ -92,7 +92,7 @@ const cases: Cases<StateMachine> = {
     await restore(copy, commands.at(-1)?.index ?? 0, inPieces(await gather(chunks), 64));
     assert.deepEqual(await lookAt(subject, copy), state);
   },
-  "restoring leaves nothing of what was there before": async (subject) => {
+  "restoring replaces all previous state": async (subject) => {
     const [source, machine] = [await started(subject), await started(subject)];
     const commands = commandsOf(subject, 0, COMMANDS);
     await applyAll(source, commands.slice(0, 3));
@@ -110,7 +110,7 @@ const cases: Cases<StateMachine> = {
 };
 
 const onDiskCases: Cases<OnDiskStateMachine> = {
-  "sync names the last command, and after it a crash takes nothing back": async (subject) => {
+  "sync returns the last index, and synced commands survive a crash": async (subject) => {
     const machine = await applied(subject, COMMANDS);
     const last = commandsOf(subject, 0, COMMANDS).at(-1)?.index;
     const state = await lookAt(subject, machine);
@@ -119,26 +119,27 @@ const onDiskCases: Cases<OnDiskStateMachine> = {
     assert.equal(index, last);
     assert.deepEqual(await lookAt(subject, again), state);
   },
-  "a crash may take back what was not synced, but only the last commands, and it says how many":
-    async (subject) => {
-      const machine = await applied(subject, COMMANDS);
-      const synced = await machine.sync();
-      await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
-      const state = await lookAt(subject, machine);
-      const { machine: again, index } = await reopened(subject, machine);
-      assert.ok(index >= synced, `opened at ${index}, though ${synced} was synced`);
-      const had = commandsOf(subject, 0, 2 * COMMANDS).filter((one) => one.index <= index).length;
-      const twin = await applied(subject, had);
-      assert.deepEqual(await lookAt(subject, again), await lookAt(subject, twin), `as of ${index}`);
-      await catchUp(again, subject, index, 2 * COMMANDS);
-      assert.deepEqual(await lookAt(subject, again), state, "and caught up");
-    },
-  "a snapshot names the last command that is in it": async (subject) => {
+  "a crash loses only a suffix of unsynced commands, and the reported index reflects it": async (
+    subject,
+  ) => {
+    const machine = await applied(subject, COMMANDS);
+    const synced = await machine.sync();
+    await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
+    const state = await lookAt(subject, machine);
+    const { machine: again, index } = await reopened(subject, machine);
+    assert.ok(index >= synced, `opened at ${index}, though ${synced} was synced`);
+    const had = commandsOf(subject, 0, 2 * COMMANDS).filter((one) => one.index <= index).length;
+    const twin = await applied(subject, had);
+    assert.deepEqual(await lookAt(subject, again), await lookAt(subject, twin), `as of ${index}`);
+    await catchUp(again, subject, index, 2 * COMMANDS);
+    assert.deepEqual(await lookAt(subject, again), state, "and caught up");
+  },
+  "a snapshot reports the index of its last command": async (subject) => {
     const machine = await applied(subject, COMMANDS);
     const { index } = await machine.snapshot();
     assert.equal(index, commandsOf(subject, 0, COMMANDS).at(-1)?.index);
   },
-  "what was restored survives a crash right after, at the snapshot's index": async (subject) => {
+  "restored state survives an immediate crash, at the snapshot's index": async (subject) => {
     const source = await applied(subject, COMMANDS);
     const bytes = await gather((await source.snapshot()).chunks);
     const machine = await applied(subject, 3);
@@ -149,7 +150,7 @@ const onDiskCases: Cases<OnDiskStateMachine> = {
     assert.equal(index, at);
     assert.deepEqual(await lookAt(subject, again), await lookAt(subject, source));
   },
-  "after a crash amid a restore it opens below the snapshot, and can be restored again": async (
+  "after a crash during a restore it opens below the snapshot, and can be restored again": async (
     subject,
   ) => {
     const source = await applied(subject, COMMANDS);
@@ -158,7 +159,7 @@ const onDiskCases: Cases<OnDiskStateMachine> = {
     const at = 2 * COMMANDS;
     await assert.rejects(machine.restore({ index: at, chunks: brokenOff(bytes) }));
     const { machine: again, index } = await reopened(subject, machine);
-    assert.ok(index < at, `opened at ${index}, amid a restore to ${at}`);
+    assert.ok(index < at, `opened at ${index}, during a restore to ${at}`);
     await again.restore({ index: at, chunks: inPieces(bytes, 64) });
     assert.deepEqual(await lookAt(subject, again), await lookAt(subject, source));
   },
@@ -180,7 +181,7 @@ export function stateMachineConformance<Machine extends StateMachine>(suite: {
         await body(subject as unknown as OnDiskSubject);
         return;
       }
-      assert.ok(!("reopen" in subject), "one in memory has nothing to be opened again from");
+      assert.ok(!("reopen" in subject), "an in-memory state machine cannot be reopened");
     });
   }
 }
@@ -213,7 +214,8 @@ async function started<Machine extends StateMachine>(
   subject: StateMachineSubject<Machine>,
 ): Promise<Machine> {
   const machine = await subject.create();
-  if (machine.kind === "on-disk") assert.equal(await machine.open(), 0, "an empty one opens at 0");
+  if (machine.kind === "on-disk")
+    assert.equal(await machine.open(), 0, "an empty state machine opens at index 0");
   return machine;
 }
 
@@ -227,7 +229,7 @@ async function applyAll(
   for (let at = 0, turn = 0; at < commands.length; turn += 1) {
     const batch = commands.slice(at, at + (batches[turn % batches.length] ?? 1));
     const results = await machine.apply(batch);
-    assert.equal(results.length, batch.length, "one answer to each command");
+    assert.equal(results.length, batch.length, "one result per command");
     answers.push(...results.map((result) => Buffer.from(result ?? []).toString("hex")));
     at += batch.length;
   }
@@ -268,7 +270,7 @@ async function reopened(
   subject: OnDiskSubject,
   machine: OnDiskStateMachine,
 ): Promise<{ readonly machine: OnDiskStateMachine; readonly index: number }> {
-  assert.ok(subject.reopen !== undefined, "a subject on disk says how to reopen");
+  assert.ok(subject.reopen !== undefined, "an on-disk subject must provide reopen");
   const again = await subject.reopen(machine);
   return { machine: again, index: await again.open() };
 }

@@ -47,7 +47,7 @@ const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 
 async function until(subject: TransportSubject, what: string, isSo: () => boolean): Promise<void> {
   for (let left = 3000; left > 0 && !isSo(); left -= 1) await subject.pass();
-  assert.ok(isSo(), `in vain waited until ${what}`);
+  assert.ok(isSo(), `timed out waiting until ${what}`);
 }
 
 async function settle<T>(subject: TransportSubject, work: Promise<T>): Promise<T> {
@@ -107,7 +107,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     assert.deepEqual(atB.frames, []);
     await until(subject, "it came", () => atB.frames.length === 1);
   },
-  "a frame to a stranger, and an empty one, is refused": async ({ a }) => {
+  "empty frames and frames to unknown peers are refused": async ({ a }) => {
     assert.equal(a.send(STRANGER, bytes("x")), false);
     assert.equal(a.send(B, new Uint8Array(0)), false);
     assert.equal(a.queuedBytes(STRANGER), 0);
@@ -130,7 +130,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     const frame = new Uint8Array(1024 * 1024);
     let taken = 0;
     while (taken < 4096 && a.send(B, frame.slice())) taken += 1;
-    assert.ok(taken >= 1 && taken < 4096, "a queue of 4 GiB is no bound");
+    assert.ok(taken >= 1 && taken < 4096, "the queue accepted 4 GiB without reaching a limit");
     assert.ok(a.queuedBytes(B) <= taken * frame.length * 2);
     await until(subject, "it drained", () => atB.frames.length === taken);
     assert.equal(a.send(B, bytes("again")), true);
@@ -185,7 +185,11 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     assert.equal(heading, "1:head");
     assert.equal(Buffer.compare(found, sent), 0);
   },
-  "a receiver that fails refuses the stream with its words": async ({ subject, a, atB }) => {
+  "a receiver that fails refuses the stream with its error message": async ({
+    subject,
+    a,
+    atB,
+  }) => {
     atB.streamWork = async () => {
       throw new Error("no room");
     };
@@ -205,16 +209,12 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     await settle(subject, stream.write(bytes("part")));
     stream.abort();
     stream.abort();
-    await until(subject, "the receiver heard", () => failure !== undefined);
+    await until(subject, "the receiver was notified", () => failure !== undefined);
     assert.ok(failure instanceof Error && "code" in failure);
     assert.equal(failure.code, "RAFT_TRANSPORT_STREAM_CUT");
     await assertCode(subject, stream.write(bytes("more")), "RAFT_TRANSPORT_STREAM_CUT");
   },
-  "a stream that is not read holds its sender back, and frames pass it by": async ({
-    subject,
-    a,
-    atB,
-  }) => {
+  "an unread stream applies backpressure without blocking frames": async ({ subject, a, atB }) => {
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
       release = resolve;
@@ -235,18 +235,18 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
       await stream.end();
     })();
     for (let step = 0; step < 40; step += 1) await subject.pass();
-    assert.ok(written < total, "64 MiB were taken from a sender that nobody read");
+    assert.ok(written < total, "an unread stream accepted 64 MiB");
     a.send(B, bytes("small"));
-    await until(subject, "the frame came", () => atB.frames.length === 1);
+    await until(subject, "the frame arrived", () => atB.frames.length === 1);
     release();
     await settle(subject, work);
     assert.equal(received, total * 1024 * 1024);
   },
-  "streams to strangers, and with too large a header, are refused": async ({ subject, a }) => {
+  "streams to unknown peers, and with too large a header, are refused": async ({ subject, a }) => {
     await assertCode(subject, a.openStream(STRANGER, bytes("h")), "RAFT_TRANSPORT_NO_PEER");
     await assert.rejects(a.openStream(B, new Uint8Array(65_537)), RangeError);
   },
-  "start works once; a closed transport refuses all and closes again": async ({
+  "start works once; a closed transport refuses all calls, and close is idempotent": async ({
     subject,
     a,
     atA,

@@ -54,5 +54,5 @@ export function closedError(): RaftTransportError {
 }
 
 export function noPeerError(peer: NodeId): RaftTransportError {
-  return transportError("RAFT_TRANSPORT_NO_PEER", `no address of node ${peer}`);
+  return transportError("RAFT_TRANSPORT_NO_PEER", `no address for node ${peer}`);
 }

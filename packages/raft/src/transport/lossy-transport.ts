@@ -129,16 +129,17 @@ export class LossyTransport implements Transport {
 }
 
 function unreachable(to: NodeId): RaftTransportError {
-  return transportError("RAFT_TRANSPORT_UNREACHABLE", `the way to node ${to} is cut`);
+  return transportError("RAFT_TRANSPORT_UNREACHABLE", `the link to node ${to} is down`);
 }
 
 function checkFaults(faults: NetworkFaults): Required<NetworkFaults> {
   const { loss = 0, repeat = 0, maxDelayMs = 0 } = faults;
   for (const share of [loss, repeat]) {
-    if (!(share >= 0 && share <= 1)) throw new RangeError(`a share is 0 to 1, not ${share}`);
+    if (!(share >= 0 && share <= 1))
+      throw new RangeError(`the fraction must be from 0 to 1, not ${share}`);
   }
   if (!Number.isSafeInteger(maxDelayMs) || maxDelayMs < 0) {
-    throw new RangeError(`a delay is a number of milliseconds, not ${maxDelayMs}`);
+    throw new RangeError(`the delay must be a number of milliseconds, not ${maxDelayMs}`);
   }
   return { loss, repeat, maxDelayMs };
 }

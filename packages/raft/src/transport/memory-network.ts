@@ -106,7 +106,7 @@ export class MemoryTransport implements Transport {
     if (this.#handler !== undefined)
       throw transportError("RAFT_TRANSPORT_STARTED", "already started");
     if (!this.#network.join(this.#id, this)) {
-      throw transportError("RAFT_TRANSPORT_LISTEN_FAILED", `node ${this.#id} runs already`);
+      throw transportError("RAFT_TRANSPORT_LISTEN_FAILED", `node ${this.#id} is already running`);
     }
     this.#handler = handler;
     this.lookAround();
@@ -133,7 +133,7 @@ export class MemoryTransport implements Transport {
     await new Promise<void>((resolve) => this.#network.later(resolve));
     const receiver = this.#network.running(to);
     if (!this.#reaches(to) || receiver === undefined) {
-      throw transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} does not answer`);
+      throw transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} is not responding`);
     }
     const stream: MemoryStream = new MemoryStream(this.#network, [this.#id, to], () => {
       for (const end of [this, receiver]) end.#streams.delete(stream);

@@ -37,7 +37,8 @@ interface Handshake {
 }
 
 const TLS_HANDSHAKE_RECORD = 0x16;
-const UNEXPECTED_TLS = "it speaks TLS, but this port is plaintext: give this node a certificate";
+const UNEXPECTED_TLS =
+  "the peer uses TLS, but this port is plaintext: configure a certificate on this node";
 
 export class TcpAcceptor {
   readonly #context: TcpContext;
@@ -89,7 +90,7 @@ export class TcpAcceptor {
     const { host, port } = toHostPort(this.#context.listen, 0);
     await new Promise<void>((resolve, reject) => {
       const onError = (cause: Error): void => {
-        const message = `cannot listen at ${this.#context.listen}: ${cause.message}`;
+        const message = `cannot listen on ${this.#context.listen}: ${cause.message}`;
         reject(transportError("RAFT_TRANSPORT_LISTEN_FAILED", message, { cause }));
       };
       this.#server.once("error", onError);
@@ -123,7 +124,7 @@ export class TcpAcceptor {
     }
     const { clock, limits } = this.#context;
     const cancelTimeout = clock.schedule(limits.handshakeTimeoutMs, () => {
-      if (!handshake.isRefused) this.#note("handshake-timeout", raw, "no hello in time");
+      if (!handshake.isRefused) this.#note("handshake-timeout", raw, "handshake timed out");
       raw.destroy();
     });
     const handshake: Handshake = { raw, cancelTimeout, isRefused: false };
@@ -134,7 +135,8 @@ export class TcpAcceptor {
 
   #dropOldest(): void {
     for (const [key, handshake] of this.#handshakes) {
-      if (!handshake.isRefused) this.#note("handshake-flood", handshake.raw, "too many at once");
+      if (!handshake.isRefused)
+        this.#note("handshake-flood", handshake.raw, "too many concurrent handshakes");
       this.#release(key, handshake);
       handshake.raw.destroy();
       return;

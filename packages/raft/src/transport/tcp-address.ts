@@ -17,7 +17,7 @@ export function toHostPort(address: string, leastPort: 0 | 1 = 1): HostPort {
   const host = v6 ?? name;
   const port = Number(digits);
   if (host === undefined || port < leastPort || port > MAX_PORT) {
-    throw new RangeError(`not an address like "host:port" or "[IPv6]:port": ${address}`);
+    throw new RangeError(`the address must be "host:port" or "[IPv6]:port": ${address}`);
   }
   return { host, port };
 }

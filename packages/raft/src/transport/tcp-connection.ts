@@ -116,7 +116,7 @@ export class TcpConnection {
     if (!this.#isPaused) {
       this.#silentBeats += 1;
       if (this.#silentBeats > this.#context.limits.maxSilentKeepAlives) {
-        this.fail("peer-silent", "nothing was heard for too long");
+        this.fail("peer-silent", "timed out waiting for data from the peer");
         return;
       }
     }
@@ -170,7 +170,7 @@ export class TcpConnection {
     this.#silentBeats = 0;
     this.#context.traffic.bytesReceived += chunk.length;
     const fault = this.#reader.push(chunk);
-    if (fault !== undefined) this.fail(fault, `bytes that are no record: ${fault}`);
+    if (fault !== undefined) this.fail(fault, `malformed record: ${fault}`);
   }
 
   #flush(): void {

@@ -24,7 +24,7 @@ export interface DialTarget {
 }
 
 const UNAUTHORIZED =
-  "it refuses this node: unauthorized; it requires TLS with a node's certificate (see its log)";
+  "the peer rejected this node: unauthorized; it requires TLS with a node certificate (see its log)";
 
 /** Ends an attempt unless it is over, and counts `fault` if there is one. */
 type Fail = (why: string, fault?: TcpFault) => void;
@@ -64,10 +64,10 @@ export function dial(
     };
     const giveUp = (): void => fail("given up");
     const onWelcome = ({ verdict, from, to }: Welcome, rest: Buffer): void => {
-      if (from !== peer) fail(`node ${from} answers there`, "wrong-node");
+      if (from !== peer) fail(`the address belongs to node ${from}`, "wrong-node");
       else if (verdict === "unauthorized") fail(UNAUTHORIZED, verdict);
-      else if (verdict !== "welcome") fail(`it refuses this node: ${verdict}`, verdict);
-      else if (to !== nodeId) fail("it answers somebody else", "bad-handshake");
+      else if (verdict !== "welcome") fail(`the peer rejected this node: ${verdict}`, verdict);
+      else if (to !== nodeId) fail("the response is addressed to another node", "bad-handshake");
       else {
         settle();
         socket.pause();
@@ -80,19 +80,19 @@ export function dial(
       received = Buffer.concat([received, chunk]);
       const decoded = decodeWelcome(received);
       if (decoded === undefined) return;
-      if ("fault" in decoded) fail(`its answer is no welcome: ${decoded.fault}`, decoded.fault);
+      if ("fault" in decoded) fail(`invalid handshake response: ${decoded.fault}`, decoded.fault);
       else onWelcome(decoded.message, received.subarray(decoded.length));
     };
     const socket = connect(context, target, fail);
     const cancelTimeout = clock.schedule(limits.handshakeTimeoutMs, () => {
-      fail("no answer in time", "handshake-timeout");
+      fail("timed out waiting for a response", "handshake-timeout");
     });
     socket.on("error", (error: Error) => {
       const problem = context.security?.explain(error);
       if (problem === undefined) fail(describe(error));
       else fail(problem, "unauthorized");
     });
-    socket.once("close", () => fail("the connection was closed within the handshake"));
+    socket.once("close", () => fail("the connection was closed during the handshake"));
     socket.on("data", onData);
     signal.addEventListener("abort", giveUp, { once: true });
     if (signal.aborted) giveUp();
@@ -119,7 +119,7 @@ function connect(context: TcpContext, { peer, address, purpose }: DialTarget, fa
   const name = isIP(servername) === 0 ? { servername } : {};
   const socket = connectTls({ ...tls, ...name, ...hostPort }, () => {
     if (isAuthorized(tls, peer, socket)) socket.write(hello);
-    else fail("its certificate is another node's", "unauthorized");
+    else fail("its certificate belongs to another node", "unauthorized");
   });
   return socket.setNoDelay(true);
 }

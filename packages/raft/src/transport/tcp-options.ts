@@ -146,7 +146,7 @@ export interface TcpTraffic {
 /** @throws RangeError naming what is out of range */
 export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOptions): TcpContext {
   const { peers: _, tls, security, listener, observer = {}, ...given } = options;
-  if (tls && security) throw new RangeError("give tls or security, not both");
+  if (tls && security) throw new RangeError("specify tls or security, not both");
   const set = Object.entries(given).filter(([, value]) => value !== undefined);
   const limits: ResolvedTcpOptions = { ...DEFAULTS, ...Object.fromEntries(set) };
   for (const [name, value] of Object.entries(limits)) {
@@ -158,7 +158,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   }
   const cluster = Buffer.from(deps.cluster, "utf8");
   if (cluster.length === 0 || cluster.length > MAX_CLUSTER_BYTES) {
-    throw new RangeError(`a cluster has a name of 1 to ${MAX_CLUSTER_BYTES} bytes`);
+    throw new RangeError(`the cluster name must have 1 to ${MAX_CLUSTER_BYTES} bytes`);
   }
   toHostPort(deps.listen, 0);
   return {

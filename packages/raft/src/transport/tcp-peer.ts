@@ -86,7 +86,7 @@ export class TcpPeer {
     if (address === undefined) throw noPeerError(this.id);
     const { maxStreamsPerPeer } = this.#context.limits;
     if (this.#outgoingStreams.size + this.#dialling >= maxStreamsPerPeer) {
-      const message = `${maxStreamsPerPeer} streams to node ${this.id} are open already`;
+      const message = `${maxStreamsPerPeer} streams to node ${this.id} are already open`;
       throw transportError("RAFT_TRANSPORT_STREAM_LIMIT", message);
     }
     const { signal } = this.#closed;
@@ -154,7 +154,7 @@ export class TcpPeer {
 
   #acceptFrames(agreed: AgreedSocket): void {
     // A peer has only one such connection, so when it dials again the old one is dead.
-    this.#incoming?.fail("displaced", "the peer has dialled again");
+    this.#incoming?.fail("displaced", "the peer reconnected");
     const { traffic, limits } = this.#context;
     const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
       maxBytes: (kind) => (kind === RECORD_KIND.frame ? limits.maxFrameBytes : -1),

@@ -90,7 +90,7 @@ export class TcpOutgoingStream implements OutgoingStream {
 
   #cut(reason: string): void {
     if (this.#isAnswered || this.#failure !== undefined) return;
-    const message = `the stream to node ${this.connection.peer} was cut: ${reason}`;
+    const message = `the stream to node ${this.connection.peer} was interrupted: ${reason}`;
     this.#failure = transportError("RAFT_TRANSPORT_STREAM_CUT", message);
     this.#settle();
   }
@@ -179,7 +179,7 @@ export class TcpIncomingStream {
   #onClosed(reason: string): void {
     this.#cancelTimeout();
     if (this.#state === "ended") return;
-    const message = `the stream of node ${this.connection.peer} was cut: ${reason}`;
+    const message = `the stream from node ${this.connection.peer} was interrupted: ${reason}`;
     this.#chunks.fail(transportError("RAFT_TRANSPORT_STREAM_CUT", message));
   }
 }

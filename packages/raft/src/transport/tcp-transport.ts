@@ -154,7 +154,7 @@ export class TcpTransport implements Transport {
   #peer(id: NodeId): TcpPeer {
     const known = this.#peers.get(id);
     if (known !== undefined) return known;
-    if (this.#handler === undefined) throw new Error("no peers before start");
+    if (this.#handler === undefined) throw new Error("peers cannot be used before start");
     const peer: TcpPeer = new TcpPeer(this.#context, id, this.#handler, () => {
       if (this.#peers.get(id) === peer) this.#peers.delete(id);
     });

@@ -101,5 +101,5 @@ export const MAX_STREAM_HEADER_BYTES = 65_536;
 
 export function assertHeaderFits(header: Uint8Array): void {
   if (header.length <= MAX_STREAM_HEADER_BYTES) return;
-  throw new RangeError(`a stream's header has at most ${MAX_STREAM_HEADER_BYTES} bytes`);
+  throw new RangeError(`a stream header must be at most ${MAX_STREAM_HEADER_BYTES} bytes`);
 }

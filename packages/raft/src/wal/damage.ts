@@ -50,7 +50,7 @@ export function describeDamage(report: DamageReport): string {
     .slice(0, MAX_LISTED)
     .map(({ group, first, last }) => `group ${group} entries ${first} to ${last}`);
   const hidden = Math.max(0, report.regions.length - MAX_LISTED);
-  const more = hidden > 0 ? [`${hidden} more places`] : [];
+  const more = hidden > 0 ? [`${hidden} more locations`] : [];
   return [...places, ...more, ...(lost.length > 0 ? [`lost: ${lost.join(", ")}`] : [])].join("; ");
 }
 

@@ -68,7 +68,7 @@ const SHORTAGES = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
 export function toShortage(error: unknown, file: string): RaftWalError | undefined {
   const code = posixCode(error) ?? "";
   if (!SHORTAGES.has(code)) return undefined;
-  const message = `no room for ${file} (${code}): ${reasonOf(error)}`;
+  const message = `no space for ${file} (${code}): ${reasonOf(error)}`;
   return new RaftWalError({ code: "RAFT_WAL_DISK_FULL", message }, { cause: error });
 }
 

@@ -197,7 +197,7 @@ export class GroupLog implements LogStorage {
       if (entry.index > this.#compacted.index) {
         const before = this.index.placeAt(entry.index);
         const isPlaced = this.index.set(entry.index, entry.term, { segment, offset, bytes });
-        if (!isPlaced) return `entry ${entry.index} is far from the others of its group`;
+        if (!isPlaced) return `entry ${entry.index} is too far from the other entries of its group`;
         if (before !== undefined) this.#free(before.segment, before.bytes);
         this.#shared.live.add(segment, this.group, bytes);
       }

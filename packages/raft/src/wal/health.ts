@@ -20,7 +20,7 @@ export class WalHealth {
   refusal(): RaftWalError | undefined {
     const failure = this.#failure;
     if (failure === undefined) return undefined;
-    const message = `the log was poisoned by an earlier failure: ${failure.message}`;
+    const message = `the log is unusable after an earlier failure: ${failure.message}`;
     return new RaftWalError({ code: "RAFT_WAL_POISONED", message }, { cause: failure });
   }
 

@@ -22,7 +22,7 @@ export async function openDirectory(ports: WalPorts, directory: string): Promise
     if (error instanceof DirectoryInUse) {
       throw new RaftWalError({ code: "RAFT_WAL_LOCKED", message: error.message });
     }
-    const message = `cannot take ${directory}: ${reasonOf(error)}`;
+    const message = `cannot acquire ${directory}: ${reasonOf(error)}`;
     throw (
       toShortage(error, directory) ??
       new RaftWalError({ code: "RAFT_WAL_WRITE_FAILED", message }, { cause: error })

@@ -105,12 +105,12 @@ export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
   assertWithin("maxSnapshotDataBytes", merged.maxSnapshotDataBytes, 0, Number.MAX_SAFE_INTEGER);
   assertWithin("stallMs", merged.stallMs, 1, 2 ** 31 - 1);
   if (!(merged.rewriteLiveShare >= 0 && merged.rewriteLiveShare <= 1)) {
-    throw new RangeError(`rewriteLiveShare is from 0 to 1, not ${merged.rewriteLiveShare}`);
+    throw new RangeError(`rewriteLiveShare must be from 0 to 1, not ${merged.rewriteLiveShare}`);
   }
   return { ...merged, maxBatchBytes };
 }
 
 function assertWithin(name: string, value: number, low: number, high: number): void {
   if (Number.isSafeInteger(value) && value >= low && value <= high) return;
-  throw new RangeError(`${name} is an integer from ${low} to ${high}, not ${value}`);
+  throw new RangeError(`${name} must be an integer from ${low} to ${high}, not ${value}`);
 }

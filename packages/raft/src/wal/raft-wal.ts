@@ -148,7 +148,7 @@ export class RaftWal {
     const { maxQueuedBytes } = this.#context.options;
     const queued = this.#queue.queuedBytes;
     if (queued > 0 && queued + bytes > maxQueuedBytes) {
-      const message = `${queued} bytes wait for the disk; maxQueuedBytes is ${maxQueuedBytes}`;
+      const message = `${queued} bytes are queued for writing; maxQueuedBytes is ${maxQueuedBytes}`;
       throw new RaftWalError({ code: "RAFT_WAL_BACKLOG_FULL", message });
     }
     for (const [group, state] of states) this.#accepted.set(group, state);
@@ -243,7 +243,7 @@ export class RaftWal {
     const records: WalRecord[] = [];
     for (const update of updates) {
       const { group } = update;
-      if (!Number.isSafeInteger(group) || group < 1) throw invalid(group, "not a group number");
+      if (!Number.isSafeInteger(group) || group < 1) throw invalid(group, "invalid group number");
       const log = this.#context.logs.of(group);
       const state = states.get(group) ?? {
         ...(this.#accepted.get(group) ?? acceptedStateOf(log)),
@@ -270,7 +270,7 @@ export class RaftWal {
     // Groups that were compacted lately keep room for as many entries again.
     for (const log of logs.byGroup.values()) log.trimIndex();
     if (logs.indexBytes < maxIndexBytes) return;
-    const message = `the index takes ${logs.indexBytes} bytes of ${maxIndexBytes}; compact some group`;
+    const message = `the index uses ${logs.indexBytes} of ${maxIndexBytes} bytes; compact a group`;
     throw new RaftWalError({ code: "RAFT_WAL_INDEX_FULL", message });
   }
 

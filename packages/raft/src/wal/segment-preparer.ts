@@ -54,7 +54,7 @@ export class SegmentPreparer {
   async take(): Promise<PreparedSegment> {
     if (this.#ready === undefined) await (this.#underWay ?? this.#start());
     const ready = this.takeReady();
-    if (ready === undefined) throw new Error("assertion: a segment was made and is gone");
+    if (ready === undefined) throw new Error("assertion: a prepared segment is missing");
     return ready;
   }
 

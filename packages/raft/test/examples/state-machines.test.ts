@@ -81,7 +81,7 @@ describe("the suite finds fault with a state machine", () => {
       }),
     });
     expect(failed).toContain(
-      "the same commands give the same state and answers, however they are cut into batches",
+      "the same commands produce the same state and results, regardless of batching",
     );
   });
 
@@ -98,7 +98,7 @@ describe("the suite finds fault with a state machine", () => {
         look: (machine) => (machine as Late).lines,
       }),
     });
-    expect(failed).toEqual(["a snapshot stays as it was taken while commands are applied"]);
+    expect(failed).toEqual(["a snapshot is not affected by later commands"]);
   });
 
   test("that claims more than it has synced", async () => {
@@ -115,8 +115,6 @@ describe("the suite finds fault with a state machine", () => {
         reopen: (machine) => new Boaster((machine as Boaster).disk),
       }),
     });
-    expect(failed).toContain(
-      "sync names the last command, and after it a crash takes nothing back",
-    );
+    expect(failed).toContain("sync returns the last index, and synced commands survive a crash");
   });
 });

@@ -63,7 +63,9 @@ describe("a failed write or sync", () => {
         code: "RAFT_WAL_POISONED",
         outcome: "not-applied",
       });
-      expect(() => wal.tryAppendSync([{ group: 2, hardState: hardState(1) }])).toThrow("poisoned");
+      expect(() => wal.tryAppendSync([{ group: 2, hardState: hardState(1) }])).toThrow(
+        "unusable after an earlier failure",
+      );
     }
     await wal.close().catch(() => undefined);
     expect(world.fileSystem.openHandleCount).toBe(0);

@@ -168,7 +168,7 @@ export class ApplyPipeline {
   #settle(entries: readonly Entry[], batch: ApplyBatch, results: ApplyResults): void {
     const { length } = batch.commands;
     if (results.length !== length) {
-      const message = `the state machine gave ${results.length} answers to ${length} commands`;
+      const message = `the state machine returned ${results.length} results for ${length} commands`;
       throw new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
     }
     this.lastCommand = batch.lastCommand ?? this.lastCommand;

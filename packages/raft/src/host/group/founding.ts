@@ -33,7 +33,7 @@ export async function foundIfNew(
   if (founders === undefined || !isEmpty(log.storage(group))) return false;
   const { voters, learners = [] } = founders;
   if (![...voters, ...learners].includes(self)) {
-    throw new RangeError(`node ${self} is not among the founders of group ${group}`);
+    throw new RangeError(`node ${self} is not an initial member of group ${group}`);
   }
   const update = { group, installSnapshot: foundingSnapshot(founders) };
   await onLog(log.append([update], { sync: true }));

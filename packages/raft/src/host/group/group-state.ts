@@ -34,10 +34,12 @@ export async function openState(
   const found = await machine.open(fail);
   const held = await catchUp(machine, storage, { held: found, through: heldCommand(snapshot) });
   if (held > storage.lastIndex()) {
-    throw mismatch(`the state machine holds ${held}, the log ends at ${storage.lastIndex()}`);
+    throw mismatch(
+      `the state machine is at index ${held}, but the log ends at ${storage.lastIndex()}`,
+    );
   }
   if (held < heldCommand(snapshot)) {
-    throw mismatch(`the state machine ends at ${held}, the log begins behind ${from}`);
+    throw mismatch(`the state machine ends at ${held}, but the log starts after ${from}`);
   }
   if (snapshot === undefined) return held;
   const isBehind = held < from && stateFile(snapshot) !== undefined;
@@ -85,7 +87,7 @@ export function takeSnapshot(
       try {
         const meta = { ...group.applied, config: group.config };
         if (meta.config.changedAt > meta.index) {
-          const message = "a snapshot is taking the place of this state";
+          const message = "this state is being replaced by a snapshot";
           throw new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", message });
         }
         const taken = await group.machine.snapshot();
@@ -96,7 +98,7 @@ export function takeSnapshot(
       }
     };
     group.pipeline.run(take, () => {
-      const message = "the group has ended on this host";
+      const message = "the group has stopped on this host";
       reject(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));
     });
   });

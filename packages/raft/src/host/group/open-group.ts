@@ -41,7 +41,8 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   const { group, stateMachine: machine } = init;
   const { compaction, limits: given } = resolveGroupOptions(init.options ?? {}, log.maxBatchBytes);
   const limits = { ...given, maxEntryBytes: given.maxEntryBytes + ENVELOPE_BYTES };
-  if (!Number.isSafeInteger(group) || group < 1) throw new RangeError(`not a group: ${group}`);
+  if (!Number.isSafeInteger(group) || group < 1)
+    throw new RangeError(`invalid group number: ${group}`);
   assertFramesFit(given, host.transport.maxFrameBytes);
   assertPriority(init.options?.priority);
   const isFounded = await foundIfNew(log, group, init.founders, nodeId);

@@ -83,11 +83,11 @@ export class Proposals {
     const { maxEntryBytes } = this.#limits;
     const { maxPendingProposals } = this.#group.host.options;
     if (data.length > maxEntryBytes) {
-      const message = `${data.length} bytes, limit ${maxEntryBytes}`;
+      const message = `${data.length} bytes exceed the entry size limit of ${maxEntryBytes}`;
       return Promise.reject(new RaftError({ code: "RAFT_ENTRY_TOO_LARGE", message }));
     }
     if (this.count >= maxPendingProposals || !this.#budget.tryTake(data.length)) {
-      const message = `${this.count} proposals are under way`;
+      const message = `${this.count} proposals are already in flight`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     return new Promise((resolve, reject) => {
@@ -245,17 +245,17 @@ export class Proposals {
 }
 
 function timedOut(outcome: "not-applied" | "unknown"): RaftHostError {
-  const message = `not known to be applied in the time given; outcome ${outcome}`;
+  const message = `the proposal timed out; outcome ${outcome}`;
   return new RaftHostError({ code: "RAFT_HOST_TIMEOUT", outcome, message });
 }
 
 function superseded(pending: Pending, entry: Entry): RaftHostError {
-  const message = `entry ${pending.index} of term ${pending.term} gave way to one of ${entry.term}`;
+  const message = `entry ${pending.index} of term ${pending.term} was replaced by an entry of term ${entry.term}`;
   return new RaftHostError({ code: "RAFT_HOST_SUPERSEDED", message });
 }
 
 function lostSight(index: LogIndex): RaftHostError {
-  const message = `a snapshot at ${index} took the place of the log around the proposal`;
+  const message = `a snapshot at ${index} replaced the log range that contained the proposal`;
   return new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", outcome: "unknown", message });
 }
 

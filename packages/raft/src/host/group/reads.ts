@@ -61,7 +61,7 @@ export class Reads {
 
   enqueue(timeoutMs: number): Promise<LogIndex> {
     if (this.#count >= this.#group.host.options.maxPendingReads) {
-      const message = `${this.#count} reads are under way`;
+      const message = `${this.#count} reads are already in flight`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     this.#count += 1;
@@ -161,7 +161,7 @@ export class Reads {
         continue;
       }
       this.#count -= waiter.count;
-      const message = "no leader has confirmed the read in the time given";
+      const message = "timed out waiting for a leader to confirm the read";
       waiter.reject(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
     }
     return left;

@@ -95,23 +95,23 @@ const REFUSALS = {
   answered: {
     code: "RAFT_HOST_ALREADY_ANSWERED",
     outcome: "unknown",
-    message: "the client has said before that it has the answer to this request",
+    message: "the client has already acknowledged the response to this request",
   },
   "no-session": {
     code: "RAFT_HOST_SESSION_EXPIRED",
     // This proposal was not applied, but an earlier one of the same request may have been.
     outcome: "unknown",
-    message: "the session was ended, or not used for so long that others took its place",
+    message: "the session was closed, or evicted after being idle",
   },
   "too-many-open": {
     code: "RAFT_HOST_SESSION_FULL",
     outcome: "not-applied",
-    message: "too many requests of the session wait to be told that their answers came",
+    message: "the session has too many unacknowledged responses",
   },
   "answer-lost": {
     code: "RAFT_HOST_ANSWER_LOST",
     outcome: "applied",
-    message: "the request was applied before; its answer is not known any more",
+    message: "the request was already applied; its response is no longer available",
   },
 } as const;
 

@@ -37,7 +37,7 @@ export function decodeSessions(bytes: Uint8Array): readonly (readonly [number, S
     return readSessions(new ByteReader(bytes));
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    const message = `sessions of a snapshot cannot be read: ${error.message}`;
+    const message = `cannot decode the sessions in a snapshot: ${error.message}`;
     throw new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message }, { cause: error });
   }
 }

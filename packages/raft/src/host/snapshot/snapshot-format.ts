@@ -81,7 +81,7 @@ export class ChunkDecoder {
     const found: Buffer[] = [];
     let at = 0;
     while (input.length - at >= CHUNK_HEADER_BYTES) {
-      if (this.#isComplete) throw damaged("bytes behind the end");
+      if (this.#isComplete) throw damaged("trailing bytes");
       const length = input.readUInt32LE(at);
       if (length === 0) {
         if (input.length - at < END_BYTES) break;
@@ -101,7 +101,7 @@ export class ChunkDecoder {
       this.#total += length;
       at = end;
     }
-    if (this.#isComplete && at < input.length) throw damaged("bytes behind the end");
+    if (this.#isComplete && at < input.length) throw damaged("trailing bytes");
     // The rest is copied, so that it does not keep a large buffer alive.
     this.#rest = Buffer.from(input.subarray(at));
     return found;
@@ -109,7 +109,7 @@ export class ChunkDecoder {
 
   /** @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED` when the end is missing */
   expectComplete(): void {
-    if (!this.#isComplete) throw damaged(`cut off after ${this.#count} chunks`);
+    if (!this.#isComplete) throw damaged(`truncated after ${this.#count} chunks`);
   }
 
   #readEnd(end: Buffer): void {
@@ -117,13 +117,13 @@ export class ChunkDecoder {
       crc32(end.subarray(8)) === end.readUInt32LE(4) &&
       end.readUInt32LE(8) === this.#count &&
       readU64(end, 12) === this.#total;
-    if (!isIntact) throw damaged("its end does not fit its chunks");
+    if (!isIntact) throw damaged("the trailer does not match the chunks");
     this.#isComplete = true;
   }
 }
 
 function damaged(what: string): RaftHostError {
-  const message = `a damaged snapshot: ${what}`;
+  const message = `damaged snapshot: ${what}`;
   return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
 }
 
@@ -180,7 +180,7 @@ async function* rest(
 }
 
 function tooShort(bytes: number): RaftHostError {
-  const message = `a snapshot that ends after ${bytes} bytes, amid its sessions`;
+  const message = `snapshot truncated after ${bytes} bytes, within its session table`;
   return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
 }
 
@@ -214,13 +214,13 @@ export function decodeHeader(header: Uint8Array, ends: Addressed): StreamHeader 
   const isSnapshot =
     first?.message.type === "snapshot-request" && first.message.snapshot.data.length === 0;
   if (!isSnapshot || second?.message.type !== "resume-response") {
-    throw noHeader("other messages than it needs");
+    throw noHeader("unexpected messages");
   }
   const { name, offset } = second.message;
   return { group: first.group, message: first.message, name, offset };
 }
 
 function noHeader(what: string): RaftHostError {
-  const message = `not the header of a snapshot: ${what}`;
+  const message = `invalid snapshot header: ${what}`;
   return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
 }

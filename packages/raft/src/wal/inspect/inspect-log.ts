@@ -99,7 +99,7 @@ async function scanDirectory(
     try {
       const segments = set.readers.length + set.broken.length;
       if (segments === 0) {
-        const message = `${directory} holds no segments`;
+        const message = `${directory} contains no segments`;
         throw new RaftWalError({ code: "RAFT_WAL_READ_FAILED", message });
       }
       return { scan: await scanLog(set, onFrame, restart), segments };

@@ -31,7 +31,7 @@ export async function readIdentity(
     bytes.subarray(0, 8).equals(MAGIC) &&
     bytes.readUInt32LE(16) === checksum(bytes, 0, 16, 0);
   if (!isIntact) {
-    const message = `${path} is damaged; when the segments are whole, remove it: it is made anew`;
+    const message = `${path} is damaged; if the segments are intact, remove it and it will be recreated`;
     throw new RaftWalError({ code: "RAFT_WAL_DAMAGED", message });
   }
   return [bytes.readUInt32LE(8), bytes.readUInt32LE(12)];

@@ -163,7 +163,7 @@ export async function openSegments(
         readers.push(opened);
         const missing = opened.header.bytes - opened.fileBytes;
         if (missing > 0)
-          broken.push(region(number, opened.fileBytes, missing, "the file is cut short"));
+          broken.push(region(number, opened.fileBytes, missing, "the file is truncated"));
       } else broken.push(opened);
     }
   } catch (error) {
