@@ -1,18 +1,12 @@
 import { defineConfig } from "tsup";
-import { keepConstants, plainMembers } from "../../scripts/tsup-plugins.js";
 
 const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
-
-/** The inner classes of the index, of writing and of reading. */
-const INNER =
-  /\b(keydir|tables|write)[\\/][\w-]+\.ts$|\bread[\\/](cache-entries|read-slab|record-reader|scan|value-cache)\.ts$/;
-const steps = { plugins: [keepConstants], esbuildPlugins: [plainMembers(INNER)] };
 
 // The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
-  { ...steps, entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },
+  { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },
   // Entry points share one copy of the store. With `treeshake`, Rollup converts the chunks to
   // CommonJS; tsup's other converter also rewrites class fields and `?.` into slower code.
-  { ...steps, entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+  { entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
 ]);

@@ -1,5 +1,4 @@
 import { defineConfig } from "tsup";
-import { keepConstants } from "../../scripts/tsup-plugins.js";
 
 export default defineConfig({
   entry: [
@@ -15,7 +14,6 @@ export default defineConfig({
   clean: true,
   publicDir: "static",
   plugins: [
-    keepConstants,
     {
       name: "preload-grpc",
       renderChunk(code) {

@@ -1,5 +1,4 @@
 import { defineConfig } from "tsup";
-import { keepConstants } from "../../scripts/tsup-plugins.js";
 
 const SHIM = "./scripts/bundle-shim.mjs";
 
@@ -8,7 +7,6 @@ export default defineConfig({
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
-  plugins: [keepConstants],
   // protobufjs is bundled: docs/internals/decisions/0002-proto-codec.md.
   inject: [SHIM],
   esbuildOptions(options) {

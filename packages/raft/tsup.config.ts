@@ -1,5 +1,4 @@
 import { defineConfig } from "tsup";
-import { keepConstants } from "../../scripts/tsup-plugins.js";
 
 export default defineConfig({
   entry: [
@@ -13,5 +12,4 @@ export default defineConfig({
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
-  plugins: [keepConstants],
 });

@@ -90,6 +90,11 @@ export interface BitcaskOptions {
    * container, at most 1 GiB, allocated as values are read
    */
   readonly valueCacheBytes?: number | undefined;
+  /**
+   * Makes glibc retain up to 62 MiB of freed memory, which can double the read rate for values of
+   * 2 to 16 KiB. It affects the whole process, even after `close()`. @default false
+   */
+  readonly keepFreedMemory?: boolean | undefined;
   /** Writes an image of the index (about 60 bytes per key) on closing a store of 16,384 keys or
    *  more. The next opening reads it in a tenth of the time that hint files take. @default true */
   readonly indexImage?: boolean | undefined;
@@ -232,6 +237,7 @@ const PUBLIC_DEFAULTS = {
   maxKeydirBytes: Number.POSITIVE_INFINITY,
   // Only the type counts: a store without this option uses the shared budget.
   valueCacheBytes: 0,
+  keepFreedMemory: false,
   indexImage: true,
   onOpenProgress: (_progress: OpenProgress): void => undefined,
   verifyChecksums: true,

@@ -57,7 +57,7 @@ export class Store {
     this.health = health;
     this.time = time;
     this.#cache = createCache(options, keydir);
-    this.reader = new RecordReader(parts, this.#cache, new ReadSlab());
+    this.reader = new RecordReader(parts, this.#cache, new ReadSlab(options));
     const applier = new WriteApplier(parts, this.#cache);
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);

@@ -26,6 +26,11 @@ export class ReadSlab {
   #small = new Slab(SLAB_BYTES);
   #large: Slab | undefined;
   #current = this.#small;
+  readonly #keepFreedMemory: boolean;
+
+  constructor(options = { keepFreedMemory: false }) {
+    this.#keepFreedMemory = options.keepFreedMemory;
+  }
 
   /** The memory that the last claim is in. */
   get source(): ByteView {
@@ -72,7 +77,7 @@ export class ReadSlab {
     }
     if (this.#large === undefined || this.#large.next + bytes > LARGE_SLAB_BYTES) {
       this.#large = new Slab(LARGE_SLAB_BYTES);
-      if (++largeSlabCount === SLABS_PER_COLLECTION) keepFreedMemory();
+      if (this.#keepFreedMemory && ++largeSlabCount === SLABS_PER_COLLECTION) keepFreedMemory();
     }
     return this.#large;
   }
@@ -88,7 +93,7 @@ function keepFreedMemory(): void {
   try {
     Buffer.allocUnsafeSlow(PRIMING_BYTES);
   } catch {
-    // Where address space is that short, reads go on without.
+    // Address space is short. Reads work without this optimization.
   }
 }
 
