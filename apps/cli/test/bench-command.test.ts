@@ -1,8 +1,9 @@
 import { ClientError } from "@titan/client";
+import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
 import { type ClientErrorInit, FakeClient } from "./fake-client.js";
 import { type Stage, titan } from "./rig.js";
-import { passTime, turn, VirtualClock } from "./virtual-clock.js";
+import { passTime, turn } from "./time.js";
 
 const OPEN = ["--rate", "10", "--duration", "1s"];
 const TIMEOUT: ClientErrorInit = {

@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { VirtualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
-import { VirtualClock } from "./virtual-clock.js";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,10 +1,11 @@
 import type { ClusterStatus } from "@titan/client";
+import { VirtualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
 import { answerOf, THREE, withNodes } from "./cluster-of-three.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
-import { passTime, VirtualClock } from "./virtual-clock.js";
+import { passTime } from "./time.js";
 
 function clientOf(cluster = THREE): FakeClient {
   const client = new FakeClient();

@@ -3,12 +3,11 @@ import { Buffer } from "node:buffer";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { EntryReader, InputError } from "@titan/platform/import";
-import { SeededRandom, seedFrom } from "@titan/platform/testing";
+import { SeededRandom, seedFrom, VirtualClock } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
 import { tableEntries } from "../src/input/table.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
-import { VirtualClock } from "./virtual-clock.js";
 
 const seed = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 100);

@@ -1,9 +1,9 @@
+import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
 import { GRACE_MS } from "../src/commands/lock.js";
 import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
-import { VirtualClock } from "./virtual-clock.js";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

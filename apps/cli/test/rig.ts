@@ -2,12 +2,12 @@
 import { Buffer } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { PassThrough, Readable, Writable } from "node:stream";
+import { VirtualClock } from "@titan/platform/testing";
 import { runCli } from "../src/cli.js";
 import type { ClientSettings, CliPorts, Environment } from "../src/ports.js";
 import { createFile, sizeOf } from "../src/system/files.js";
 import { FakeClient } from "./fake-client.js";
 import { seededRandom } from "./seeded-random.js";
-import { VirtualClock } from "./virtual-clock.js";
 
 export interface Stage {
   readonly client?: FakeClient;

@@ -1,7 +1,8 @@
+import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
 import { type ClientErrorInit, FakeClient } from "./fake-client.js";
 import { type Stage, titan } from "./rig.js";
-import { turn, VirtualClock } from "./virtual-clock.js";
+import { turn } from "./time.js";
 
 const DOWN: ClientErrorInit = {
   code: "CLIENT_UNAVAILABLE",

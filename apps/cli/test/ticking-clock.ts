@@ -1,5 +1,5 @@
 /** Time for tests of what is told as work goes on. */
-import { VirtualClock } from "./virtual-clock.js";
+import { VirtualClock } from "@titan/platform/testing";
 
 /** Time that moves on by a second whenever somebody looks. */
 export class TickingClock extends VirtualClock {

@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { plant } from "@titan/testkit/plant";
 import { type BuildOptions, build, type Plugin } from "esbuild";
 import { ROOT, SCRATCH, SIM } from "./folders.js";
-import { type PlantedBug, plant } from "./planted/plant.js";
+import type { PlantedBug } from "./planted/planted-bug.js";
 
 const ENTRY = join(SIM, "src", "product.ts");
 
@@ -51,7 +52,7 @@ export async function bundleFirstRelease(): Promise<string> {
 
 function planting(bug: PlantedBug): Plugin {
   const path = join(ROOT, bug.file);
-  const contents = plant(bug, readFileSync(path, "utf8"));
+  const contents = plant(bug.name, bug, readFileSync(path, "utf8"));
   const filter = new RegExp(`${bug.file.replaceAll("/", ".")}$`);
   return {
     name: "planted bug",

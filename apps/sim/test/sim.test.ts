@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { plant } from "@titan/testkit/plant";
 import { expect, test } from "vitest";
 import { parseArguments } from "../src/arguments.js";
 import { PLANTED_BUGS } from "../src/planted/bugs.js";
-import { plant } from "../src/planted/plant.js";
 import { sim } from "./sim-command.js";
 
 test("a few seeds pass", async () => {
@@ -12,7 +12,7 @@ test("a few seeds pass", async () => {
 
 test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {
   const source = readFileSync(join(import.meta.dirname, "../../..", bug.file), "utf8");
-  expect(plant(bug, source)).not.toBe(source);
+  expect(plant(bug.name, bug, source)).not.toBe(source);
 });
 
 test.each([

@@ -4,16 +4,16 @@ import { ScanResponse } from "@titan/proto";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type ClientOptions, isClientError, TitanClient } from "../src/index.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 
 const DAY_MS = 86_400_000;
 const NODES = ["a:7420", "b:7420", "c:7420"];
 
-let clock: VirtualClock;
+let clock: NodeLikeClock;
 let transport: FakeTransport;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new NodeLikeClock();
   transport = new FakeTransport();
 });
 
@@ -44,9 +44,9 @@ describe("with all nodes down", () => {
   test("a call goes on to its deadline, and then says why it failed", async () => {
     reachAll("refused");
     const call = watched(clientOf().put("k", "v", { timeoutMs: 30_000 }));
-    await clock.advance(29_000);
+    await clock.advanceAsync(29_000);
     expect(call.end).toBe("pending");
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(call.end).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied" });
     expect((call.end as Error).message).toContain("ECONNREFUSED");
     // The attempts are spaced, however long it takes.
@@ -59,10 +59,10 @@ describe("with all nodes down", () => {
       reachAll("refused");
       const client = clientOf({ exactlyOnce, timeoutMs: 60_000 });
       const calls = [client.get("a"), client.put("b", "1"), client.increment("c")].map(watched);
-      await clock.advance(40_000);
+      await clock.advanceAsync(40_000);
       expect(calls.map(({ end }) => end)).toEqual(["pending", "pending", "pending"]);
       reachAll("up");
-      await clock.advance(2_000);
+      await clock.advanceAsync(2_000);
       expect(calls.map(({ end }) => end)).toEqual(["done", "done", "done"]);
     },
   );
@@ -70,7 +70,7 @@ describe("with all nodes down", () => {
   test("a number of tries that was asked for is kept to", async () => {
     reachAll("refused");
     const call = watched(clientOf({ retry: { maxAttempts: 3 } }).get("k", { timeoutMs: 30_000 }));
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     expect(call.end).toMatchObject({ code: "CLIENT_UNAVAILABLE", attempts: 3 });
   });
 });
@@ -78,10 +78,10 @@ describe("with all nodes down", () => {
 test("a server whose own bound on time is shorter is asked again", async () => {
   transport.reply = () => failure(4, "TIMED_OUT", { outcome: "not-applied" });
   const call = watched(clientOf().put("k", "v", { timeoutMs: 60_000 }));
-  await clock.advance(30_000);
+  await clock.advanceAsync(30_000);
   expect(call.end).toBe("pending");
   transport.reply = () => ({ found: true });
-  await clock.advance(2_000);
+  await clock.advanceAsync(2_000);
   expect(call.end).toBe("done");
 });
 
@@ -89,11 +89,11 @@ test("many calls that wait for a sick cluster ask it no more than the budget all
   transport.reply = () => failure(14, "NO_LEADER", { outcome: "not-applied" });
   const client = clientOf({ timeoutMs: 60_000 });
   const calls = Array.from({ length: 200 }, (_, n) => watched(client.put(`k${n}`, "v")));
-  await clock.advance(3_000);
+  await clock.advanceAsync(3_000);
   expect(transport.sent.length).toBeLessThanOrEqual(200 + 512 + 3 * 512);
   expect(calls.every(({ end }) => end === "pending")).toBe(true);
   transport.reply = () => ({ found: true });
-  await clock.advance(2_000);
+  await clock.advanceAsync(2_000);
   expect(calls.every(({ end }) => end === "done")).toBe(true);
 });
 
@@ -112,14 +112,14 @@ describe("a node that stands still", () => {
       freeze(transport.sent.at(-1));
       const read = watched(client.get("k"));
       const write = watched(client.put("k", "w"));
-      await clock.advance(2_000);
+      await clock.advanceAsync(2_000);
       expect(read.end).toBe("done");
       expect(write.end).toBe(exactlyOnce ? "done" : "pending");
-      await clock.advance(3_000);
+      await clock.advanceAsync(3_000);
       if (!exactlyOnce) expect(write.end).toMatchObject({ outcome: "unknown" });
       await client.close();
-      await clock.advance(10_000);
-      expect([transport.open, clock.pending]).toEqual([0, 0]);
+      await clock.advanceAsync(10_000);
+      expect([transport.open, clock.timerCount]).toEqual([0, 0]);
     },
   );
 
@@ -127,10 +127,10 @@ describe("a node that stands still", () => {
     const client = clientOf();
     await client.put("k", "v");
     freeze(transport.sent.at(-1));
-    await clock.advance(10);
+    await clock.advanceAsync(10);
     await Promise.allSettled(NODES.slice(1).map((address) => client.status(address)));
     const read = watched(client.get("k", { timeoutMs }));
-    await clock.advance(timeoutMs);
+    await clock.advanceAsync(timeoutMs);
     expect(read.end).toBe("done");
   });
 
@@ -138,7 +138,7 @@ describe("a node that stands still", () => {
     const client = clientOf();
     transport.reply = (to) => (to === "c:7420" ? { found: true } : "silence");
     const read = watched(client.get("k"));
-    await clock.advance(4_000);
+    await clock.advanceAsync(4_000);
     expect(read.end).toBe("done");
     expect(transport.sent).toEqual(NODES);
   });
@@ -164,7 +164,7 @@ describe("a node that stands still", () => {
         for await (const { key } of client.scan()) keys.push(key);
       })(),
     );
-    await clock.advance(2_100);
+    await clock.advanceAsync(2_100);
     expect([scan.end, keys]).toEqual(["done", told === 1 ? ["a", "b"] : ["b"]]);
   });
 
@@ -176,10 +176,10 @@ describe("a node that stands still", () => {
     });
     transport.reply = () => (transport.sent.length === 1 ? late : "silence");
     const read = watched(client.get("k"));
-    await clock.advance(1_500);
+    await clock.advanceAsync(1_500);
     expect([read.end, transport.sent.length]).toEqual(["pending", 2]);
     answer({ found: true });
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(read.end).toBe("done");
   });
 });
@@ -193,9 +193,9 @@ describe("a connection is not given up as silent", () => {
     });
     transport.reply = () => (transport.sent.length === 1 ? late : "silence");
     const calls = [client.get("k"), client.get("k")].map(watched);
-    await clock.advance(990);
+    await clock.advanceAsync(990);
     answer({ found: true });
-    await clock.advance(500);
+    await clock.advanceAsync(500);
     expect(calls.map(({ end }) => end)).toEqual(["done", "pending"]);
     expect(transport.dialled).toEqual(["a:7420"]);
   });
@@ -204,12 +204,12 @@ describe("a connection is not given up as silent", () => {
     const client = clientOf({ endpoints: ["a"] });
     transport.reply = () => "silence";
     const read = watched(client.get("k", { timeoutMs: 20_000 }));
-    await clock.advance(100);
-    clock.standStill(5_000);
-    await clock.advance(900);
+    await clock.advanceAsync(100);
+    clock.stall(5_000);
+    await clock.advanceAsync(900);
     expect(transport.dialled).toEqual(["a:7420"]);
     transport.reply = () => ({ found: true });
-    await clock.advance(200);
+    await clock.advanceAsync(200);
     expect(read.end).toBe("done");
   });
 });
@@ -217,10 +217,10 @@ describe("a connection is not given up as silent", () => {
 test("a deadline of months is one", async () => {
   reachAll("refused");
   const call = watched(clientOf({ timeoutMs: 90 * DAY_MS }).get("k"));
-  await clock.advance(60_000);
+  await clock.advanceAsync(60_000);
   expect(call.end).toBe("pending");
   reachAll("up");
-  await clock.advance(2_000);
+  await clock.advanceAsync(2_000);
   expect(call.end).toBe("done");
   expect(isClientError(call.end)).toBe(false);
 });

@@ -5,15 +5,15 @@ import type { ClientOptions } from "../src/options.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 import { FakeTransport, failure, type Reply, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const UNAVAILABLE = 14;
 
-let clock: VirtualClock;
+let clock: NodeLikeClock;
 let transport: FakeTransport;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new NodeLikeClock();
   transport = new FakeTransport();
   transport.map = () => clusterMap({ leaders: [1, 2] });
 });
@@ -61,7 +61,7 @@ describe("a client", () => {
     await Promise.all(Array.from({ length: 100 }, (_, at) => client.get(`${at}`)));
     await settle();
     expect(transport.askedForMap).toHaveLength(1);
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     await Promise.all(Array.from({ length: 100 }, (_, at) => client.get(`${at}`)));
     await settle();
     // The other one was asked whether it is of the same cluster.
@@ -88,7 +88,7 @@ describe("a client", () => {
     const client = await settledClient();
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
     transport.reach.set("n2:7420", "up");
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     await destinations(client);
     await settle();
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
@@ -98,14 +98,14 @@ describe("a client", () => {
     transport.reach.set("n2:7420", "refused");
     const client = await settledClient();
     for (let second = 0; second < 600; second += 1) {
-      await clock.advance(1_000);
+      await clock.advanceAsync(1_000);
       await destinations(client);
     }
     const tries = transport.dialled.filter((address) => address === "n2:7420").length;
     expect(tries).toBeGreaterThan(20);
     expect(tries).toBeLessThan(60);
     transport.reach.set("n2:7420", "up");
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     await destinations(client);
     await settle();
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
@@ -118,7 +118,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
     transport.cut("n1:7420");
     const read = failureOf(client.get("b", { timeoutMs: 500 }));
-    await clock.advance(500);
+    await clock.advanceAsync(500);
     expect((await read).code).toBe("CLIENT_UNAVAILABLE");
     expect(transport.sent).not.toContain("n2:7420");
     await client.close();
@@ -148,7 +148,7 @@ describe("a client", () => {
     const client = await settledClient();
     transport.map = () => clusterMap({ leaders: [1, 4], nodes: [1, 2, 4], epoch: 2 });
     transport.hint(1, 4);
-    await clock.advance(250);
+    await clock.advanceAsync(250);
     await destinations(client);
     await settle();
     await destinations(client);
@@ -175,7 +175,7 @@ describe("a client", () => {
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
     transport.reply = reply;
     transport.hint(1, 2);
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     await destinations(client);
     await settle();
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
@@ -186,7 +186,7 @@ describe("a client", () => {
     transport.cut("n1:7420");
     transport.map = () => clusterMap({ leaders: [2, 3], nodes: [2, 3], epoch: 2 });
     expect(await destinations(client)).toEqual(["n2:7420", "n2:7420"]);
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     await destinations(client);
     await settle();
     await destinations(client);
@@ -198,7 +198,7 @@ describe("a client", () => {
     const client = await settledClient();
     expect(transport.open).toBe(2);
     transport.map = () => clusterMap({ leaders: [1, 1], nodes: [1, 3], epoch: 2 });
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     await client.get("b");
     await settle();
     expect(transport.open).toBe(1);
@@ -210,16 +210,16 @@ describe("a client", () => {
     const reply = transport.reply;
     transport.reply = (address) => (address === "n2:7420" ? "silence" : reply(address));
     const hung = client.get("a", { timeoutMs: 60_000 });
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     const probe = client.get("a", { timeoutMs: 60_000 });
     expect(transport.sent.at(-1)).toBe("n2:7420");
     expect(await destinations(client)).toEqual(["n1:7420", "n1:7420"]);
     transport.reply = reply;
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(await destinations(client)).toEqual(["n1:7420", "n2:7420"]);
     await client.close();
     await Promise.allSettled([hung, probe]);
@@ -234,7 +234,7 @@ describe("a client", () => {
       void client.get("a").then(() => {
         isDone = true;
       });
-      await clock.advance(1_000);
+      await clock.advanceAsync(1_000);
       expect(isDone).toBe(true);
     }
     expect(transport.sent.filter((address) => address === "n2:7420").length).toBeGreaterThan(2);
@@ -245,6 +245,6 @@ describe("a client", () => {
     const client = await settledClient();
     await client.close();
     await settle();
-    expect([transport.open, clock.pending]).toEqual([0, 0]);
+    expect([transport.open, clock.timerCount]).toEqual([0, 0]);
   });
 });

@@ -7,8 +7,8 @@ import { describe, expect, test, vi } from "vitest";
 import { type FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, FAST, failureOf, gate, hang, startNode } from "./fakes/harness.js";
 import { openBlackhole, openHttpServer, openProxy } from "./fakes/sockets.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 import { titanError } from "./fakes/titan-error.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
 
 describe("a node that is down", () => {
   test("calls fail within their deadline, unapplied, naming the address and the reason", async () => {
@@ -92,10 +92,10 @@ describe("a server that does not answer in time", () => {
   test("a write times out with an unknown outcome and is not sent again", async () => {
     const node = await startNode();
     const arrived = hang(node);
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const call = failureOf(clientOf([node.endpoint], {}, { clock }).put("k", "v"));
     await arrived;
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     expect(await call).toMatchObject({
       code: "CLIENT_TIMEOUT",
       outcome: "unknown",
@@ -114,17 +114,17 @@ describe("a server that does not answer in time", () => {
       arrived.open();
       return new Promise(() => {});
     };
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const call = failureOf(clientOf([node.endpoint], {}, { clock }).put("k", "v"));
     await vi.waitUntil(
       async () => {
-        await clock.advance(5);
+        await clock.advanceAsync(5);
         return node.count("put") === 2;
       },
       { timeout: 120_000 },
     );
     await arrived.opened;
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     expect(await call).toMatchObject({ code: "CLIENT_TIMEOUT", reason: "NO_LEADER", attempts: 2 });
   });
 
@@ -137,11 +137,11 @@ describe("a server that does not answer in time", () => {
       arrived.open();
       return new Promise(() => {});
     };
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const client = clientOf([node.endpoint], {}, { clock });
     const call = failureOf(client.get("k", { timeoutMs: 100 }));
     await arrived.opened;
-    await clock.advance(100);
+    await clock.advanceAsync(100);
     expect(await call).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
     await cancelled.opened;
   });
@@ -150,16 +150,16 @@ describe("a server that does not answer in time", () => {
     const node = await startNode();
     const hold = gate();
     node.misbehave = (method) => (method === "put" ? hold.opened : undefined);
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const client = clientOf([node.endpoint], {}, { clock });
     const patient = client.put("a", "1", { timeoutMs: 60_000 });
     const impatient = failureOf(client.put("b", "2"));
     await vi.waitUntil(() => node.count("put") === 2, { timeout: 120_000 });
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     expect(await impatient).toMatchObject({ code: "CLIENT_TIMEOUT" });
     // The connection has been given up by now, but not under the call that still waits.
     const read = client.get("k", { timeoutMs: 60_000 });
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(await read).toBeUndefined();
     hold.open();
     expect(await patient).toMatchObject({ revision: expect.any(Number) as number });
@@ -188,11 +188,11 @@ describe("a server that does not answer in time", () => {
   test("the next call goes to another node", async () => {
     const [a, b] = [await startNode(), await startNode()];
     const arrived = Promise.race([hang(a), hang(b)]);
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const client = clientOf([a.endpoint, b.endpoint], {}, { clock });
     const call = failureOf(client.put("k", "v"));
     await arrived;
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     const first = await call;
     expect(first.code).toBe("CLIENT_TIMEOUT");
     expect((await client.status()).endpoint).not.toBe(first.endpoint);

@@ -5,7 +5,7 @@ import type { ClientOptions } from "../src/options.js";
 import { clusterMap } from "./fakes/cluster-map.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const WRONG = {
   code: "CLIENT_FAILED_PRECONDITION",
@@ -13,11 +13,11 @@ const WRONG = {
   outcome: "not-applied",
 };
 
-let clock: VirtualClock;
+let clock: NodeLikeClock;
 let transport: FakeTransport;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new NodeLikeClock();
   transport = new FakeTransport();
   transport.map = () => clusterMap({ leaders: [1, 2], nodes: [1, 2] });
 });
@@ -33,7 +33,7 @@ async function passing<T>(call: Promise<T>): Promise<T> {
     state.isSettled = true;
   };
   call.then(end, end);
-  while (!state.isSettled) await clock.advance(50);
+  while (!state.isSettled) await clock.advanceAsync(50);
   return call;
 }
 

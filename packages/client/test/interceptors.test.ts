@@ -12,16 +12,16 @@ import { TitanClient } from "../src/index.js";
 import { openTelemetry } from "../src/opentelemetry/index.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const PERMISSION_DENIED = 7;
 const UNAVAILABLE = 14;
 
-let clock: VirtualClock;
+let clock: NodeLikeClock;
 let transport: FakeTransport;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new NodeLikeClock();
   transport = new FakeTransport();
 });
 
@@ -118,7 +118,7 @@ describe("a logger", () => {
     const client = clientOf({ endpoints: ["c", "a", "b"], logger });
     transport.reach.set("c:7420", "refused");
     const put = client.put("key", "value");
-    await clock.advance(2_000);
+    await clock.advanceAsync(2_000);
     await put;
     expect(entries.map(({ level, event, endpoint }) => [level, event, endpoint])).toEqual([
       ["warn", "connect-failed", "c:7420"],
@@ -225,21 +225,21 @@ describe("a hedged read", () => {
     const client = await connected();
     transport.reply = (address) => (address === "a:7420" ? "silence" : { found: true });
     const read = client.get("key", { hedgeAfterMs: 20 });
-    await clock.advance(19);
+    await clock.advanceAsync(19);
     expect(transport.sent).toEqual(["a:7420"]);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     expect(await read).toBe("");
     expect(transport.sent).toEqual(["a:7420", "b:7420"]);
     await settle();
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("asks nobody else when it is answered in time", async () => {
     const client = await connected();
     await client.get("key", { hedgeAfterMs: 20 });
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(transport.sent).toEqual(["a:7420"]);
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("does not mind that the second one fails, nor that there is none", async () => {
@@ -247,11 +247,11 @@ describe("a hedged read", () => {
     transport.reply = (address) =>
       address === "a:7420" ? "silence" : failure(PERMISSION_DENIED, "INTERNAL");
     const read = failureOf(client.get("key", { hedgeAfterMs: 20, timeoutMs: 500 }));
-    await clock.advance(500);
+    await clock.advanceAsync(500);
     expect((await read).code).toBe("CLIENT_TIMEOUT");
     transport.cut("b:7420");
     const alone = failureOf(client.get("key", { hedgeAfterMs: 20, timeoutMs: 500 }));
-    await clock.advance(500);
+    await clock.advanceAsync(500);
     expect((await alone).code).toMatch(/^CLIENT_(TIMEOUT|UNAVAILABLE)$/);
   });
 
@@ -260,11 +260,11 @@ describe("a hedged read", () => {
     transport.reply = () => "silence";
     const stop = new AbortController();
     const read = failureOf(client.get("key", { hedgeAfterMs: 20, signal: stop.signal }));
-    await clock.advance(30);
+    await clock.advanceAsync(30);
     expect(transport.sent).toEqual(["a:7420", "b:7420"]);
     stop.abort();
     expect((await read).code).toBe("CLIENT_ABORTED");
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("refuses a time that is none", async () => {

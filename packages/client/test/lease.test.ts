@@ -8,7 +8,7 @@ import {
   MAX_LEASE_PUTS,
   RenewedLease,
 } from "../src/locks/lease.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 
 const TTL_MS = 9_000;
 
@@ -19,7 +19,7 @@ interface Stored {
 }
 
 class Store {
-  readonly clock = new VirtualClock();
+  readonly clock = new NodeLikeClock();
   /** Fates of the next calls: fails before it does something, or behind it, or for good. */
   readonly fates: ("before" | "behind" | "refused" | "closed" | "hangs" | "done")[] = [];
   writes = 0;
@@ -127,10 +127,10 @@ describe("a lease", () => {
   test("keeps its keys as long as its owner is there, and no longer", async () => {
     await lease.put("a", "1");
     await lease.put("b", "2");
-    await store.clock.advance(60_000);
+    await store.clock.advanceAsync(60_000);
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual(["1", "2"]);
     forsake();
-    await store.clock.advance(TTL_MS);
+    await store.clock.advanceAsync(TTL_MS);
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual([undefined, undefined]);
     expect(lease.signal.aborted).toBe(true);
   });
@@ -145,7 +145,7 @@ describe("a lease", () => {
       store.put("a", Buffer.from("1"), TTL_MS);
       return entry;
     };
-    await store.clock.advance(60_000);
+    await store.clock.advanceAsync(60_000);
     expect(store.valueOf("a")).toBe("1");
   });
 
@@ -153,7 +153,7 @@ describe("a lease", () => {
     store.fates.push("before");
     await lease.put("a", "1").catch(() => lease.put("a", "1"));
     store.put("a", Buffer.from("1"), TTL_MS);
-    await store.clock.advance(60_000);
+    await store.clock.advanceAsync(60_000);
     expect(store.valueOf("a")).toBe("1");
   });
 
@@ -165,15 +165,15 @@ describe("a lease", () => {
       gone.atMs = store.clock.monotonicMs();
       expect(store.valueOf("a")).toBe("1");
     });
-    await store.clock.advance(60_000);
+    await store.clock.advanceAsync(60_000);
     expect(gone.atMs).toBeLessThan(TTL_MS);
   });
 
   test("its owner knows soon after its machine slept that they are gone", async () => {
     await lease.put("a", "1");
-    await store.clock.advance(1_000);
+    await store.clock.advanceAsync(1_000);
     store.sleep(10 * TTL_MS);
-    await store.clock.advance(2_000);
+    await store.clock.advanceAsync(2_000);
     expect(lease.signal.aborted).toBe(true);
   });
 
@@ -181,20 +181,20 @@ describe("a lease", () => {
     const keys = Array.from({ length: 100 }, (_, n) => `${n}`);
     for (const key of keys) {
       await lease.put(key, "1");
-      await store.clock.advance(1);
+      await store.clock.advanceAsync(1);
     }
     store.writes = 0;
     store.clock.jumpWall(365 * 86_400_000);
-    await store.clock.advance(2_000);
+    await store.clock.advanceAsync(2_000);
     expect(store.writes).toBe(keys.length);
-    await store.clock.advance(5 * TTL_MS);
+    await store.clock.advanceAsync(5 * TTL_MS);
     expect([lease.keys.length, lease.signal.aborted]).toEqual([keys.length, false]);
   });
 
   test("renews each key three times within its time to live, however often others are written", async () => {
     await lease.put("a", "1");
     for (let turn = 0; turn < 100; turn += 1) {
-      await store.clock.advance(TTL_MS / 10);
+      await store.clock.advanceAsync(TTL_MS / 10);
       await lease.put("b", `${turn}`);
     }
     expect(store.valueOf("a")).toBe("1");
@@ -204,7 +204,7 @@ describe("a lease", () => {
   test("rides out answers that are lost, whether the renewal happened or not", async () => {
     await lease.put("a", "1");
     store.fates.push("before", "behind", "refused");
-    await store.clock.advance(TTL_MS * 10);
+    await store.clock.advanceAsync(TTL_MS * 10);
     expect(store.valueOf("a")).toBe("1");
     expect(lease.signal.aborted).toBe(false);
   });
@@ -213,7 +213,7 @@ describe("a lease", () => {
     await lease.put("a", "1");
     await lease.put("b", "2");
     store.put("a", Buffer.from("another's"));
-    await store.clock.advance(TTL_MS);
+    await store.clock.advanceAsync(TTL_MS);
     expect(lease.keys).toEqual(["b"]);
     await lease.revoke();
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual(["another's", undefined]);
@@ -222,26 +222,26 @@ describe("a lease", () => {
   test("leaves a key to whoever wrote it while the answer to its own renewal was lost", async () => {
     await lease.put("a", "1");
     store.fates.push("before");
-    await store.clock.advance(TTL_MS / 3);
+    await store.clock.advanceAsync(TTL_MS / 3);
     store.put("a", Buffer.from("another's"));
-    await store.clock.advance(TTL_MS);
+    await store.clock.advanceAsync(TTL_MS);
     expect(lease.keys).toEqual([]);
     expect(store.valueOf("a")).toBe("another's");
   });
 
   test("keeps the newest value of a key that is written while it is renewed", async () => {
     await lease.put("a", "1");
-    const renewal = store.clock.advance(TTL_MS / 3);
+    const renewal = store.clock.advanceAsync(TTL_MS / 3);
     await lease.put("a", "2");
     await renewal;
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect(store.valueOf("a")).toBe("2");
   });
 
   test("keeps a key whose first write was answered to nobody, if it happened", async () => {
     store.fates.push("behind");
     await expect(lease.put("a", "1")).rejects.toMatchObject({ outcome: "unknown" });
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect([lease.keys, store.valueOf("a")]).toEqual([["a"], "1"]);
   });
 
@@ -249,14 +249,14 @@ describe("a lease", () => {
     store.fates.push("refused");
     await expect(lease.put("a", "1")).rejects.toMatchObject({ outcome: "not-applied" });
     expect(lease.keys).toEqual([]);
-    expect(store.clock.pending).toBe(0);
+    expect(store.clock.timerCount).toBe(0);
   });
 
   test("keeps its value when a later write certainly did not happen", async () => {
     await lease.put("a", "1");
     store.fates.push("refused");
     await expect(lease.put("a", "2")).rejects.toMatchObject({ outcome: "not-applied" });
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect(store.valueOf("a")).toBe("1");
   });
 
@@ -264,11 +264,11 @@ describe("a lease", () => {
     await lease.put("a", "1");
     store.fates.push("before");
     await expect(lease.put("a", "2")).rejects.toMatchObject({ outcome: "unknown" });
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect([lease.keys, store.valueOf("a")]).toEqual([["a"], "1"]);
     store.fates.push("behind");
     await expect(lease.put("a", "3")).rejects.toMatchObject({ outcome: "unknown" });
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect([lease.keys, store.valueOf("a")]).toEqual([["a"], "3"]);
     await lease.revoke();
     expect(store.valueOf("a")).toBeUndefined();
@@ -277,9 +277,9 @@ describe("a lease", () => {
   test("keeps its value when a write is refused while it is not known what its renewal came to", async () => {
     await lease.put("a", "1");
     store.fates.push("before", "refused");
-    await store.clock.advance(TTL_MS / 3);
+    await store.clock.advanceAsync(TTL_MS / 3);
     await expect(lease.put("a", "2")).rejects.toMatchObject({ outcome: "not-applied" });
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect([lease.keys, store.valueOf("a")]).toEqual([["a"], "1"]);
   });
 
@@ -288,7 +288,7 @@ describe("a lease", () => {
     await Promise.all([lease.delete("a"), lease.put("a", "2")]);
     store.fates.push("refused");
     await Promise.allSettled([lease.put("b", "1"), lease.put("b", "2")]);
-    await store.clock.advance(TTL_MS * 2);
+    await store.clock.advanceAsync(TTL_MS * 2);
     expect(lease.keys).toEqual(["a", "b"]);
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual(["2", "2"]);
     await lease.revoke();
@@ -299,7 +299,7 @@ describe("a lease", () => {
     await lease.put("a", "1");
     store.fates.push("hangs");
     void lease.put("b", "1");
-    await store.clock.advance(TTL_MS * 3);
+    await store.clock.advanceAsync(TTL_MS * 3);
     expect([lease.signal.aborted, store.valueOf("a")]).toEqual([false, "1"]);
   });
 
@@ -310,7 +310,7 @@ describe("a lease", () => {
     expect(await lease.delete("c")).toBe(false);
     await Promise.all([lease.revoke(), lease.revoke()]);
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual([undefined, undefined]);
-    expect(store.clock.pending).toBe(0);
+    expect(store.clock.timerCount).toBe(0);
     await expect(lease.put("a", "1")).rejects.toMatchObject({
       code: "CLIENT_CLOSED",
       outcome: "not-applied",
@@ -325,9 +325,9 @@ describe("a lease", () => {
   test("ends with its client, without waiting for its keys to run out", async () => {
     await lease.put("a", "1");
     store.fates.push("closed");
-    await store.clock.advance(TTL_MS / 3);
+    await store.clock.advanceAsync(TTL_MS / 3);
     expect(lease.signal.aborted).toBe(true);
-    expect(store.clock.pending).toBe(0);
+    expect(store.clock.timerCount).toBe(0);
   });
 
   test("lets no more puts of a key wait than its bound, and takes others again", async () => {

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { TitanClient } from "../src/index.js";
 import { afterTest, clientOf, failureOf, gate, startNode } from "./fakes/harness.js";
 import { openBlackhole } from "./fakes/sockets.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 
 const CALLS = process.env["TITAN_THOROUGH"] === "1" ? 10_000 : 2000;
 
@@ -122,12 +122,12 @@ describe("many calls at once", () => {
       arrived.open();
       return new Promise(() => {});
     };
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const client = clientOf([node.endpoint], { maxConcurrentCalls: 1 }, { clock });
     const first = failureOf(client.put("k", "v", { timeoutMs: 300 }));
     const second = failureOf(client.put("k", "v", { timeoutMs: 100 }));
     await arrived.opened;
-    await clock.advance(300);
+    await clock.advanceAsync(300);
     expect(await second).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
     expect(await first).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
     expect(node.count("put")).toBe(1);

@@ -6,7 +6,7 @@ import type { CasRequest, CasResult, KeyWatchEvent } from "../src/index.js";
 import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/locks/lock.js";
 import { CallScope } from "../src/retry/call-scope.js";
 import { seeded } from "./fakes/fake-transport.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const TTL_MS = 10_000;
 const KEY = "lock";
@@ -14,7 +14,7 @@ const REQUEST = { key: KEY, ttlMs: TTL_MS };
 
 /** A store of one key that expires, and tells of it; its calls can be made to fail. */
 class Store {
-  readonly clock = new VirtualClock();
+  readonly clock = new NodeLikeClock();
   /** Fates of the next calls: fails before it does something, or behind it, or is not answered until it is aborted. */
   readonly fates: ("before" | "behind" | "closed" | "silence")[] = [];
   calls = 0;
@@ -157,11 +157,11 @@ function scopeOf(store: Store, timeoutMs = 60_000, signal?: AbortSignal): CallSc
 /** Timers beside those of the scopes, which the client finishes. */
 function pending(store: Store): number {
   for (const scope of scopes.splice(0)) scope.finish();
-  return store.clock.pending;
+  return store.clock.timerCount;
 }
 
 /** Lets time pass until the promise has settled. */
-async function within<T>(promise: Promise<T>, clock: VirtualClock, mostMs = 120_000): Promise<T> {
+async function within<T>(promise: Promise<T>, clock: NodeLikeClock, mostMs = 120_000): Promise<T> {
   const state = { isSettled: false };
   promise.then(
     () => {
@@ -173,7 +173,7 @@ async function within<T>(promise: Promise<T>, clock: VirtualClock, mostMs = 120_
   );
   for (let passed = 0; !state.isSettled; passed += 10) {
     if (passed > mostMs) throw new Error("never");
-    await clock.advance(10);
+    await clock.advanceAsync(10);
     await settle();
   }
   return promise;
@@ -190,7 +190,7 @@ describe("a lock", () => {
     expect(
       await within(tryAcquire(REQUEST, scopeOf(store), deps(store, 2)), store.clock),
     ).toBeUndefined();
-    await store.clock.advance(10 * TTL_MS);
+    await store.clock.advanceAsync(10 * TTL_MS);
     expect(lock.signal.aborted).toBe(false);
     expect(store.owner).toBeDefined();
     await within(lock.release(), store.clock);
@@ -204,9 +204,9 @@ describe("a lock", () => {
     const store = new Store();
     const lock = await take(store, 1);
     const waiting = acquire(REQUEST, scopeOf(store), deps(store, 2));
-    await store.clock.advance(2_000);
+    await store.clock.advanceAsync(2_000);
     const callsBefore = store.calls;
-    await store.clock.advance(2_000);
+    await store.clock.advanceAsync(2_000);
     // Those that renew it, and no more.
     expect(store.calls - callsBefore).toBeLessThanOrEqual(1);
     const atMs = store.clock.monotonicMs();
@@ -222,7 +222,7 @@ describe("a lock", () => {
     const waiting = acquire(REQUEST, scopeOf(store, 10_000), deps(store, 2));
     waiting.catch(() => undefined);
     const callsBefore = store.calls;
-    for (let step = 0; step < 50; step += 1) await store.clock.advance(100);
+    for (let step = 0; step < 50; step += 1) await store.clock.advanceAsync(100);
     expect(store.calls - callsBefore).toBeLessThan(5);
     await expect(within(waiting, store.clock)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
   });
@@ -242,7 +242,7 @@ describe("a lock", () => {
     const lostAtMs = new Promise<number>((resolve) => {
       lock.signal.addEventListener("abort", () => resolve(store.clock.monotonicMs()));
     });
-    await store.clock.advance(TTL_MS + 1);
+    await store.clock.advanceAsync(TTL_MS + 1);
     expect(await lostAtMs).toBeLessThanOrEqual(TTL_MS + 10);
     expect(String(lock.signal.reason)).toContain("could not be renewed in time");
     store.fates.length = 0;
@@ -255,11 +255,11 @@ describe("a lock", () => {
     const store = new Store();
     const lock = await take(store, 1);
     store.remove();
-    await store.clock.advance(TTL_MS / 2);
+    await store.clock.advanceAsync(TTL_MS / 2);
     expect(String(lock.signal.reason)).toContain("its key was deleted or overwritten");
     const other = await take(store, 2);
     store.fates.push("closed");
-    await store.clock.advance(TTL_MS / 2);
+    await store.clock.advanceAsync(TTL_MS / 2);
     expect(String(other.signal.reason)).toContain("the client is closed");
     expect(pending(store)).toBe(0);
   });
@@ -274,7 +274,7 @@ describe("a lock", () => {
     store.clock.jumpWall(TTL_MS);
     store.remove();
     wake(store);
-    await store.clock.advance(2_000);
+    await store.clock.advanceAsync(2_000);
     expect(lock.signal.aborted).toBe(true);
   });
 
@@ -282,7 +282,7 @@ describe("a lock", () => {
     const store = new Store();
     const lock = await take(store, 1);
     store.clock.jumpWall(way * 365 * 86_400_000);
-    await store.clock.advance(5 * TTL_MS);
+    await store.clock.advanceAsync(5 * TTL_MS);
     expect(lock.signal.aborted).toBe(false);
   });
 
@@ -296,7 +296,7 @@ describe("a lock", () => {
     const lostAtMs = new Promise<number>((resolve) => {
       lock.signal.addEventListener("abort", () => resolve(store.clock.monotonicMs()));
     });
-    await store.clock.advance(2 * TTL_MS);
+    await store.clock.advanceAsync(2 * TTL_MS);
     expect(await lostAtMs).toBeLessThan(TTL_MS);
   });
 
@@ -304,7 +304,7 @@ describe("a lock", () => {
     const store = new Store();
     store.fates.push("behind", ...Array.from({ length: 40 }, () => "before" as const));
     const lock = await take(store, 1);
-    await store.clock.advance(5 * TTL_MS);
+    await store.clock.advanceAsync(5 * TTL_MS);
     expect(lock.signal.aborted).toBe(false);
   });
 
@@ -335,7 +335,7 @@ describe("the wait for it ends", () => {
     const scope = scopeOf(store, 60_000, controller.signal);
     const waiting = acquire(REQUEST, scope, deps(store, 2));
     waiting.catch(() => undefined);
-    await store.clock.advance(100);
+    await store.clock.advanceAsync(100);
     controller.abort();
     await expect(within(waiting, store.clock)).rejects.toMatchObject({ code: "CLIENT_ABORTED" });
     await within(lock.release(), store.clock);

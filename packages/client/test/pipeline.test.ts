@@ -9,11 +9,11 @@ import { RpcFailure } from "../src/ports.js";
 import { Pipeline, UseUnaryCall } from "../src/transport/pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, failureOf, startNode } from "./fakes/harness.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 /** A stream whose other end is played by the test. */
 function rig() {
-  const clock = new VirtualClock();
+  const clock = new NodeLikeClock();
   const frames: (readonly number[])[] = [];
   const state = { isEndedByClient: false, isAborted: false };
   let push: (response: PipelineResponse | Error | undefined) => void = () => {};
@@ -226,16 +226,16 @@ describe("the stream", () => {
     void ask("a");
     await settle();
     await answer(1);
-    await clock.advance(99);
+    await clock.advanceAsync(99);
     void ask("b");
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(state.isEndedByClient).toBe(false);
     await answer(2);
-    await clock.advance(100);
+    await clock.advanceAsync(100);
     expect(state.isEndedByClient).toBe(true);
     expect(pipeline.isOver).toBe(true);
     await say(undefined);
-    expect([state.isAborted, clock.pending]).toEqual([false, 0]);
+    expect([state.isAborted, clock.timerCount]).toEqual([false, 0]);
   });
 
   test("is cut off only when the server does not end its side", async () => {
@@ -243,10 +243,10 @@ describe("the stream", () => {
     void ask("a");
     await settle();
     await answer(1);
-    await clock.advance(100);
+    await clock.advanceAsync(100);
     expect([state.isEndedByClient, state.isAborted]).toEqual([true, false]);
-    await clock.advance(1_000);
-    expect([state.isAborted, clock.pending]).toEqual([true, 0]);
+    await clock.advanceAsync(1_000);
+    expect([state.isAborted, clock.timerCount]).toEqual([true, 0]);
   });
 
   test("takes no more once it has carried what a proxy may allow, and ends behind the answers", async () => {

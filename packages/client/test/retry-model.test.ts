@@ -6,7 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { isClientError, TitanClient } from "../src/index.js";
 import { FakeTransport, failure, type Reply, seeded } from "./fakes/fake-transport.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 
 const SEED = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 300);
@@ -43,7 +43,7 @@ describe(`with TITAN_SEED=${SEED}`, () => {
 
 async function runOnce(seed: number, repeatable: boolean): Promise<void> {
   const random = seeded(seed);
-  const clock = new VirtualClock();
+  const clock = new NodeLikeClock();
   const transport = new FakeTransport();
   for (const name of ENDPOINTS) {
     const how = (["up", "up", "refused", "silent"] as const)[random.nextInt(4)] ?? "up";
@@ -71,7 +71,7 @@ async function runOnce(seed: number, repeatable: boolean): Promise<void> {
       ended.result = error;
     },
   );
-  await clock.advance(TIMEOUT_MS);
+  await clock.advanceAsync(TIMEOUT_MS);
   expect(ended.result, `seed ${seed}: settled by the deadline`).toBeDefined();
   await call;
 
@@ -85,6 +85,6 @@ async function runOnce(seed: number, repeatable: boolean): Promise<void> {
   }
   await client.close();
   expect(transport.open, `seed ${seed}: connections left`).toBe(0);
-  await clock.advance(10_000);
-  expect(clock.pending, `seed ${seed}: timers left`).toBe(0);
+  await clock.advanceAsync(10_000);
+  expect(clock.timerCount, `seed ${seed}: timers left`).toBe(0);
 }

@@ -5,8 +5,8 @@ import { type ScanOptions, TitanClient } from "../src/index.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { FakeTransport } from "./fakes/fake-transport.js";
 import { clientOf, failureOf } from "./fakes/harness.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 import { titanError } from "./fakes/titan-error.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
 
 const KEYS = ["a", "b/1", "b/2", "b/3", "c", "d", "e", "f", "g", "h"];
 
@@ -111,30 +111,30 @@ describe("how it ends", () => {
       waiting += 1;
       return new Promise(() => {});
     };
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const timed = clientOf([node.endpoint], { timeoutMs: 60_000 }, { clock });
     const scan = timed.scan()[Symbol.asyncIterator]();
     for (let n = 0; n < 3; n++) await scan.next();
     const next = failureOf(scan.next());
     await vi.waitUntil(() => waiting === 1, { timeout: 120_000 });
     // After half of the time it is asked for once more, on a new connection.
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     const isAskedAgain = async (): Promise<boolean> => {
-      await clock.advance(10);
+      await clock.advanceAsync(10);
       return waiting === 2;
     };
     await vi.waitUntil(isAskedAgain, { timeout: 120_000 });
-    await clock.advance(30_000);
+    await clock.advanceAsync(30_000);
     expect(await next).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
   });
 
   test("time that the consumer takes does not count", async () => {
-    const clock = new VirtualClock();
+    const clock = new NodeLikeClock();
     const timed = clientOf([node.endpoint], { timeoutMs: 100 }, { clock });
     let seen = 0;
     for await (const _entry of timed.scan()) {
       seen += 1;
-      await clock.advance(1_000);
+      await clock.advanceAsync(1_000);
     }
     expect(seen).toBe(KEYS.length);
   });

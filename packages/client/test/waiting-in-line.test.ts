@@ -5,7 +5,7 @@ import type { Transport } from "../src/ports.js";
 import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { FakeTransport, zeroes } from "./fakes/fake-transport.js";
 import { clientOf, failureOf, hang, startNode } from "./fakes/harness.js";
-import { VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock } from "./fakes/timers.js";
 
 /** Not a claim about time: machines that run tests are busy. */
 const PATIENT = { timeout: 120_000 };
@@ -13,11 +13,11 @@ const PATIENT = { timeout: 120_000 };
 test("calls in line whose time is over are not sent", async () => {
   const node = await startNode();
   const arrived = hang(node);
-  const clock = new VirtualClock();
+  const clock = new NodeLikeClock();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 1 }, { clock });
   const calls = ["a", "b", "c"].map((key) => failureOf(client.put(key, "v")));
   await arrived;
-  await clock.advance(5_000);
+  await clock.advanceAsync(5_000);
   const [sent, ...waiting] = await Promise.all(calls);
   expect(sent).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
   for (const error of waiting) {
@@ -29,7 +29,7 @@ test("calls in line whose time is over are not sent", async () => {
 test("a call that got its turn late does not cost the others their connection", async () => {
   const node = await startNode();
   void hang(node);
-  const clock = new VirtualClock();
+  const clock = new NodeLikeClock();
   const options = { maxMessageBytes: 65_536, keepaliveMs: 60_000, pipelining: true };
   const real = createGrpcTransport(options, clock);
   const connect = vi.fn((...how: Parameters<Transport["connect"]>) => real.connect(...how));
@@ -39,11 +39,11 @@ test("a call that got its turn late does not cost the others their connection", 
   const first = failureOf(client.put("a", "v", { timeoutMs: 60_000, signal: given.signal }));
   const late = failureOf(client.put("b", "v"));
   await vi.waitUntil(() => node.count("put") === 1, PATIENT);
-  await clock.advance(4_900);
+  await clock.advanceAsync(4_900);
   given.abort();
   await first;
   await vi.waitUntil(() => node.count("put") === 2, PATIENT);
-  await clock.advance(100);
+  await clock.advanceAsync(100);
   expect(await late).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
   await client.get("a");
   expect(connect).toHaveBeenCalledTimes(1);
@@ -51,7 +51,7 @@ test("a call that got its turn late does not cost the others their connection", 
 
 test("of 100,000 calls at once the line takes its share, and refuses the others before they are sent", async () => {
   const transport = new FakeTransport();
-  const ports = { clock: new VirtualClock(), random: zeroes, transport };
+  const ports = { clock: new NodeLikeClock(), random: zeroes, transport };
   const client = clientOf(["a:1"], {}, ports);
   const codes = new Map<string, number>();
   const count = (code: string): void => void codes.set(code, (codes.get(code) ?? 0) + 1);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { TitanClient, type WatchEvent } from "../src/index.js";
 import { FakeTransport, type Frames, failure, zeroes } from "./fakes/fake-transport.js";
 import { afterTest } from "./fakes/harness.js";
-import { settle, VirtualClock } from "./fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const TIMEOUT_MS = 1_000;
 const SHARD = 3;
@@ -25,7 +25,7 @@ function rig(...streams: ((request: WatchRequest) => Frames)[]) {
 
 /** @param most watches at once */
 function rigOf(most: number, streams: readonly ((request: WatchRequest) => Frames)[]) {
-  const clock = new VirtualClock();
+  const clock = new NodeLikeClock();
   const transport = new FakeTransport();
   const requests: WatchRequest[] = [];
   const state = { openStreams: 0 };
@@ -48,7 +48,7 @@ function rigOf(most: number, streams: readonly ((request: WatchRequest) => Frame
 async function take<Event>(
   events: AsyncIterator<Event>,
   count: number,
-  clock: VirtualClock,
+  clock: NodeLikeClock,
 ): Promise<Event[]> {
   const taken: Event[] = [];
   for (let i = 0; i < count; i += 1) {
@@ -57,7 +57,7 @@ async function take<Event>(
       state.isThere = true;
     });
     next.catch(() => undefined);
-    for (await settle(); !state.isThere; ) await clock.advance(100);
+    for (await settle(); !state.isThere; ) await clock.advanceAsync(100);
     const result = await next;
     if (result.done === true) throw new Error("the watch has ended");
     taken.push(result.value);
@@ -214,9 +214,9 @@ describe("a stream that ends is followed by one that begins where all had been t
     const watch = client.watch({ progressIntervalMs: 500 });
     await take(watch, 1, clock);
     const next = watch.next();
-    await clock.advance(500 + TIMEOUT_MS - 1);
+    await clock.advanceAsync(500 + TIMEOUT_MS - 1);
     expect(transport.sent).toEqual(["a:7420"]);
-    await clock.advance(2_000);
+    await clock.advanceAsync(2_000);
     expect((await next).value).toMatchObject({ key: "a" });
     expect(transport.sent).toEqual(["a:7420", "b:7420"]);
   });
@@ -229,7 +229,7 @@ describe("a stream that ends is followed by one that begins where all had been t
     ]);
     const watch = client.watch({ giveUpAfterMs: 5_000 });
     await take(watch, 1, clock);
-    await clock.advance(3_600_000);
+    await clock.advanceAsync(3_600_000);
     expect(keysOf(await take(watch, 1, clock))).toEqual(["a"]);
     expect(requests.length).toBe(1);
   });
@@ -262,9 +262,9 @@ describe("a watch ends", () => {
       .catch((error: unknown) => {
         ended = error;
       });
-    await clock.advance(19_000);
+    await clock.advanceAsync(19_000);
     expect(ended).toBeUndefined();
-    await clock.advance(5_000);
+    await clock.advanceAsync(5_000);
     expect(ended).toMatchObject({ code: "CLIENT_UNAVAILABLE" });
     expect(transport.dialled.length).toBeGreaterThan(10);
   });
@@ -276,7 +276,7 @@ describe("a watch ends", () => {
       break;
     }
     expect(state.openStreams).toBe(0);
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("at once when it is disposed of while it waits for an event", async () => {
@@ -287,7 +287,7 @@ describe("a watch ends", () => {
     await watch[Symbol.asyncDispose]();
     expect(await waiting).toEqual({ done: true, value: undefined });
     expect(state.openStreams).toBe(0);
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("when its signal fires, or the client closes", async () => {
@@ -302,7 +302,7 @@ describe("a watch ends", () => {
     await client.close();
     await expect(aborted).rejects.toMatchObject({ code: "CLIENT_ABORTED" });
     await expect(closed).rejects.toMatchObject({ code: "CLIENT_CLOSED" });
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   test("before it has begun when there are too many", async () => {
@@ -338,7 +338,8 @@ test("many watches begin a few at a time, and each of them does", async () => {
     },
     () => undefined,
   );
-  for (let passed = 0; passed < 70_000 && !over.isTrue; passed += 900) await clock.advance(900);
+  for (let passed = 0; passed < 70_000 && !over.isTrue; passed += 900)
+    await clock.advanceAsync(900);
   await begun;
   expect(most).toBeLessThanOrEqual(32);
   await client.close();

@@ -1,5 +1,6 @@
+import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
-import { passTime, turn, VirtualClock } from "../../test/virtual-clock.js";
+import { passTime, turn } from "../../test/time.js";
 import { type Arrivals, ClosedLoop, OpenLoop } from "./arrivals.js";
 import { runLoad } from "./load-run.js";
 

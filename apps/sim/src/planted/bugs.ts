@@ -1,5 +1,5 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
-import type { PlantedBug } from "./plant.js";
+import type { PlantedBug } from "./planted-bug.js";
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {

@@ -7,7 +7,7 @@ import { SIM } from "../folders.js";
 import { type Bundles, Runner } from "../runner.js";
 import { scenarioOf } from "../scenario.js";
 import { PLANTED_BUGS } from "./bugs.js";
-import type { PlantedBug } from "./plant.js";
+import type { PlantedBug } from "./planted-bug.js";
 
 const MAX_SEED = 1_000;
 /** A longer fault shows no more bugs, and takes more time. */

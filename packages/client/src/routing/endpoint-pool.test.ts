@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeTransport, zeroes } from "../../test/fakes/fake-transport.js";
-import { settle, VirtualClock } from "../../test/fakes/virtual-clock.js";
+import { NodeLikeClock, settle } from "../../test/fakes/timers.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import { ConnectFailure, EndpointPool } from "./endpoint-pool.js";
 
-let clock: VirtualClock;
+let clock: NodeLikeClock;
 let transport: FakeTransport;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new NodeLikeClock();
   transport = new FakeTransport();
 });
 
@@ -33,7 +33,7 @@ async function resultOf<T>(promise: Promise<T>, advanceMs = 0): Promise<T | Erro
       result = error;
     },
   );
-  await clock.advance(advanceMs);
+  await clock.advanceAsync(advanceMs);
   return result;
 }
 
@@ -51,9 +51,9 @@ test("a link that is up is not connected again", async () => {
   transport.reach.set("a:7420", "silent");
   const pool = poolOf("a", "b");
   const round = pool.connect();
-  await clock.advance(100);
+  await clock.advanceAsync(100);
   pool.routeIfUp("b:7420");
-  await clock.advance(400);
+  await clock.advanceAsync(400);
   await round;
   expect(transport.dialled).toEqual(["a:7420", "b:7420"]);
   pool.close();
@@ -103,7 +103,7 @@ describe("an endpoint that failed is left alone", () => {
       const connecting = pool.connect().catch(() => "failed");
       let waitedMs = 0;
       while ((await resultOf(connecting)) === "pending") {
-        await clock.advance(1);
+        await clock.advanceAsync(1);
         waitedMs += 1;
       }
       waits.push(waitedMs);
@@ -135,7 +135,7 @@ describe("an endpoint that failed is left alone", () => {
     const pool = poolOf("a");
     const waits: number[] = [];
     for (let n = 0; n < 4; n++) {
-      await clock.advance(1_000);
+      await clock.advanceAsync(1_000);
       const { link, connection } = await pool.connect();
       if (n === 3) link.heard();
       link.broke(connection, "cut");
@@ -192,6 +192,6 @@ describe("close", () => {
     const wait = waiting.connect();
     waiting.close();
     await expect(wait).rejects.toThrow(ConnectFailure);
-    expect(clock.pending).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 });

@@ -1,5 +1,6 @@
 /** Clocks whose time stands still until a test moves it. */
 import type { BasicClock, Clock, Uptime } from "../ports.js";
+import { turnOfEventLoop } from "../system/timers.js";
 import { EventQueue } from "./event-queue.js";
 
 /** A clock that moves only by `advance`. Its wall time starts on 1 January 2026. */
@@ -26,16 +27,39 @@ export class VirtualClock implements BasicClock {
   /** Moves time forward. Each callback that falls due runs at its time, newly scheduled ones too. */
   advance(milliseconds: number): void {
     const endMs = this.elapsedMs + milliseconds;
-    for (let at = this.queue.nextAt; at !== undefined && at <= endMs; at = this.queue.nextAt) {
-      this.elapsedMs = Math.max(this.elapsedMs, at);
-      this.queue.take()?.run();
-    }
-    this.elapsedMs = Math.max(this.elapsedMs, endMs);
+    while (this.runNextBy(endMs));
+  }
+
+  /** Like `advance`, but lets promises settle first and after each callback. */
+  async advanceAsync(milliseconds: number): Promise<void> {
+    const endMs = this.elapsedMs + milliseconds;
+    await turnOfEventLoop();
+    while (this.runNextBy(endMs)) await turnOfEventLoop();
+  }
+
+  /** Moves time forward without running callbacks, as a blocked event loop does. */
+  stall(milliseconds: number): void {
+    this.elapsedMs += milliseconds;
+  }
+
+  /** Milliseconds until the next callback is due, if there is one. */
+  get nextInMs(): number | undefined {
+    const at = this.queue.nextAt;
+    return at === undefined ? undefined : Math.max(0, at - this.elapsedMs);
   }
 
   /** Sets the wall clock forward or back, as NTP does. Monotonic time is not affected. */
   jumpWall(milliseconds: number): void {
     this.wallOffsetMs += milliseconds;
+  }
+
+  /** Runs the next callback due by `endMs`. If there is none, moves there and returns false. */
+  private runNextBy(endMs: number): boolean {
+    const at = this.queue.nextAt;
+    const isDue = at !== undefined && at <= endMs;
+    this.elapsedMs = Math.max(this.elapsedMs, isDue ? at : endMs);
+    if (isDue) this.queue.take()?.run();
+    return isDue;
   }
 }
 
@@ -66,12 +90,15 @@ export class ManualClock extends VirtualClock implements Clock {
   override schedule(delayMs: number, callback: () => void): () => void {
     const timer = {};
     this.callbacks.set(timer, callback);
-    super.schedule(delayMs, () => {
+    const cancel = super.schedule(delayMs, () => {
       const due = this.callbacks.get(timer);
       this.callbacks.delete(timer);
       due?.();
     });
-    return () => void this.callbacks.delete(timer);
+    return () => {
+      cancel();
+      this.callbacks.delete(timer);
+    };
   }
 
   /** Moves time forward by a finite span. Each callback that falls due runs at its time. */

@@ -3,8 +3,9 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { plant } from "@titan/testkit/plant";
 import { build, type Plugin } from "esbuild";
-import { type Mutant, plant, type Rig } from "./mutant.js";
+import type { Mutant, Rig } from "./mutant.js";
 
 const PACKAGE = fileURLToPath(new URL("../../", import.meta.url));
 const CORE_RIG = "test/mutants/rigs/core-rig.ts";
@@ -32,7 +33,7 @@ export async function bundleRig(rig: Rig, mutant: Mutant | undefined, outfile: s
       run.onLoad({ filter: /\.ts$/ }, async (load) => {
         if (load.path !== path) return undefined;
         planted += 1;
-        return { contents: plant(mutant, await readFile(path, "utf8")), loader: "ts" };
+        return { contents: plant(mutant.id, mutant, await readFile(path, "utf8")), loader: "ts" };
       });
     },
   };

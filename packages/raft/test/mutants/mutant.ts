@@ -73,13 +73,3 @@ export interface Mutant {
   /** How the bug shows, if it breaks the run itself down. Any other breakdown is no finding. */
   readonly breaks?: Breakdown;
 }
-
-/** `source` with the bug in it. @throws Error when the place is not there, or not the only one */
-export function plant(mutant: Pick<Mutant, "id" | "before" | "after">, source: string): string {
-  const pieces = source.split(mutant.before);
-  if (pieces.length !== 2) {
-    const count = pieces.length - 1;
-    throw new Error(`${mutant.id}: the text to change occurs ${count} times, not once`);
-  }
-  return pieces.join(mutant.after);
-}

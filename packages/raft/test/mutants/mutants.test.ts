@@ -4,10 +4,11 @@
  */
 
 import { existsSync, readFileSync } from "node:fs";
+import { plant } from "@titan/testkit/plant";
 import { describe, expect, test } from "vitest";
 import { sourceFile } from "./bundle-rig.js";
 import { find, MUTANTS, readFindings, renderTable, runClean } from "./gate.js";
-import { type Mutant, PITFALLS, plant, RIGS } from "./mutant.js";
+import { type Mutant, PITFALLS, RIGS } from "./mutant.js";
 
 const A_FEW: ReadonlySet<string> = new Set([
   "vote-sent-before-stored",
@@ -36,13 +37,13 @@ describe("the catalogue", () => {
   test.each(MUTANTS)("$id fits one place, and changes it", (mutant) => {
     expect(existsSync(sourceFile(mutant)), mutant.file).toBe(true);
     const source = readFileSync(sourceFile(mutant), "utf8");
-    expect(plant(mutant, source)).not.toBe(source);
+    expect(plant(mutant.id, mutant, source)).not.toBe(source);
   });
 
   test("a change that fits nowhere, or in two places, fails", () => {
     const mutant = { id: "x", before: "a", after: "b" };
-    expect(() => plant(mutant, "c")).toThrow("0 times");
-    expect(() => plant(mutant, "a a")).toThrow("2 times");
+    expect(() => plant(mutant.id, mutant, "c")).toThrow("0 times");
+    expect(() => plant(mutant.id, mutant, "a a")).toThrow("2 times");
   });
 
   test.each([

@@ -18,13 +18,3 @@ export interface PlantedBug {
   /** Titan once had this bug. */
   readonly wasReal?: true;
 }
-
-/** @throws if the source has changed so that the bug no longer fits */
-export function plant({ name, file, before, after }: PlantedBug, source: string): string {
-  const parts = source.split(before);
-  if (parts.length === 2) return parts.join(after);
-  throw new Error(
-    `the planted bug ${name} fits ${parts.length - 1} places in ${file}: ` +
-      "update its `before` and `after` in apps/sim/src/planted",
-  );
-}
