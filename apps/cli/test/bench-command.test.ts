@@ -1,8 +1,8 @@
 import { ClientError } from "@titan/client";
 import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
-import { type ClientErrorInit, FakeClient } from "./fake-client.js";
 import { type Stage, titan } from "./rig.js";
+import { type ClientErrorInit, type TestClient, testClient } from "./test-client.js";
 import { passTime, turn } from "./time.js";
 
 const OPEN = ["--rate", "10", "--duration", "1s"];
@@ -23,8 +23,8 @@ function bench(words: readonly string[], stage: Stage = {}, clock = new VirtualC
   return passTime(clock, titan(["bench", ...words], { ...stage, ports }));
 }
 
-const keysOf = (client: FakeClient): string[] =>
-  [...client.stored.values()].map(({ key }) => Buffer.from(key).toString()).toSorted();
+const keysOf = async (client: TestClient): Promise<string[]> =>
+  [...(await client.stored()).values()].map(({ key }) => Buffer.from(key).toString()).toSorted();
 
 describe("bench", () => {
   test("prints a table of what it measured", async () => {
@@ -71,7 +71,7 @@ describe("bench", () => {
   });
 
   test("without --rate its callers call again once they are answered", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const clock = new VirtualClock();
     // The first look at the server and 3 callers wait for this; then nothing takes any time, and time does not pass.
     const done = bench(["--callers", "3", "--mix", "get=1", "--duration", "1s"], { client }, clock);
@@ -79,7 +79,7 @@ describe("bench", () => {
     client.gate = new Promise((resolve) => clock.schedule(1_500, resolve));
     const { code, stdout } = await done;
     expect(code).toBe(0);
-    expect(client.calls).toBeGreaterThanOrEqual(4);
+    expect(client.methods.length).toBeGreaterThanOrEqual(4);
     expect(stdout).toContain("calls per second, in 1.5 s");
   });
 
@@ -89,7 +89,7 @@ describe("bench", () => {
   });
 
   test("counts what failed by its code, gives an example, and ends with 1", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const clock = new VirtualClock();
     clock.schedule(250, () => client.failures.push(OVERLOADED, TIMEOUT, OVERLOADED));
     const words = [...OPEN, "--mix", "put=1"];
@@ -100,7 +100,7 @@ describe("bench", () => {
   });
 
   test("ends within its bound when nobody answers any more, and says so", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const clock = new VirtualClock();
     clock.schedule(250, () => {
       client.gate = new Promise((resolve) => clock.schedule(20_000, resolve));
@@ -115,7 +115,7 @@ describe("bench", () => {
   });
 
   test("Ctrl-C prints what was measured till then, and ends with 130", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const clock = new VirtualClock();
     const onInterrupt = (listener: () => void) => clock.schedule(550, listener);
     const words = [...OPEN, "--mix", "put=1"];
@@ -123,14 +123,14 @@ describe("bench", () => {
     expect([code, stderr]).toEqual([130, ""]);
     expect(stdout).toMatch(/^put +6 /m);
     expect(stdout).toMatch(/wanted, in 0.\d s, until Ctrl-C$/m);
-    expect(keysOf(client)).toEqual([]);
+    expect(await keysOf(client)).toEqual([]);
   });
 
   test("a server that is down ends it with 4 before there is load", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     client.failures.push({ ...OVERLOADED, code: "CLIENT_UNAVAILABLE" });
     const { code, stdout } = await bench(OPEN, { client });
-    expect([code, stdout, client.calls]).toEqual([4, "", 1]);
+    expect([code, stdout, client.methods.length]).toEqual([4, "", 1]);
   });
 
   test("tells a person what it is about to do", async () => {
@@ -144,41 +144,42 @@ describe("bench", () => {
 
 describe("keys of bench", () => {
   const OTHERS = ["titan-bench/key-1", "titan-bench/mine", "user:1"];
-  function shared(): FakeClient {
-    const client = new FakeClient();
-    for (const key of OTHERS) client.set(key, "v");
+  async function shared(): Promise<TestClient> {
+    const client = testClient();
+    for (const key of OTHERS) await client.seed(key, "v");
     return client;
   }
 
   test("are removed afterwards, and no others", async () => {
-    const client = shared();
+    const client = await shared();
     await bench([...OPEN, "--mix", "put=1"], { client });
-    expect(keysOf(client)).toEqual(OTHERS);
-    expect(client.batches).toBe(1);
+    expect(await keysOf(client)).toEqual(OTHERS);
+    expect(client.methods.filter((method) => method === "batch")).toHaveLength(1);
   });
 
   test("stay with --keep, and when nothing was put", async () => {
-    const client = shared();
+    const client = await shared();
     const words = [...OPEN, "--keys", "2", "--value-size", "1KiB"];
     await bench([...words, "--mix", "put=1", "--keep"], { client });
     const kept = ["titan-bench/key-0000000000", "titan-bench/key-0000000001"];
-    expect(keysOf(client)).toEqual([...kept, ...OTHERS]);
-    expect(client.valueOf("titan-bench/key-0000000001")).toHaveLength(1_024);
+    expect(await keysOf(client)).toEqual([...kept, ...OTHERS]);
+    expect(await client.storedValue("titan-bench/key-0000000001")).toHaveLength(1_024);
     const { stdout } = await bench([...words, "--mix", "get=1"], { client });
     expect(stdout).not.toContain("found no value");
-    expect(keysOf(client)).toEqual([...kept, ...OTHERS]);
+    expect(await keysOf(client)).toEqual([...kept, ...OTHERS]);
   });
 
   test("begin with the bytes of --prefix, in the keyspace that was named", async () => {
-    const client = new FakeClient();
+    const client = testClient();
+    await client.other.admin.createKeyspace("jobs");
     const words = ["--prefix", "ff", "--hex", "--keys", "1", "--keep", "--keyspace", "jobs"];
     await bench([...OPEN, ...words, "--mix", "put=1"], { client });
     const key = Buffer.concat([Buffer.of(0xff), Buffer.from("key-0000000000")]);
-    expect(client.keyspaces.get("jobs")?.valueOf(key)).toBeDefined();
+    expect(await client.storedValue(key, "jobs")).toBeDefined();
   });
 
   test("stay where they are when Ctrl-C comes while they are removed", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const clock = new VirtualClock();
     client.batch = (_operations, options) =>
       new Promise((_resolve, reject) => {
@@ -196,7 +197,7 @@ describe("keys of bench", () => {
 
   test("that could not be removed are told of, with 1", async () => {
     const failing = async (json: readonly string[]) => {
-      const client = new FakeClient();
+      const client = testClient();
       client.batch = () => Promise.reject(new Error("refused"));
       return bench([...OPEN, "--mix", "put=1", ...json], { client });
     };
@@ -225,13 +226,13 @@ test.each([
   [["extra"], "too many arguments"],
 ])("bench %j is a usage error, and nothing is sent", async (words, message) => {
   const { code, stderr, client } = await titan(["bench", ...words]);
-  expect([code, client.calls]).toEqual([2, 0]);
+  expect([code, client.methods.length]).toEqual([2, 0]);
   expect(stderr).toContain(message);
   expect(stderr).toContain("Usage: titan bench [options]");
 });
 
 test("a prefix that leaves no room for a key is a usage error, and nothing is sent", async () => {
   const { code, stderr, client } = await titan(["bench", "--prefix", "k".repeat(65_535)]);
-  expect([code, client.calls]).toEqual([2, 0]);
+  expect([code, client.methods.length]).toEqual([2, 0]);
   expect(stderr).toContain("a key has at most 65535");
 });

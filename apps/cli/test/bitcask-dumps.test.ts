@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { VirtualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 const HOUR_MS = 3_600_000;
 
@@ -26,10 +26,10 @@ function at(wallMs: number): { clock: VirtualClock } {
 test("an export loads into a store, whose dump imports with the same bytes and expiry", async () => {
   const directory = mkdtempSync(join(tmpdir(), "titan-dumps-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const source = new FakeClient();
-  source.set("empty", "");
-  source.set("grüße", "\uFEFFtwo\r\nlines\0");
-  source.set(Buffer.from([255, 0]), Buffer.from([254, 10]), HOUR_MS);
+  const source = testClient();
+  await source.seed("empty", "");
+  await source.seed("grüße", "\uFEFFtwo\r\nlines\0");
+  await source.seed(Buffer.from([255, 0]), Buffer.from([254, 10]), HOUR_MS);
   const ports = at(Date.now());
   const exported = (await titan(["export"], { client: source, ports })).stdout;
 
@@ -45,7 +45,9 @@ test("lines of a dump that have expired are skipped and counted", async () => {
   const stdin = '{"key":"a","value":"","expiresAtMs":50}\n{"key":"b","value":"","expiresAtMs":51}';
   const { stdout, client } = await titan(["import"], { stdin, ports: at(50) });
   expect(stdout).toBe("OK: Imported 1 key; skipped 1 key that had expired\n");
-  expect([...client.stored.values()]).toMatchObject([{ key: Buffer.from("b"), ttlMs: 1 }]);
+  expect([...(await client.stored()).values()]).toMatchObject([
+    { key: Buffer.from("b"), ttlMs: 1 },
+  ]);
   const json = await titan(["import", "--json"], { stdin, ports: at(50) });
   expect(JSON.parse(json.stdout)).toMatchObject({ imported: 1, checked: 2, expired: 1 });
 });

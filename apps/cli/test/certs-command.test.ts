@@ -7,8 +7,8 @@ import * as x509 from "@peculiar/x509";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
 import { systemClock } from "../src/system/clock.js";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 const dir = mkdtempSync(join(tmpdir(), "titan-certs-"));
 const certs = (line: string) =>
@@ -104,7 +104,7 @@ test("flags override variables, for every client that a command opens", async ()
   const seen: unknown[] = [];
   const openClient = async ({ credentials }: ClientSettings) => {
     seen.push(credentials);
-    return new FakeClient();
+    return testClient();
   };
   const env = { TITAN_TOKEN: "secret", TITAN_TLS_CA_FILE: "a", TITAN_TLS_SERVER_NAME: "db" };
   const words = "status --server db1 --tls-ca-file b --token-file t".split(" ");

@@ -1,8 +1,8 @@
 /** Commands that look at a cluster and give it orders. */
 import type { ClusterStatus } from "@titan/client";
-import { describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
+import { describe, expect, test, vi } from "vitest";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 
 const node = (nodeId: string): ClusterStatus["nodes"][number] => ({
   nodeId,
@@ -54,8 +54,8 @@ const CLUSTER: ClusterStatus = {
   divergent: [],
 };
 
-function clientOf(cluster: ClusterStatus | undefined = CLUSTER): FakeClient {
-  const client = new FakeClient();
+function clientOf(cluster: ClusterStatus | undefined = CLUSTER): TestClient {
+  const client = testClient();
   client.cluster = cluster;
   return client;
 }
@@ -107,26 +107,29 @@ describe("looking", () => {
   });
 
   test("a node without a cluster says so", async () => {
-    const { code, stderr } = await titan(["members"], { client: new FakeClient() });
+    const { code, stderr } = await titan(["members"], { client: testClient() });
     expect(code).toBe(2);
     expect(stderr).toContain("belongs to no cluster yet");
   });
 });
 
 test("keyspaces are listed, with how long their values live", async () => {
-  const { stdout } = await titan(["keyspaces"], { client: clientOf() });
+  const client = clientOf();
+  await client.other.admin.createKeyspace("sessions", { defaultTtlMs: 60_000 });
+  const { stdout } = await titan(["keyspaces"], { client });
   expect(stdout).toBe(
     ["KEYSPACE  VALUES", "default   do not expire", "sessions  live 60000 ms", ""].join("\n"),
   );
-  const json = await titan(["keyspaces", "--json"], { client: clientOf() });
+  const json = await titan(["keyspaces", "--json"], { client });
   expect(JSON.parse(json.stdout)).toMatchObject({ keyspaces: [{ name: "default" }, {}] });
 });
 
 test("--keyspace has a command work in another one", async () => {
   const client = clientOf();
+  await client.other.admin.createKeyspace("jobs");
   await titan(["put", "k", "v", "--keyspace", "jobs"], { client });
-  expect(client.valueOf("k")).toBeUndefined();
-  expect(client.keyspaces.get("jobs")?.valueOf("k")?.toString()).toBe("v");
+  expect(await client.storedValue("k")).toBeUndefined();
+  expect((await client.storedValue("k", "jobs"))?.toString()).toBe("v");
   const { code, stderr } = await titan(["get", "k", "--keyspace", ""], { client });
   expect(code).toBe(2);
   expect(stderr).toContain("--keyspace takes the name");
@@ -155,23 +158,30 @@ describe("join", () => {
 
 describe("orders", () => {
   test.each([
-    [["leave", "n2"], "leave n2", "OK: n2 leaves; 5 replicas to move away first\n"],
-    [["leave", "n2", "--cancel"], "stay n2", "OK: n2 stays\n"],
-    [["transfer", "3", "n1"], "transfer 3 n1", "OK: n1 leads shard 3\n"],
-    [["balancer", "pause"], "pause", "OK: The balancer stands still\n"],
-    [["balancer", "resume"], "resume", "OK: The balancer goes on\n"],
-    [["keyspace", "create", "jobs"], "create jobs for ever", "OK: Made keyspace 'jobs'\n"],
-    [
-      ["keyspace", "create", "jobs", "--default-ttl", "1m"],
-      "create jobs 60000",
-      "OK: Made keyspace 'jobs'\n",
-    ],
-    [["keyspace", "drop", "jobs"], "drop jobs", "OK: Dropped keyspace 'jobs'\n"],
-  ])("%j is given", async (words, order, said) => {
+    [["leave", "n2"], "leave", ["n2"], "OK: n2 leaves; 5 replicas to move away first\n"],
+    [["leave", "n2", "--cancel"], "stay", ["n2"], "OK: n2 stays\n"],
+    [["transfer", "3", "n1"], "transferLeader", [3, "n1"], "OK: n1 leads shard 3\n"],
+    [["balancer", "pause"], "pauseBalancer", [], "OK: The balancer stands still\n"],
+    [["balancer", "resume"], "resumeBalancer", [], "OK: The balancer goes on\n"],
+  ] as const)("%j is sent to the cluster", async (words, method, args, said) => {
     const client = clientOf();
+    // The test server has no other nodes to move shards to.
+    const call = vi.spyOn(client.admin, method).mockResolvedValue({ replicas: 5 });
     const { code, stdout } = await titan(words, { client });
     expect([code, stdout]).toEqual([0, said]);
-    expect(client.orders).toEqual([order]);
+    expect(call).toHaveBeenCalledExactlyOnceWith(...args, expect.anything());
+  });
+
+  test.each([
+    [[], undefined],
+    [["--default-ttl", "1m"], 60_000],
+  ])("a keyspace is created with %j, and dropped", async (flags, defaultTtlMs) => {
+    const { code, stdout, client } = await titan(["keyspace", "create", "jobs", ...flags]);
+    expect([code, stdout]).toEqual([0, "OK: Made keyspace 'jobs'\n"]);
+    expect(await client.admin.listKeyspaces()).toContainEqual({ name: "jobs", defaultTtlMs });
+    const dropped = await titan(["keyspace", "drop", "jobs"], { client });
+    expect([dropped.code, dropped.stdout]).toEqual([0, "OK: Dropped keyspace 'jobs'\n"]);
+    expect(await client.admin.listKeyspaces()).toEqual([{ name: "default" }]);
   });
 
   test.each([
@@ -187,7 +197,7 @@ describe("orders", () => {
     const { code, stderr } = await titan(words, { client });
     expect(code).toBe(2);
     expect(stderr).toContain(why);
-    expect(client.orders).toEqual([]);
+    expect(client.methods).toEqual([]);
   });
 
   test("a refusal of the cluster is told", async () => {

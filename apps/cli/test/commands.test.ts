@@ -3,17 +3,17 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 
 const scratch = mkdtempSync(join(tmpdir(), "titan-cli-"));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
 
-function storeOf(entries: Readonly<Record<string, string>>): FakeClient {
-  const client = new FakeClient();
-  for (const [key, value] of Object.entries(entries)) client.set(key, value);
+async function storeOf(entries: Readonly<Record<string, string>>): Promise<TestClient> {
+  const client = testClient();
+  for (const [key, value] of Object.entries(entries)) await client.seed(key, value);
   return client;
 }
 
@@ -21,29 +21,29 @@ describe("put", () => {
   test("stores the value and says so", async () => {
     const { code, stdout, client } = await titan(["put", "greeting", "hello, world"]);
     expect({ code, stdout }).toEqual({ code: 0, stdout: "OK: Stored key 'greeting'\n" });
-    expect(client.valueOf("greeting")?.toString()).toBe("hello, world");
+    expect((await client.storedValue("greeting"))?.toString()).toBe("hello, world");
   });
 
   test("takes an empty value as a value", async () => {
     const { client } = await titan(["put", "k", ""]);
-    expect(client.valueOf("k")).toEqual(Buffer.of());
+    expect(await client.storedValue("k")).toEqual(Buffer.of());
   });
 
   test("reads - from standard input, byte for byte", async () => {
     const { client } = await titan(["put", "k", "-"], { stdin: ALL_BYTES });
-    expect(client.valueOf("k")).toEqual(ALL_BYTES);
+    expect(await client.storedValue("k")).toEqual(ALL_BYTES);
   });
 
   test("takes an empty standard input as an empty value", async () => {
     const { client } = await titan(["put", "k", "-"], { stdin: "" });
-    expect(client.valueOf("k")).toEqual(Buffer.of());
+    expect(await client.storedValue("k")).toEqual(Buffer.of());
   });
 
   test("reads --file byte for byte, whatever the encoding of arguments", async () => {
     const path = join(scratch, "value.bin");
     writeFileSync(path, ALL_BYTES);
     const { client } = await titan(["put", "--hex", "00ff", "--file", path]);
-    expect(client.valueOf(Buffer.of(0, 255))).toEqual(ALL_BYTES);
+    expect(await client.storedValue(Buffer.of(0, 255))).toEqual(ALL_BYTES);
   });
 
   test("names a file that cannot be read", async () => {
@@ -51,12 +51,12 @@ describe("put", () => {
     expect(code).toBe(2);
     expect(stderr).toContain("cannot read");
     expect(stderr).toContain("ENOENT");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 
   test("passes a time to live on in milliseconds", async () => {
     const { client } = await titan(["put", "k", "v", "--ttl", "1.5m"]);
-    expect(client.stored.get("6b")?.ttlMs).toBe(90_000);
+    expect((await client.stored()).get("6b")?.ttlMs).toBe(90_000);
   });
 
   test.each([
@@ -78,20 +78,20 @@ describe("put", () => {
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toContain(message);
     expect(stderr).toContain("Usage: titan put <key> <value> [options]");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 
   test("takes what begins with a dash after --, and negative numbers as they are", async () => {
     const { client } = await titan(["put", "--", "--key", "-x"]);
-    expect(client.valueOf("--key")?.toString()).toBe("-x");
+    expect((await client.storedValue("--key"))?.toString()).toBe("-x");
     const second = await titan(["put", "temperature", "-12.5"]);
-    expect(second.client.valueOf("temperature")?.toString()).toBe("-12.5");
+    expect((await second.client.storedValue("temperature"))?.toString()).toBe("-12.5");
   });
 });
 
-describe("get", () => {
-  const client = storeOf({ k: "hello", empty: "", multi: "a\nb\n" });
-  client.set("binary", ALL_BYTES);
+describe("get", async () => {
+  const client = await storeOf({ k: "hello", empty: "", multi: "a\nb\n" });
+  await client.seed("binary", ALL_BYTES);
 
   test("sends a pipe the bytes and nothing else", async () => {
     expect((await titan(["get", "k"], { client })).stdout).toBe("hello");
@@ -106,12 +106,12 @@ describe("get", () => {
   });
 
   test("never sends control characters to a terminal, unless --raw says so", async () => {
-    const evil = storeOf({ k: "\u001b]0;owned\u0007\u202e" });
+    const evil = await storeOf({ k: "\u001b]0;owned\u0007\u202e" });
     const shown = await titan(["get", "k"], { client: evil, isTerminal: true });
     expect(shown.stdout).toBe("\\x1b]0;owned\\x07\\xe2\\x80\\xae\n");
     expect(shown.stderr).toContain("--raw");
     const raw = await titan(["get", "k", "--raw"], { client: evil, isTerminal: true });
-    expect(raw.stdoutBytes).toEqual(evil.valueOf("k"));
+    expect(raw.stdoutBytes).toEqual(await evil.storedValue("k"));
   });
 
   test("ends with 3 for a key that is not there, and says which", async () => {
@@ -142,7 +142,7 @@ describe("get", () => {
 
 describe("delete", () => {
   test("removes a key, and ends with 3 when there is none", async () => {
-    const client = storeOf({ k: "v" });
+    const client = await storeOf({ k: "v" });
     const first = await titan(["delete", "k"], { client });
     expect([first.code, first.stdout]).toEqual([0, "OK: Deleted key 'k'\n"]);
     const second = await titan(["del", "k"], { client });
@@ -155,9 +155,9 @@ describe("delete", () => {
   });
 });
 
-describe("scan", () => {
-  const client = storeOf({ a: "1", b1: "2", b2: "3\t3", c: "\\" });
-  client.set(Buffer.of(0xff), "\n");
+describe("scan", async () => {
+  const client = await storeOf({ a: "1", b1: "2", b2: "3\t3", c: "\\" });
+  await client.seed(Buffer.of(0xff), "\n");
 
   test.each([
     [[], "a\t1\nb1\t2\nb2\t3\\t3\nc\t\\\\\n\\xff\t\\n\n"],
@@ -186,13 +186,14 @@ describe("scan", () => {
     const restored = await titan(["batch"], { stdin: backup.stdout });
     expect(restored.stdout).toBe("OK: Applied 5 operations\n");
     const again = await titan(["scan", "--json"], { client: restored.client });
-    expect(again.stdout).toBe(backup.stdout);
+    // All keys of a batch get the same revision.
+    expect(again.stdout).toBe(backup.stdout.replaceAll(/"revision":\d+/g, '"revision":1'));
   });
 });
 
 describe("batch", () => {
   test("applies all lines together", async () => {
-    const client = storeOf({ old: "x" });
+    const client = await storeOf({ old: "x" });
     const stdin = [
       '{"type":"put","key":"k","value":"v","ttlMs":60000}',
       "",
@@ -200,9 +201,9 @@ describe("batch", () => {
       '{"type":"delete","key":"old"}',
     ].join("\n");
     const { code, stdout } = await titan(["batch", "-"], { client, stdin });
-    expect([code, stdout, client.batches]).toEqual([0, "OK: Applied 3 operations\n", 1]);
-    expect([...client.stored.keys()]).toEqual(["6b", "ff"]);
-    expect(client.stored.get("6b")?.ttlMs).toBe(60_000);
+    expect([code, stdout, client.methods]).toEqual([0, "OK: Applied 3 operations\n", ["batch"]]);
+    expect([...(await client.stored()).keys()]).toEqual(["6b", "ff"]);
+    expect((await client.stored()).get("6b")?.ttlMs).toBe(60_000);
   });
 
   test.each([
@@ -223,14 +224,14 @@ describe("batch", () => {
     const good = '{"type":"put","key":"k","value":"v"}';
     const stdin = Buffer.from(`${good}\n${bad}\n`, "latin1");
     const { code, stderr, client } = await titan(["batch"], { stdin });
-    expect([code, client.batches]).toEqual([2, 0]);
+    expect([code, client.methods]).toEqual([2, []]);
     expect(stderr).toContain(message);
   });
 });
 
 describe("cas", () => {
   test("changes a key that is as expected, else says what it is and ends with 6", async () => {
-    const client = storeOf({ k: "old" });
+    const client = await storeOf({ k: "old" });
     const done = await titan(["cas", "k", "new", "--if-value", "old"], { client });
     expect([done.code, done.stdout]).toEqual([0, "OK: Changed key 'k'\n"]);
     const refused = await titan(["cas", "k", "newer", "--if-value", "old"], { client });
@@ -240,7 +241,7 @@ describe("cas", () => {
       "titan: Key 'k' has revision 2 and value 'new'; nothing was changed\n",
     ]);
     const removed = await titan(["cas", "k", "--remove", "--if-revision", "2"], { client });
-    expect([removed.code, client.stored.size]).toEqual([0, 0]);
+    expect([removed.code, (await client.stored()).size]).toEqual([0, 0]);
     const gone = await titan(["cas", "k", "v", "--if-present", "--json"], { client });
     expect([gone.code, gone.stdout]).toEqual([6, '{"applied":false,"key":"k","current":null}\n']);
   });
@@ -260,7 +261,7 @@ describe("cas", () => {
 
 describe("increment", () => {
   test("adds, by 1 when not said otherwise, and prints the counter", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     expect((await titan(["increment", "n"], { client })).stdout).toBe("1\n");
     expect((await titan(["incr", "n", "-5"], { client })).stdout).toBe("-4\n");
     const json = await titan(["increment", "n", "+10", "--json"], { client });
@@ -290,7 +291,7 @@ describe("status", () => {
   });
 
   test("asks every endpoint, and one that is down does not hide the others", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     client.failures.push({
       code: "CLIENT_UNAVAILABLE",
       outcome: "not-applied",

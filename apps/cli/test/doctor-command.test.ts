@@ -3,12 +3,12 @@ import { VirtualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
 import { answerOf, THREE, withNodes } from "./cluster-of-three.js";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 import { passTime } from "./time.js";
 
-function clientOf(cluster = THREE): FakeClient {
-  const client = new FakeClient();
+function clientOf(cluster = THREE): TestClient {
+  const client = testClient();
   client.nodeStatus = answerOf("n1", cluster).status;
   return client;
 }
@@ -49,9 +49,9 @@ test("an endpoint that does not answer is a problem, and does not hide what othe
 
 /** As real clients are: one for several endpoints takes no answer of nodes that are not all of one cluster. */
 function clientsOf(clusters: Readonly<Record<string, ClusterStatus | undefined>>) {
-  const opened: (ClientSettings & { readonly client: FakeClient })[] = [];
-  const openClient = async (settings: ClientSettings): Promise<FakeClient> => {
-    const client = new FakeClient();
+  const opened: (ClientSettings & { readonly client: TestClient })[] = [];
+  const openClient = async (settings: ClientSettings): Promise<TestClient> => {
+    const client = testClient();
     const [endpoint = "", ...others] = settings.endpoints;
     client.cluster = clusters[endpoint];
     if (others.length > 0) client.status = () => Promise.reject(new Error("not of one cluster"));
@@ -74,7 +74,7 @@ test("doctor and status hear nodes of another cluster, and of none yet", async (
   expect([status.code, status.stderr]).toEqual([0, ""]);
   expect(status.stdout.match(/^node .*$/gm)).toHaveLength(3);
   expect(new Set(opened.map(({ timeoutMs }) => timeoutMs))).toEqual(new Set([7_000]));
-  expect(opened.every(({ client }) => client.closed.length === 1)).toBe(true);
+  expect(opened.every(({ client }) => client.closeCount === 1)).toBe(true);
 });
 
 test("--json gives one object", async () => {
@@ -101,7 +101,7 @@ test("doctor takes no arguments", async () => {
   expect(stderr).toContain("Usage: titan doctor");
 });
 
-function waitFor(duration: string, client: FakeClient) {
+function waitFor(duration: string, client: TestClient) {
   const clock = new VirtualClock();
   return passTime(clock, titan(["doctor", "--wait", duration], { client, ports: { clock } }));
 }

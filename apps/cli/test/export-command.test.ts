@@ -13,10 +13,11 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ClientError } from "@titan/client";
 import { afterAll, describe, expect, test } from "vitest";
 import { formatEntryLine } from "../src/output/json.js";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 import { TickingClock } from "./ticking-clock.js";
 
 const scratch = mkdtempSync(join(tmpdir(), "titan-cli-export-"));
@@ -31,11 +32,11 @@ function folder(): string {
   return path;
 }
 
-function store(): FakeClient {
-  const client = new FakeClient();
-  client.set("user:1", "Ada");
-  client.set("user:2", "a\nb", 60_000);
-  client.set(Buffer.of(0xff, 0), Buffer.of(0, 0xfe));
+async function store(): Promise<TestClient> {
+  const client = testClient();
+  await client.seed("user:1", "Ada");
+  await client.seed("user:2", "a\nb", 60_000);
+  await client.seed(Buffer.of(0xff, 0), Buffer.of(0, 0xfe));
   return client;
 }
 
@@ -47,7 +48,7 @@ const LINES = [
 
 describe("export", () => {
   test("prints an object per entry to standard output, and nothing else", async () => {
-    const { code, stdout, stderr } = await titan(["export"], { client: store() });
+    const { code, stdout, stderr } = await titan(["export"], { client: await store() });
     expect({ code, stdout, stderr }).toEqual({ code: 0, stdout: LINES, stderr: "" });
   });
 
@@ -60,14 +61,14 @@ describe("export", () => {
     [["--start", "user:1", "--end", "user:2"], ["user:1"]],
     [["--hex", "ff"], [{ base64: "/wA=" }]],
   ])("%j are the keys that it gives", async (words, keys) => {
-    const { stdout } = await titan(["export", ...words], { client: store() });
+    const { stdout } = await titan(["export", ...words], { client: await store() });
     const lines = stdout.trimEnd().split("\n");
     expect(lines.map((line) => (JSON.parse(line) as { key: unknown }).key)).toEqual(keys);
   });
 
   test("writes the file of -o, and says how much is in it", async () => {
     const path = join(folder(), "out.ndjson");
-    const { code, stdout } = await titan(["export", "-o", path], { client: store() });
+    const { code, stdout } = await titan(["export", "-o", path], { client: await store() });
     const size = Buffer.byteLength(LINES);
     expect([code, stdout]).toEqual([0, `OK: Exported 3 keys, ${size} bytes, to ${path}\n`]);
     expect(readFileSync(path, "utf8")).toBe(LINES);
@@ -76,9 +77,9 @@ describe("export", () => {
   test("sums up with --json, beside the lines when those are on standard output", async () => {
     const path = join(folder(), "out.ndjson");
     const bytes = Buffer.byteLength(LINES);
-    const toFile = await titan(["export", "-o", path, "--json"], { client: store() });
+    const toFile = await titan(["export", "-o", path, "--json"], { client: await store() });
     expect(JSON.parse(toFile.stdout)).toEqual({ exported: 3, bytes, file: path });
-    const toPipe = await titan(["export", "--json"], { client: store() });
+    const toPipe = await titan(["export", "--json"], { client: await store() });
     expect(toPipe.stdout).toBe(LINES);
     expect(JSON.parse(toPipe.stderr)).toEqual({ exported: 3, bytes, file: null });
   });
@@ -86,17 +87,16 @@ describe("export", () => {
   test("leaves the file of before as it was when it fails, and nothing beside it", async () => {
     const path = join(folder(), "out.ndjson");
     writeFileSync(path, "before");
-    const client = store();
-    const scan = client.scan;
+    const client = await store();
+    const scan = client.scan.bind(client);
     Object.assign(client, {
       async *scan(options: Parameters<typeof scan>[0]) {
         yield* scan({ ...options, limit: 2 });
-        client.failures.push({
+        throw new ClientError({
           code: "CLIENT_UNAVAILABLE",
           outcome: "not-applied",
           message: "gone",
         });
-        yield* scan(options);
       },
     });
     const { code, stderr } = await titan(["export", "-o", path], { client });
@@ -110,7 +110,7 @@ describe("export", () => {
     const path = folder();
     writeFileSync(join(path, "real"), "before");
     symlinkSync(join(path, "real"), join(path, "link"));
-    await titan(["export", "-o", join(path, "link")], { client: store() });
+    await titan(["export", "-o", join(path, "link")], { client: await store() });
     expect(readFileSync(join(path, "real"), "utf8")).toBe(LINES);
     expect(readdirSync(path)).toEqual(["link", "real"]);
   });
@@ -121,20 +121,20 @@ describe("export", () => {
     chmodSync(join(path, "shared"), 0o640);
     const modes: number[] = [];
     for (const name of ["new", "shared"]) {
-      await titan(["export", "-o", join(path, name)], { client: store() });
+      await titan(["export", "-o", join(path, name)], { client: await store() });
       modes.push(statSync(join(path, name)).mode & 0o777);
     }
     expect(modes).toEqual([0o600, 0o640]);
   });
 
   test("writes to a device as it is", async () => {
-    const { code } = await titan(["export", "-o", "/dev/null"], { client: store() });
+    const { code } = await titan(["export", "-o", "/dev/null"], { client: await store() });
     expect(code).toBe(0);
     expect(readFileSync("/dev/null", "utf8")).toBe("");
   });
 
   test("a disk that is full is a failure with a message", async () => {
-    const { code, stderr } = await titan(["export", "-o", "/dev/full"], { client: store() });
+    const { code, stderr } = await titan(["export", "-o", "/dev/full"], { client: await store() });
     expect(code).toBe(1);
     expect(stderr).toContain("cannot write the output: ENOSPC");
     expect(stderr).toContain("/dev/full was not written");
@@ -145,15 +145,15 @@ describe("export", () => {
     [["-o", join(scratch, "none", "out")], "cannot write"],
     [["-o", scratch], "it is a folder"],
   ])("%j is a usage error, and writes no file", async (words, message) => {
-    const { code, stderr, stdout } = await titan(["export", ...words], { client: store() });
+    const { code, stderr, stdout } = await titan(["export", ...words], { client: await store() });
     expect([code, stdout]).toEqual([2, ""]);
     expect(stderr).toContain(message);
     expect(existsSync(join(scratch, "none"))).toBe(false);
   });
 
   test("Ctrl-C says how far it came", async () => {
-    const client = store();
-    const scan = client.scan;
+    const client = await store();
+    const scan = client.scan.bind(client);
     let press = (): void => {};
     Object.assign(client, {
       async *scan(options: Parameters<typeof scan>[0]) {
@@ -174,7 +174,11 @@ describe("export", () => {
   });
 
   test("counts on a terminal while the lines go elsewhere, and takes the count away", async () => {
-    const stage = { client: store(), isErrorTerminal: true, ports: { clock: new TickingClock() } };
+    const stage = {
+      client: await store(),
+      isErrorTerminal: true,
+      ports: { clock: new TickingClock() },
+    };
     const { stderr } = await titan(["export"], stage);
     const count = (text: string): string => `\r\u001b[K${text}`;
     expect(stderr).toBe(
@@ -194,7 +198,11 @@ describe("export", () => {
     ["the terminal is dumb", { isErrorTerminal: true, env: { TERM: "dumb" } }, []],
   ])("counts nothing where %s", async (_where, stage, words) => {
     const ports = { clock: new TickingClock() };
-    const { stderr } = await titan(["export", ...words], { ...stage, client: store(), ports });
+    const { stderr } = await titan(["export", ...words], {
+      ...stage,
+      client: await store(),
+      ports,
+    });
     expect(stderr).not.toContain("\r");
   });
 });

@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { describe, expect, test } from "vitest";
-import { type ClientErrorInit, FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type ClientErrorInit, type TestClient, testClient } from "./test-client.js";
 
 const DOWN: ClientErrorInit = {
   code: "CLIENT_UNAVAILABLE",
@@ -9,8 +9,8 @@ const DOWN: ClientErrorInit = {
   message: "cannot connect to 127.0.0.1:7420 (connect ECONNREFUSED 127.0.0.1:7420)",
 };
 
-function failing(...failures: ClientErrorInit[]): FakeClient {
-  const client = new FakeClient();
+function failing(...failures: ClientErrorInit[]): TestClient {
+  const client = testClient();
   client.failures.push(...failures);
   return client;
 }
@@ -74,7 +74,7 @@ describe("failed calls", () => {
 
   test("the connection is closed, whatever happened", async () => {
     const { client } = await titan(["get", "k"], { client: failing(DOWN) });
-    expect(client.closed).toHaveLength(1);
+    expect(client.closeCount).toBe(1);
   });
 });
 
@@ -175,15 +175,18 @@ describe("output that cannot be written", () => {
     });
   }
 
-  function manyKeys(): FakeClient {
-    const client = new FakeClient();
-    for (let index = 0; index < 10_000; index++) client.set(`key-${index}`, "x".repeat(100));
+  async function manyKeys(): Promise<TestClient> {
+    const client = testClient();
+    const value = Buffer.alloc(100, "x");
+    await client.other.batch(
+      Array.from({ length: 10_000 }, (_, index) => ({ type: "put", key: `key-${index}`, value })),
+    );
     return client;
   }
 
   test("a reader that went away ends the scan early, quietly and with 0", async () => {
     let given = 0;
-    const client = manyKeys();
+    const client = await manyKeys();
     const scan = client.scan.bind(client) as unknown as () => AsyncGenerator;
     const counted = Object.assign(client, {
       async *scan() {
@@ -192,7 +195,7 @@ describe("output that cannot be written", () => {
           yield entry;
         }
       },
-    }) as unknown as FakeClient;
+    }) as unknown as TestClient;
     const { code, stderr } = await titan(["scan"], {
       client: counted,
       ports: { stdout: broken("EPIPE") },
@@ -202,16 +205,16 @@ describe("output that cannot be written", () => {
   });
 
   test("a reader that went away ends a scan that waits for its server", async () => {
-    const client = new FakeClient();
-    client.set("k", "v");
-    const scan = client.scan;
+    const client = testClient();
+    await client.seed("k", "v");
+    const scan = client.scan.bind(client);
     const stalling = Object.assign(client, {
       async *scan(options: Parameters<typeof scan>[0]) {
         yield* scan(options);
-        client.gate = new Promise(() => {});
+        client.server.delay(1_000);
         yield* scan(options);
       },
-    }) as unknown as FakeClient;
+    }) as unknown as TestClient;
     const ports = { stdout: broken("EPIPE") };
     const { code, stderr } = await titan(["scan"], { client: stalling, ports });
     expect([code, stderr]).toEqual([0, ""]);
@@ -219,7 +222,7 @@ describe("output that cannot be written", () => {
 
   test("a full disk is a failure with a message", async () => {
     const ports = { stdout: broken("ENOSPC") };
-    const { code, stderr } = await titan(["scan"], { client: manyKeys(), ports });
+    const { code, stderr } = await titan(["scan"], { client: await manyKeys(), ports });
     expect(code).toBe(1);
     expect(stderr).toContain("cannot write the output: ENOSPC");
   });

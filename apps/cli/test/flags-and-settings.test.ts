@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
-function run(line: string, env: Record<string, string> = {}) {
-  const client = new FakeClient();
-  client.set("a", "1");
-  client.set(Uint8Array.of(255), "1");
+async function run(line: string, env: Record<string, string> = {}) {
+  const client = testClient();
+  await client.other.admin.createKeyspace("x");
+  await client.seed("a", "1");
+  await client.seed(Uint8Array.of(255), "1");
   return titan(line.split(" "), { client, env });
 }
 

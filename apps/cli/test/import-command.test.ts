@@ -6,8 +6,8 @@ import { PassThrough, Readable } from "node:stream";
 import type { PutOptions } from "@titan/client";
 import { ClientError } from "@titan/client";
 import { afterAll, describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 import { TickingClock } from "./ticking-clock.js";
 
 const scratch = mkdtempSync(join(tmpdir(), "titan-cli-import-"));
@@ -21,35 +21,38 @@ function linesOf(count: number): string {
   );
 }
 
-/** Puts wait until they are let go, and fail as their value says. */
-class HeldClient extends FakeClient {
-  most = 0;
-  readonly done: string[] = [];
-  readonly #held: (() => void)[] = [];
-
-  override async put(key: Uint8Array, value: Uint8Array, options: PutOptions = {}) {
-    await new Promise<void>((resolve, reject) => {
-      this.#held.push(resolve);
-      this.most = Math.max(this.most, this.#held.length);
-      options.signal?.addEventListener("abort", () => reject(failure("unknown")));
-    });
-    const text = Buffer.from(value).toString();
-    this.done.push(`${Buffer.from(key).toString()}=${text}`);
-    if (text === "refused") throw failure("not-applied");
-    if (text === "lost") throw failure("unknown");
-    return super.put(key, value, options);
-  }
-
-  /** Lets go what is held, the last first, until `ended`. */
-  async serve<Result>(ended: Promise<Result>): Promise<Result> {
-    const end = new AbortController();
-    void ended.then(() => end.abort());
-    while (!end.signal.aborted) {
-      for (const release of this.#held.splice(0).reverse()) release();
-      await turn();
-    }
-    return ended;
-  }
+/** Puts wait until they are released, and fail according to their value. */
+function heldClient() {
+  const held: (() => void)[] = [];
+  const base = testClient();
+  const put = base.put.bind(base);
+  const client = Object.assign(base, {
+    most: 0,
+    done: [] as string[],
+    async put(key: Uint8Array, value: Uint8Array, options: PutOptions = {}) {
+      await new Promise<void>((resolve, reject) => {
+        held.push(resolve);
+        client.most = Math.max(client.most, held.length);
+        options.signal?.addEventListener("abort", () => reject(failure("unknown")));
+      });
+      const text = Buffer.from(value).toString();
+      client.done.push(`${Buffer.from(key).toString()}=${text}`);
+      if (text === "refused") throw failure("not-applied");
+      if (text === "lost") throw failure("unknown");
+      return put(key, value, options);
+    },
+    /** Releases held puts, the last first, until `ended`. */
+    async serve<Result>(ended: Promise<Result>): Promise<Result> {
+      const end = new AbortController();
+      void ended.then(() => end.abort());
+      while (!end.signal.aborted) {
+        for (const release of held.splice(0).reverse()) release();
+        await turn();
+      }
+      return ended;
+    },
+  });
+  return client;
 }
 
 function failure(outcome: "not-applied" | "unknown"): ClientError {
@@ -64,20 +67,25 @@ function failure(outcome: "not-applied" | "unknown"): ClientError {
 
 describe("import", () => {
   test("stores what export wrote, byte for byte, with the time left to live", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const all = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
     const odd = ["\ufeffbom", "\ufffd", "\u2028\u2029", '\0\n\r\t"\\', "é😀", "{}", " "];
-    for (const text of odd) client.set(`k${text}`, text, 60_000);
-    for (const byte of all) client.set(Buffer.of(byte), Buffer.of(byte));
-    client.set("empty", "");
-    client.set(all, all);
+    for (const text of odd) await client.seed(`k${text}`, text, 60_000);
+    for (const byte of all) await client.seed(Buffer.of(byte), Buffer.of(byte));
+    await client.seed("empty", "");
+    await client.seed(all, all);
     const path = join(scratch, "all.ndjson");
     await titan(["export", "-o", path], { client });
     const restored = await titan(["import", path]);
     expect(restored).toMatchObject({ code: 0, stdout: "OK: Imported 265 keys\n" });
-    const of = ({ stored }: FakeClient) =>
-      new Map([...stored].map(([name, { value, ttlMs }]) => [name, [Buffer.from(value), ttlMs]]));
-    expect(of(restored.client)).toEqual(of(client));
+    const of = async (source: TestClient) =>
+      new Map(
+        [...(await source.stored())].map(([name, { value, ttlMs }]) => [
+          name,
+          [Buffer.from(value), ttlMs],
+        ]),
+      );
+    expect(await of(restored.client)).toEqual(await of(client));
   });
 
   test("takes lines of scan --json, other encodings, empty lines and standard input", async () => {
@@ -89,16 +97,18 @@ describe("import", () => {
     for (const words of [["import"], ["import", "-"]]) {
       const { code, stdout, client } = await titan(words, { stdin });
       expect([code, stdout]).toEqual([0, "OK: Imported 2 keys\n"]);
-      expect([...client.stored.keys()]).toEqual(["61", "ff"]);
-      expect(client.stored.get("ff")?.ttlMs).toBe(5);
+      expect([...(await client.stored()).keys()]).toEqual(["61", "ff"]);
+      expect((await client.stored()).get("ff")?.ttlMs).toBe(5);
     }
   });
 
   test("goes into the keyspace that is named, and sums up with --json", async () => {
     const stdin = linesOf(3);
     const words = ["import", "--keyspace", "copy", "--json"];
-    const { client, stdout } = await titan(words, { stdin });
-    expect(client.keyspaces.get("copy")?.stored.size).toBe(3);
+    const client = testClient();
+    await client.other.admin.createKeyspace("copy");
+    const { stdout } = await titan(words, { client, stdin });
+    expect((await client.stored("copy")).size).toBe(3);
     expect(JSON.parse(stdout)).toEqual({
       imported: 3,
       checked: 3,
@@ -108,22 +118,22 @@ describe("import", () => {
   });
 
   test("has many puts under way at once, but never more than 512", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     const { code } = await client.serve(titan(["import"], { client, stdin: linesOf(2_000) }));
-    expect([code, client.stored.size, client.most]).toEqual([0, 2_000, 512]);
+    expect([code, (await client.stored()).size, client.most]).toEqual([0, 2_000, 512]);
   });
 
   test("has at most 8 MiB of values under way, and a larger one by itself", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     const line = (key: string, mib: number): string =>
       `${JSON.stringify({ key, value: "x".repeat(mib * 1024 * 1024) })}\n`;
     const stdin = line("a", 3) + line("b", 3) + line("c", 3) + line("d", 9) + line("e", 1);
     const { code } = await client.serve(titan(["import"], { client, stdin }));
-    expect([code, client.stored.size, client.most]).toEqual([0, 5, 2]);
+    expect([code, (await client.stored()).size, client.most]).toEqual([0, 5, 2]);
   });
 
   test("reads no further ahead than its puts get", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     let given = 0;
     function* source(): Generator<Buffer> {
       for (; given < 100_000; given++) yield Buffer.from(linesOf(1));
@@ -137,11 +147,11 @@ describe("import", () => {
   });
 
   test("of two lines with one key the later one stays", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     const stdin = ["1", "2", "3"].map((value) => `{"key":"k","value":"${value}"}\n`).join("");
     await client.serve(titan(["import"], { client, stdin: linesOf(10) + stdin + linesOf(10) }));
     expect(client.done.filter((put) => put.startsWith("k="))).toEqual(["k=1", "k=2", "k=3"]);
-    expect(client.valueOf("k")?.toString()).toBe("3");
+    expect((await client.storedValue("k"))?.toString()).toBe("3");
   });
 });
 
@@ -149,7 +159,7 @@ describe("import --dry-run", () => {
   test("checks the lines and stores nothing", async () => {
     const { code, stdout, client } = await titan(["import", "--dry-run"], { stdin: linesOf(3) });
     expect([code, stdout]).toEqual([0, "OK: Checked 3 keys; nothing was written\n"]);
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
     const json = await titan(["import", "--dry-run", "--json"], { stdin: linesOf(3) });
     expect(JSON.parse(json.stdout)).toMatchObject({ imported: 0, checked: 3, dryRun: true });
   });
@@ -157,7 +167,7 @@ describe("import --dry-run", () => {
   test("names a line that is wrong, also far behind", async () => {
     const stdin = `${linesOf(5_000)}{"key":"k"}\n`;
     const { code, stderr, client } = await titan(["import", "--dry-run"], { stdin });
-    expect([code, client.stored.size]).toEqual([2, 0]);
+    expect([code, (await client.stored()).size]).toEqual([2, 0]);
     expect(stderr).toContain('line 5001: "value" is missing');
   });
 });
@@ -176,7 +186,7 @@ describe("an import that fails", () => {
   ])("at %s names the line and sends nothing of it", async (bad, message) => {
     const stdin = Buffer.from(`${bad}\n${linesOf(1)}`, "latin1");
     const { code, stderr, client } = await titan(["import"], { stdin });
-    expect([code, client.stored.size]).toEqual([2, 0]);
+    expect([code, (await client.stored()).size]).toEqual([2, 0]);
     expect(stderr).toContain(message);
     expect(stderr).toContain("Usage: titan import [file] [options]");
   });
@@ -184,14 +194,14 @@ describe("an import that fails", () => {
   test("at a wrong line says what was written before it, with 2", async () => {
     const stdin = `${linesOf(3)}oops\n${linesOf(1)}`;
     const { code, stderr, client } = await titan(["import"], { stdin });
-    expect([code, client.stored.size]).toEqual([2, 3]);
+    expect([code, (await client.stored()).size]).toEqual([2, 3]);
     expect(stderr).toContain("line 4: not JSON");
     expect(stderr).toContain("; 3 keys were written; those up to line 3 are among them\n");
     expect(stderr).toContain("The import can be repeated");
   });
 
   test("because the server refuses a value names the line, with 1", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     const stdin = `${linesOf(2)}{"key":"big","value":"refused"}\n${linesOf(2)}`;
     const { code, stderr } = await client.serve(titan(["import"], { client, stdin }));
     expect(code).toBe(1);
@@ -202,7 +212,7 @@ describe("an import that fails", () => {
   });
 
   test("without knowing what happened says of how many that is so, with 5", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     const lost = '{"key":"x","value":"lost"}\n{"key":"y","value":"lost"}\n';
     const stdin = linesOf(1) + lost + linesOf(4).slice(linesOf(1).length);
     const words = ["import", "--json"];
@@ -223,13 +233,13 @@ describe("an import that fails", () => {
   });
 
   test("because nobody answers ends with 4, and sends no more", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const down = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" } as const;
     client.failures.push(...Array.from({ length: 600 }, () => down));
     const { code, stderr } = await titan(["import"], { client, stdin: linesOf(5_000) });
     expect(code).toBe(4);
     expect(stderr).toContain("down (127.0.0.1:7420); nothing was written\n");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 
   test("because the file cannot be read says so", async () => {
@@ -241,7 +251,7 @@ describe("an import that fails", () => {
 
 describe("an import that is watched", () => {
   test("Ctrl-C says how far it came", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     let press = (): void => {};
     const onInterrupt = (listener: () => void) => {
       press = listener;
@@ -250,7 +260,7 @@ describe("an import that is watched", () => {
     const stdin = new PassThrough();
     const ended = titan(["import"], { client, ports: { onInterrupt, stdin } });
     stdin.write(linesOf(3));
-    while (client.stored.size < 3) await turn();
+    while ((await client.stored()).size < 3) await turn();
     press();
     const { code, stderr } = await ended;
     expect(code).toBe(130);
@@ -260,7 +270,7 @@ describe("an import that is watched", () => {
   });
 
   test("Ctrl-C counts puts that were under way as unknown", async () => {
-    const client = new HeldClient();
+    const client = heldClient();
     let press = (): void => {};
     const onInterrupt = (listener: () => void) => {
       press = listener;

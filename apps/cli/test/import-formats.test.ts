@@ -6,14 +6,16 @@ import { EntryReader, InputError } from "@titan/platform/import";
 import { SeededRandom, seedFrom, VirtualClock } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
 import { tableEntries } from "../src/input/table.js";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
 
 const seed = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 100);
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-const contents = ({ stored }: FakeClient): string =>
-  [...stored.values()].map(({ key, value }) => `${text(key)}=${text(value)}`).join(" ");
+const contents = async (client: TestClient): Promise<string> =>
+  [...(await client.stored()).values()]
+    .map(({ key, value }) => `${text(key)}=${text(value)}`)
+    .join(" ");
 const run = (flags: string, stdin: string) => titan(`import ${flags}`.trim().split(" "), { stdin });
 
 test.each([
@@ -22,7 +24,7 @@ test.each([
   ['"Prices, May\n\nkey\tvalue\na\t{"n":1,"m":""}', "", 'a={"n":1,"m":""}', /line 1: skipped/],
   ['key, value\na, "b, c"', "", "a=b, c", /padded/],
   ["key,value,note\na,1,x\nkey,value,note", "", "a=1", /"note".*line 3: skipped/s],
-  ["key,value,ttlMs\na,1,6E+04\nTotal,1", "", "a=1 Total=1", /rounded.*line 3: .*total/s],
+  ["key,value,ttlMs\na,1,6E+04\nTotal,1", "", "Total=1 a=1", /rounded.*line 3: .*total/s],
   ["{t}a;1", "--columns key,value", "{t}a=1", /^$/],
   ["id,zip\n1,01", "--key-column id --whole-record", '1={"id":"1","zip":"01"}', /^$/],
   ['id:v:x\n1:"a":', "--key-column id --value-column v --delimiter : --no-quotes", '1="a"', /^$/],
@@ -30,7 +32,7 @@ test.each([
 ])("%j is imported with '%s'", async (stdin, flags, expected, warning) => {
   const { code, client, stderr } = await run(flags, stdin);
   expect(stderr).toMatch(warning);
-  expect([code, contents(client)]).toEqual([0, expected]);
+  expect([code, await contents(client)]).toEqual([0, expected]);
 });
 
 test.each([
@@ -60,7 +62,7 @@ test.each<[("batch" | "txn")[], string]>([
   [[], "PUT a é"],
 ])("%j reads gzip and UTF-16, and refuses invalid text", async (words, file) => {
   const stdin = gzipSync(Buffer.from(`\uFEFF${file}\r\n`, "utf16le"));
-  const client = new FakeClient();
+  const client = testClient();
   const call = vi.spyOn(client, words[0] ?? "put");
   expect((await titan(words, { stdin, client })).code).toBe(0);
   expect(JSON.stringify(call.mock.calls)).toContain(JSON.stringify(Buffer.from("é")));
@@ -71,13 +73,13 @@ test.each<[("batch" | "txn")[], string]>([
 test.each(["import", "batch"])(
   "%s does not revive a key that expired after its export",
   async (command) => {
-    const client = new FakeClient();
-    client.set("a", "1", 1_000);
-    client.set("b", "2", 5_000);
+    const client = testClient();
+    await client.seed("a", "1", 1_000);
+    await client.seed("b", "2", 5_000);
     const ports = { clock: new VirtualClock() };
     const { stdout: stdin } = await titan(["export"], { client, ports });
     ports.clock.stall(1_000);
-    const { stored } = (await titan([command], { stdin, ports })).client;
+    const stored = await (await titan([command], { stdin, ports })).client.stored();
     expect([...stored.values()].map(({ key, ttlMs }) => [text(key), ttlMs])).toEqual([
       ["b", 4_000],
     ]);
@@ -90,7 +92,7 @@ test.each(["import", "batch"])(
 test("a slow scan or output does not extend expiry times", async () => {
   const clock = new VirtualClock();
   const expiresAtMs = clock.wallMs() + 60_000;
-  const client = Object.assign(new FakeClient(), {
+  const client = Object.assign(testClient(), {
     async *scan({ start = Buffer.of() }) {
       const ttlMs = expiresAtMs - clock.wallMs();
       for (const key of ["a", "b", "c"].filter((one) => one >= text(start))) {
@@ -106,10 +108,10 @@ test("a slow scan or output does not extend expiry times", async () => {
 });
 
 test.each(["--hex", "--base64"])("export and import agree with %s on both", async (flag) => {
-  const client = new FakeClient();
-  client.set("cafe", "1234");
+  const client = testClient();
+  await client.seed("cafe", "1234");
   const { stdout } = await titan(["export", flag], { client });
-  expect(contents((await run(flag, stdout)).client)).toBe("cafe=1234");
+  expect(await contents((await run(flag, stdout)).client)).toBe("cafe=1234");
 });
 
 async function readTable(bytes: Buffer, size: number): Promise<string[][] | string> {

@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { BINARY, environment } from "./process.js";
 import { type Stage, titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 /** Runs `titan ...words` with a Ctrl-C that `press` brings about. */
 function interruptible(words: readonly string[], stage: Stage) {
@@ -20,7 +20,7 @@ function interruptible(words: readonly string[], stage: Stage) {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test("Ctrl-C ends a call that is under way with 130", async () => {
-  const client = new FakeClient();
+  const client = testClient();
   client.gate = new Promise(() => {});
   const { ended, press } = interruptible(["get", "k"], { client });
   await turn();
@@ -34,7 +34,7 @@ test("Ctrl-C ends the wait for standard input, of a value and of a script", asyn
     await turn();
     press();
     const { code, stderr, client } = await ended;
-    expect([words, code, client.stored.size]).toEqual([words, 130, 0]);
+    expect([words, code, (await client.stored()).size]).toEqual([words, 130, 0]);
     expect(stderr).toContain("interrupted");
   }
 });

@@ -1,9 +1,10 @@
+import { ClientError, type Lock } from "@titan/client";
 import { VirtualClock } from "@titan/platform/testing";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { GRACE_MS } from "../src/commands/lock.js";
 import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -45,30 +46,37 @@ class FakeSystem {
 /** Begins `titan lock ...words`, with a command that is under way. */
 async function locking(words: readonly string[]) {
   const system = new FakeSystem();
-  const client = new FakeClient();
+  const client = testClient();
+  const tryLock = vi.spyOn(client, "tryLock");
   const ended = titan(["lock", ...words], { client, ports: system.ports });
   await system.untilStarted();
-  const lock = client.locks[0]!;
-  return { system, client, lock, ended };
+  const lock = (await tryLock.mock.results[0]?.value) as Lock;
+  const release = vi.spyOn(lock, "release");
+  /** The holder notices at its next renewal. */
+  const lose = async () => {
+    await client.other.delete("k");
+    await client.server.advance(5_000);
+  };
+  return { system, client, lock, release, lose, ended };
 }
 
 describe("lock", () => {
   test("runs the command while it holds the lock, and tells it key and token", async () => {
     const words = ["jobs/a", "--ttl", "30s", "--", "make", "-k", "--json", "--"];
-    const { system, lock, ended } = await locking(words);
+    const { system, client, lock, release, ended } = await locking(words);
     const env = { TITAN_LOCK_KEY: "jobs/a", TITAN_LOCK_TOKEN: String(lock.token) };
     expect(system.started).toEqual([{ command: "make", args: ["-k", "--json", "--"], env }]);
-    expect(lock).toMatchObject({ asked: { ttlMs: 30_000 }, releases: 0 });
-    expect(Buffer.from(lock.key, "hex").toString()).toBe("jobs/a");
+    expect(await client.other.getEntry("jobs/a")).toMatchObject({ ttlMs: 30_000 });
+    expect(release).not.toHaveBeenCalled();
     system.end({ code: 0 });
     expect(await ended).toMatchObject({ code: 0, stdout: "", stderr: "" });
-    expect(lock.releases).toBe(1);
+    expect(release).toHaveBeenCalledOnce();
   });
 
   test("gives the key as it was written, whatever bytes it stands for", async () => {
-    const { system, lock, ended } = await locking(["--hex", "00ff", "--", "true"]);
+    const { system, client, ended } = await locking(["--hex", "00ff", "--", "true"]);
     expect(system.started[0]?.env["TITAN_LOCK_KEY"]).toBe("00ff");
-    expect(lock.key).toBe("00ff");
+    expect([...(await client.stored()).keys()]).toEqual(["00ff"]);
     system.end({ code: 0 });
     await ended;
   });
@@ -80,10 +88,10 @@ describe("lock", () => {
     [{ signal: "SIGKILL" }, 137],
     [{ signal: "SIGTERM" }, 143],
   ])("ends as a command that ended with %j: %i", async (end, code) => {
-    const { system, lock, ended } = await locking(["k", "--", "cmd"]);
+    const { system, release, ended } = await locking(["k", "--", "cmd"]);
     system.end(end);
     expect(await ended).toMatchObject({ code, stdout: "", stderr: "" });
-    expect(lock.releases).toBe(1);
+    expect(release).toHaveBeenCalledOnce();
   });
 
   test("passes signals on, and ends when the command does", async () => {
@@ -98,13 +106,13 @@ describe("lock", () => {
   });
 
   test("says when the lock could not be freed, and ends as the command did", async () => {
-    const { system, lock, ended } = await locking(["k", "--", "cmd"]);
+    const { system, release, ended } = await locking(["k", "--", "cmd"]);
     const failure = {
       code: "CLIENT_UNAVAILABLE",
       outcome: "not-applied",
       message: "gone",
     } as const;
-    lock.failure = failure;
+    release.mockRejectedValue(new ClientError(failure));
     system.end({ code: 5 });
     expect(await ended).toMatchObject({
       code: 5,
@@ -117,22 +125,22 @@ describe("lock", () => {
 
 describe("a lock that is lost", () => {
   test("ends the command, and the code is 122", async () => {
-    const { system, lock, ended } = await locking(["k", "--", "cmd"]);
-    lock.lose();
+    const { system, lose, ended } = await locking(["k", "--", "cmd"]);
+    await lose();
     expect(system.kills).toEqual(["SIGTERM"]);
     system.end({ code: 0 });
     const { code, stdout, stderr } = await ended;
     expect([code, stdout]).toEqual([122, ""]);
     expect(stderr).toContain(
-      "the lock is lost: its key was deleted or overwritten; the command was ended",
+      "the lock is no longer held: its key was deleted or overwritten; the command was ended",
     );
     expect(stderr).toContain("TITAN_LOCK_TOKEN");
     expect(system.clock.nextInMs).toBeUndefined();
   });
 
   test("kills a command that does not end in time", async () => {
-    const { system, lock, ended } = await locking(["k", "--json", "--", "cmd"]);
-    lock.lose();
+    const { system, lose, ended } = await locking(["k", "--json", "--", "cmd"]);
+    await lose();
     system.clock.advance(GRACE_MS - 1);
     expect(system.kills).toEqual(["SIGTERM"]);
     system.clock.advance(1);
@@ -147,23 +155,27 @@ describe("a lock that is lost", () => {
 });
 
 describe("a lock that somebody else holds", () => {
-  function held() {
+  async function held() {
     const system = new FakeSystem();
-    const client = new FakeClient();
-    let free = (): void => {};
-    client.freed = new Promise((resolve) => (free = resolve));
-    return { system, client, free: () => free() };
+    const client = testClient();
+    const holder = await client.other.lock("k");
+    return { system, client, free: () => holder.release() };
   }
 
   test("is waited for, which a terminal shows until it is free", async () => {
-    const { system, client, free } = held();
+    const { system, client, free } = await held();
+    const lock = vi.spyOn(client, "lock");
     const words = ["lock", "k", "--wait", "10m", "--timeout", "2s", "--", "cmd"];
     const ended = titan(words, { client, ports: system.ports, isErrorTerminal: true });
     for (let turns = 0; turns < 5; turns++) await turn();
     expect(system.started).toEqual([]);
-    free();
+    await free();
     await system.untilStarted();
-    expect(client.locks[0]?.asked).toEqual({ timeoutMs: 600_000, ttlMs: 10_000 });
+    expect(lock.mock.calls[0]?.[1]).toEqual({
+      signal: expect.any(AbortSignal),
+      timeoutMs: 600_000,
+      ttlMs: 10_000,
+    });
     system.end({ code: 0 });
     expect(await ended).toMatchObject({
       code: 0,
@@ -173,7 +185,7 @@ describe("a lock that somebody else holds", () => {
   });
 
   test("is not waited for with --no-wait: 121, and nothing is run", async () => {
-    const { system, client } = held();
+    const { system, client } = await held();
     const words = ["lock", "k", "--no-wait", "--", "cmd"];
     const { code, stdout, stderr } = await titan(words, { client, ports: system.ports });
     expect([code, stdout]).toEqual([121, ""]);
@@ -182,18 +194,9 @@ describe("a lock that somebody else holds", () => {
   });
 
   test("is given up after --wait: 121, as LOCK_NOT_FREE", async () => {
-    const { system, client } = held();
-    Object.assign(client, {
-      tryLock: async () => {
-        const timeout = {
-          code: "CLIENT_TIMEOUT",
-          outcome: "unknown",
-          message: "not free",
-        } as const;
-        client.failures.push(timeout);
-        return undefined;
-      },
-    });
+    const { system, client } = await held();
+    const timeout = { code: "CLIENT_TIMEOUT", outcome: "unknown", message: "not free" } as const;
+    vi.spyOn(client, "lock").mockRejectedValue(new ClientError(timeout));
     const words = ["lock", "k", "--wait", "90s", "--json", "--", "cmd"];
     const { code, stderr } = await titan(words, { client, ports: system.ports });
     expect(code).toBe(121);
@@ -210,7 +213,7 @@ describe("a lock that somebody else holds", () => {
   });
 
   test("is not waited for any more after Ctrl-C: 130", async () => {
-    const { system, client } = held();
+    const { system, client } = await held();
     const ended = titan(["lock", "k", "--", "cmd"], { client, ports: system.ports });
     for (let turns = 0; turns < 5; turns++) await turn();
     system.press();
@@ -222,7 +225,7 @@ describe("a lock that somebody else holds", () => {
 describe("lock does not run the command", () => {
   test("when no server answers: 4", async () => {
     const system = new FakeSystem();
-    const client = new FakeClient();
+    const client = testClient();
     client.failures.push({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" });
     const { code } = await titan(["lock", "k", "--", "cmd"], { client, ports: system.ports });
     expect([code, system.started]).toEqual([4, []]);
@@ -230,9 +233,11 @@ describe("lock does not run the command", () => {
 
   test("when a server is silent: 4, which is something else than a lock that is held", async () => {
     const system = new FakeSystem();
-    const client = new FakeClient();
+    const client = testClient();
     const message = "the lock was not free within 5000 ms";
-    client.failures.push({ code: "CLIENT_TIMEOUT", outcome: "unknown", message });
+    vi.spyOn(client, "tryLock").mockRejectedValue(
+      new ClientError({ code: "CLIENT_TIMEOUT", outcome: "unknown", message }),
+    );
     const words = ["lock", "k", "--ttl", "30s", "--", "cmd"];
     const { code, stderr } = await titan(words, { client, ports: system.ports });
     expect([code, system.started]).toEqual([4, []]);
@@ -252,7 +257,7 @@ describe("lock does not run the command", () => {
     [["k", "--wait", "5", "--", "cmd"], "--wait takes a time with its unit"],
   ])("%j is a usage error", async (words, message) => {
     const { code, stderr, client } = await titan(["--json", "lock", ...words]);
-    expect([code, client.locks]).toEqual([2, []]);
+    expect([code, client.methods]).toEqual([2, []]);
     expect(stderr).toContain(message);
   });
 

@@ -6,11 +6,11 @@ import { VirtualClock } from "@titan/platform/testing";
 import { runCli } from "../src/cli.js";
 import type { ClientSettings, CliPorts, Environment } from "../src/ports.js";
 import { createFile, sizeOf } from "../src/system/files.js";
-import { FakeClient } from "./fake-client.js";
 import { seededRandom } from "./seeded-random.js";
+import { type TestClient, testClient } from "./test-client.js";
 
 export interface Stage {
-  readonly client?: FakeClient;
+  readonly client?: TestClient;
   readonly stdin?: string | Uint8Array;
   /** Whether standard output is a terminal. Standard input is not. */
   readonly isTerminal?: boolean;
@@ -25,7 +25,7 @@ export interface Outcome {
   readonly stdout: string;
   readonly stdoutBytes: Buffer;
   readonly stderr: string;
-  readonly client: FakeClient;
+  readonly client: TestClient;
   /** What clients were opened with. */
   readonly opened: readonly ClientSettings[];
 }
@@ -89,7 +89,7 @@ async function sizeOfFile(path: string): Promise<number | undefined> {
 
 /** Runs `titan ...words`. */
 export async function titan(words: readonly string[], stage: Stage = {}): Promise<Outcome> {
-  const client = stage.client ?? new FakeClient();
+  const client = stage.client ?? testClient();
   const stdout = new Sink();
   const stderr = new Sink();
   const opened: ClientSettings[] = [];
@@ -115,7 +115,7 @@ export async function titan(words: readonly string[], stage: Stage = {}): Promis
 
 /** A shell at a played terminal. */
 export interface Terminal {
-  readonly client: FakeClient;
+  readonly client: TestClient;
   readonly screen: Sink;
   readonly ended: Promise<number>;
   /** Types `keys` as they come from a keyboard. */
@@ -128,7 +128,7 @@ const PROMPT = "titan-kv> ";
 
 /** Opens a shell and waits for its prompt. */
 export async function openTerminal(stage: Omit<Stage, "stdin"> = {}): Promise<Terminal> {
-  const client = stage.client ?? new FakeClient();
+  const client = stage.client ?? testClient();
   const keyboard = Object.assign(new PassThrough(), { isTTY: true });
   const screen = new Sink();
   screen.isTTY = true;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 /** Runs lines piped into `titan`. */
-function script(lines: readonly string[], client = new FakeClient()) {
+function script(lines: readonly string[], client = testClient()) {
   return titan([], { client, stdin: lines.join("\n") });
 }
 
@@ -28,7 +28,7 @@ describe("the shell's words", () => {
   test.each(["quit", "EXIT", "Quit"])("%s leaves; lines after it are not run", async (word) => {
     const { stdout, client } = await script([word, "PUT k v"]);
     expect(stdout).toBe("Goodbye!\n");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 
   test("quotes are stripped and blanks inside them kept", async () => {
@@ -42,7 +42,7 @@ describe("the shell's words", () => {
       "PUT dash -",
     ]);
     const stored = Object.fromEntries(
-      [...client.stored.values()].map(({ key, value }) => [
+      [...(await client.stored()).values()].map(({ key, value }) => [
         Buffer.from(key).toString(),
         Buffer.from(value).toString("latin1"),
       ]),
@@ -60,18 +60,18 @@ describe("the shell's words", () => {
 
   test("PUT takes the rest of a plain line as the value, and refuses one that is ambiguous", async () => {
     const { client } = await script(["PUT plain hello  wide   world  "]);
-    expect(client.valueOf("plain")?.toString()).toBe("hello  wide   world");
+    expect((await client.storedValue("plain"))?.toString()).toBe("hello  wide   world");
     for (const line of ['PUT k hello "wide" world', "PUT k a b --ttl 5s", "PUT k a\\ b c"]) {
       const { code, stderr, client } = await script([line]);
       expect(code).toBe(2);
       expect(stderr).toContain("quote what has blanks");
-      expect(client.stored.size).toBe(0);
+      expect((await client.stored()).size).toBe(0);
     }
   });
 
   test("scan lists and counts; options work as on the command line", async () => {
-    const client = new FakeClient();
-    for (const key of ["u:1", "u:2", "v"]) client.set(key, "x");
+    const client = testClient();
+    for (const key of ["u:1", "u:2", "v"]) await client.seed(key, "x");
     const { stdout } = await script(["SCAN u: --keys-only", "SCAN none", "GET v --json"], client);
     expect(stdout).toBe(
       'u:1\nu:2\n(2 keys)\n(0 keys)\n{"found":true,"key":"v","value":"x","revision":3}\n',
@@ -96,7 +96,7 @@ describe("the shell's words", () => {
   test("BATCH without a file does not eat the lines that follow", async () => {
     const { stderr, client } = await script(["BATCH", "PUT k v"]);
     expect(stderr).toContain("line 1: the shell reads standard input itself; name a file");
-    expect(client.stored.size).toBe(1);
+    expect((await client.stored()).size).toBe(1);
   });
 
   test("HELP lists every command; HELP put explains one", async () => {
@@ -132,7 +132,7 @@ describe("a script", () => {
       const { code, stderr, client } = await script([line]);
       expect(code).toBe(2);
       expect(stderr).toMatch(/line 1: .*(column \d+|lone backslash)/);
-      expect(client.stored.size).toBe(0);
+      expect((await client.stored()).size).toBe(0);
     },
   );
 
@@ -140,17 +140,17 @@ describe("a script", () => {
     [{ code: "CLIENT_UNAVAILABLE" as const, outcome: "not-applied" as const }, 4],
     [{ code: "CLIENT_TIMEOUT" as const, outcome: "unknown" as const }, 5],
   ])("ends where %j happens, because what follows may build on it", async (failure, expected) => {
-    const client = new FakeClient();
+    const client = testClient();
     client.failures.push({ message: "it failed", ...failure });
     const { code, stderr } = await script(["PUT a 1", "PUT b 2"], client);
     expect(code).toBe(expected);
     expect(stderr).toContain("line 1: it failed");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 
   test("keeps one connection for all lines and closes it", async () => {
     const { opened, client } = await script(["PUT a 1", "GET a"]);
-    expect([opened.length, client.closed.length]).toEqual([1, 1]);
+    expect([opened.length, client.closeCount]).toEqual([1, 1]);
   });
 
   test("refuses bytes that are not UTF-8 rather than store something else", async () => {
@@ -158,6 +158,6 @@ describe("a script", () => {
     const { code, stderr, client } = await titan([], { stdin });
     expect(code).toBe(2);
     expect(stderr).toContain("line 1 is not UTF-8");
-    expect(client.stored.size).toBe(0);
+    expect((await client.stored()).size).toBe(0);
   });
 });

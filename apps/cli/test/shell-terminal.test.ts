@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
 import { openTerminal } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
@@ -23,7 +23,7 @@ describe("the shell at a terminal", () => {
     terminal.type("QUIT\r");
     expect(await terminal.ended).toBe(0);
     expect(terminal.screen.text).toContain("Goodbye!\n");
-    expect(terminal.client.closed).toHaveLength(1);
+    expect(terminal.client.closeCount).toBe(1);
   });
 
   test("an error shows and the shell goes on", async () => {
@@ -44,7 +44,7 @@ describe("the shell at a terminal", () => {
   });
 
   test("Ctrl-C cancels what runs, and the shell goes on", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const terminal = await openTerminal({ client });
     client.gate = new Promise(() => {});
     const before = terminal.screen.text.length;
@@ -68,19 +68,19 @@ describe("the shell at a terminal", () => {
     terminal.type(CTRL_C);
     expect(await terminal.ended).toBe(0);
     expect(terminal.screen.text).toContain("Goodbye!");
-    expect(terminal.client.stored.size).toBe(0);
+    expect((await terminal.client.stored()).size).toBe(0);
   });
 
   test("lines pasted at once run one after the other", async () => {
     const terminal = await openTerminal();
     terminal.type("INCR n\rINCR n\rINCR n\rQUIT\r");
     expect(await terminal.ended).toBe(0);
-    expect(terminal.client.valueOf("n")?.toString()).toBe("3");
+    expect((await terminal.client.storedValue("n"))?.toString()).toBe("3");
     expect(terminal.screen.text).toMatch(/Value: 1[^]*Value: 2[^]*Value: 3[^]*Goodbye!/);
   });
 
   test("what is typed while a command runs stays, with the cursor behind it", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     const terminal = await openTerminal({ client });
     let open = (): void => {};
     client.gate = new Promise((resolve) => (open = resolve));
@@ -99,12 +99,12 @@ describe("the shell at a terminal", () => {
     await terminal.screen.until("OK: Stored key 'k'", prompted);
     terminal.type("QUIT\r");
     expect(await terminal.ended).toBe(0);
-    expect(client.valueOf("k")?.toString()).toBe("v");
+    expect((await client.storedValue("k"))?.toString()).toBe("v");
   });
 
   test("Tab completes commands and keys that exist", async () => {
-    const client = new FakeClient();
-    client.set("greeting", "hello");
+    const client = testClient();
+    await client.seed("greeting", "hello");
     const terminal = await openTerminal({ client });
     terminal.type(`GE${TAB}`);
     const completed = await terminal.screen.until("T ");

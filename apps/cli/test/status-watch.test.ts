@@ -1,7 +1,7 @@
 import { VirtualClock } from "@titan/platform/testing";
 import { describe, expect, test } from "vitest";
-import { type ClientErrorInit, FakeClient } from "./fake-client.js";
 import { type Stage, titan } from "./rig.js";
+import { type ClientErrorInit, testClient } from "./test-client.js";
 import { turn } from "./time.js";
 
 const DOWN: ClientErrorInit = {
@@ -72,7 +72,7 @@ describe("status --watch", () => {
   });
 
   test("an endpoint that does not answer is shown, and asked again", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     client.failures.push(DOWN);
     const text = await watch(["--endpoint", "a:1"], 2, { client });
     expect(text.stderr).toContain("cannot connect to a:1");
@@ -88,7 +88,7 @@ describe("status --watch", () => {
   });
 
   test("Ctrl-C also ends a look that nobody answers", async () => {
-    const client = new FakeClient();
+    const client = testClient();
     client.gate = new Promise(() => {});
     let press = (): void => {};
     const onInterrupt = (listener: () => void) => {

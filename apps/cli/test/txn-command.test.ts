@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
-import { describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
+import { describe, expect, test, vi } from "vitest";
 import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
 
 const FILE = JSON.stringify({
   if: [
@@ -19,15 +19,11 @@ const FILE = JSON.stringify({
 
 describe("txn", () => {
   test("asks for what the file says, and shows what was read", async () => {
-    const client = new FakeClient();
-    const entry = { key: Buffer.from("b"), value: Buffer.from("0"), revision: 7 };
-    client.txnResults.push({
-      succeeded: true,
-      revision: 9,
-      answers: [{ type: "put" }, { type: "get", entry }, { type: "get", entry: undefined }],
-    });
+    const client = testClient();
+    await client.seed("b", "0");
+    const txn = vi.spyOn(client, "txn");
     const { code, stdout, stderr } = await titan(["txn"], { client, stdin: FILE });
-    expect(client.txns).toEqual([
+    expect(txn.mock.calls.map(([request]) => request)).toEqual([
       {
         if: [
           { key: Buffer.from("a"), exists: false },
@@ -48,21 +44,20 @@ describe("txn", () => {
   });
 
   test("compares a number as a number", async () => {
-    const client = new FakeClient();
-    client.txnResults.push({ succeeded: true, answers: [], revision: 9 });
+    const client = testClient();
+    const txn = vi.spyOn(client, "txn");
     await titan(["txn"], { client, stdin: '{"if":[{"key":"n","value":30,"is":"greater"}]}' });
-    expect(client.txns[0]?.if).toEqual([
+    expect(txn.mock.calls[0]?.[0].if).toEqual([
       { key: Buffer.from("n"), value: Buffer.from("30"), is: "greater", as: "json" },
     ]);
   });
 
   test("says so with code 6 when a condition does not hold", async () => {
-    const client = new FakeClient();
-    const gone = { type: "delete", existed: true } as const;
-    client.txnResults.push({ succeeded: false, answers: [gone], revision: 9 });
+    const client = testClient();
+    await client.seed("a", "1");
     const { code, stdout } = await titan(["txn", "--json"], { client, stdin: FILE });
     expect(code).toBe(6);
-    expect(JSON.parse(stdout)).toEqual({ succeeded: false, operations: 1, revision: 9 });
+    expect(JSON.parse(stdout)).toEqual({ succeeded: false, operations: 1, revision: 2 });
   });
 
   test.each([
@@ -82,6 +77,6 @@ describe("txn", () => {
     const { code, stderr, client } = await titan(["txn"], { stdin });
     expect(code).toBe(2);
     expect(stderr).toContain(message);
-    expect(client.txns).toEqual([]);
+    expect(client.methods).toEqual([]);
   });
 });

@@ -1,61 +1,64 @@
 import { Buffer } from "node:buffer";
-import { describe, expect, test } from "vitest";
-import { FakeClient } from "./fake-client.js";
-import { titan } from "./rig.js";
+import { describe, expect, test, vi } from "vitest";
+import { type Stage, titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+import { turn } from "./time.js";
 
-function changing(): FakeClient {
-  const client = new FakeClient();
-  const key = Buffer.from("a\tb");
-  client.changes.push(
-    { type: "progress", position: [{ shard: 0, revision: 4 }] },
-    { type: "put", shard: 0, key, value: Buffer.from("1"), revision: 5, ttlMs: 90 },
-    { type: "delete", shard: 0, key, revision: 6 },
-    { type: "progress", position: [{ shard: 0, revision: 6 }] },
-    { type: "expire", shard: 1, key: Buffer.of(0xff), revision: 2 },
-  );
-  return client;
+/** Runs `titan watch ...words`, and makes three changes once the watch has started. */
+async function watching(words: readonly string[], stage: Stage = {}) {
+  const client = testClient();
+  const watch = vi.spyOn(client, "watch");
+  let press = (): void => {};
+  const onInterrupt = (listener: () => void) => {
+    press = listener;
+    return () => {};
+  };
+  await client.seed(Buffer.of(0xff), "", 10);
+  const ended = titan(["watch", ...words], { ...stage, client, ports: { onInterrupt } });
+  while (watch.mock.calls.length === 0) await turn();
+  await turn();
+  await client.seed("a\tb", "1", 90);
+  await turn();
+  await client.other.delete("a\tb");
+  await client.server.advance(10);
+  return { client, ended, press, options: watch.mock.calls[0]?.[0] };
 }
+
+const lastLine = (stdout: string) =>
+  JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as { position: unknown };
 
 describe("watch", () => {
   test("prints one line per change, and ends at its limit", async () => {
-    const { code, stdout, stderr } = await titan(["watch", "-n", "3"], { client: changing() });
+    const { code, stdout, stderr } = await (await watching(["-n", "3"])).ended;
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     expect(stdout).toBe("put\ta\\tb\t1\ndelete\ta\\tb\nexpire\t\\xff\n");
   });
 
   test("tells a person when it has begun", async () => {
-    const stage = { client: changing(), isTerminal: true };
-    const { stderr } = await titan(["watch", "-n", "3"], stage);
+    const { stderr } = await (await watching(["-n", "3"], { isTerminal: true })).ended;
     expect(stderr).toBe("watching; Ctrl-C ends it\n");
   });
 
   test("prints an object per change and per position with --json", async () => {
-    const { stdout } = await titan(["watch", "-n", "3", "--json"], { client: changing() });
+    const { stdout } = await (await watching(["-n", "3", "--json"])).ended;
     const lines = stdout.trimEnd().split("\n");
     expect(lines.map((line): unknown => JSON.parse(line))).toEqual([
-      { type: "progress", position: [{ shard: 0, revision: 4 }] },
-      { type: "put", key: "a\tb", value: "1", revision: 5, ttlMs: 90, shard: 0 },
-      { type: "delete", key: "a\tb", revision: 6, shard: 0 },
-      { type: "progress", position: [{ shard: 0, revision: 6 }] },
-      { type: "expire", key: { base64: "/w==" }, revision: 2, shard: 1 },
+      { type: "progress", position: [{ cluster: "test", shard: 0, revision: 1 }] },
+      { type: "put", key: "a\tb", value: "1", revision: 2, ttlMs: 90, shard: 0 },
+      { type: "delete", key: "a\tb", revision: 3, shard: 0 },
+      { type: "expire", key: { base64: "/w==" }, revision: 4, shard: 0 },
+      { type: "progress", position: [{ cluster: "test", shard: 0, revision: 4 }] },
     ]);
   });
 
   test("ends with where it stands, to go on from there, also when it fails", async () => {
-    const position = [{ shard: 0, revision: 4, changes: 1, keys: "x" }];
-    for (const words of [["-n", "2"], []]) {
-      const client = changing();
-      client.position = position;
-      if (words.length === 0) {
-        client.failures.push({ code: "CLIENT_COMPACTED", outcome: "not-applied", message: "gone" });
-      }
-      const { stdout } = await titan(["watch", "--json", ...words], { client });
-      const last = stdout.trimEnd().split("\n").at(-1) ?? "";
-      expect(JSON.parse(last)).toEqual({ type: "progress", position });
-    }
-    const from = JSON.stringify(position);
-    const { client } = await titan(["watch", "--from", from, "-n", "1"], { client: changing() });
-    expect(client.watches).toMatchObject([{ from: position }]);
+    const { client, ended } = await watching(["--json", "-n", "2"]);
+    const last = lastLine((await ended).stdout);
+    const words = ["watch", "--from", JSON.stringify(last.position), "-n", "1"];
+    expect((await titan(words, { client })).stdout).toBe("expire\t\\xff\n");
+    client.server.failNext({ method: "watch", reason: "NOT_IMPLEMENTED" });
+    const failed = await titan([...words, "--json"], { client });
+    expect([failed.code, lastLine(failed.stdout)]).toEqual([1, last]);
   });
 
   test.each([
@@ -66,8 +69,10 @@ describe("watch", () => {
       { start: Buffer.from("a"), from: [{ shard: 1, revision: 7 }] },
     ],
   ])("%j asks for what was said", async (words, options) => {
-    const { client } = await titan(["watch", ...words, "-n", "1"], { client: changing() });
-    expect(client.watches).toMatchObject([options]);
+    const watch = await watching(words);
+    watch.press();
+    await watch.ended;
+    expect(watch.options).toMatchObject(options);
   });
 
   test.each([
@@ -77,32 +82,23 @@ describe("watch", () => {
     [["--from", "7"], "--from takes a position"],
     [["--from", '[{"shard":0}]'], "--from takes a position"],
   ])("%j is a usage error", async (words, message) => {
-    const { code, stderr, client } = await titan(["watch", ...words], { client: changing() });
+    const client = testClient();
+    const watch = vi.spyOn(client, "watch");
+    const { code, stderr } = await titan(["watch", ...words], { client });
     expect(code).toBe(2);
     expect(stderr).toContain(message);
-    expect(client.watches).toEqual([]);
+    expect(watch).not.toHaveBeenCalled();
   });
 
   test("ends with Ctrl-C, and with a failure that says so", async () => {
-    let press = (): void => {};
-    const onInterrupt = (listener: () => void) => {
-      press = listener;
-      return () => {};
-    };
-    const ended = titan(["watch"], { client: changing(), ports: { onInterrupt } });
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    const { ended, press } = await watching([]);
     press();
     expect(await ended).toMatchObject({ code: 130, stdout: expect.stringContaining("expire") });
 
-    const client = new FakeClient();
-    client.changes.push(...changing().changes);
-    client.failures.push({
-      code: "CLIENT_COMPACTED",
-      outcome: "not-applied",
-      message: "gone",
-    });
-    const { code, stderr } = await titan(["watch"], { client });
+    const client = testClient();
+    const from = '[{"cluster":"another","shard":0,"revision":1}]';
+    const { code, stderr } = await titan(["watch", "--json", "--from", from], { client });
     expect(code).toBe(1);
-    expect(stderr).toContain("gone");
+    expect(stderr).toContain("CLIENT_COMPACTED");
   });
 });
