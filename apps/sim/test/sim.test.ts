@@ -20,7 +20,7 @@ test.each([
   ["--seed x", /must be an integer/],
   ["--seeds 9..3", /from 9/],
   ["--seed 1 --seeds 2", /not both/],
-  ["--minutes 0", /above 0/],
+  ["--minutes 0", /must be a positive number/],
   ["--seed 1 --workloads lock", /locks/],
   ["--seed 1 --plant nothing", /log-is-not-synced/],
   ["--sed 1", /--sed/],

@@ -91,7 +91,7 @@ test("entries larger than the log's batches are refused when the group is opened
     founders: { voters: [1] },
     options: { maxEntryBytes: 1024 * 1024 },
   });
-  await expect(opening).rejects.toThrow(/maxEntryBytes 1048576/);
+  await expect(opening).rejects.toThrow(/maxEntryBytes is 1048576/);
 });
 
 test("many entries that together are larger than the log's batches are written in several", async () => {
