@@ -226,3 +226,14 @@ test.each<[string, ShardWrite]>([
   const values = [...bench.machine.db.entriesSync({})].map(({ value }) => Buffer.from(value));
   expect(values.filter((value) => value.includes(text))).toHaveLength(1);
 });
+
+test("a session's own refusals keep their released text, since they are command results", async () => {
+  await expect(write(id(1))).rejects.toThrow(
+    "the session was closed, or not used for too long: this write was not done; earlier ones of it may have been",
+  );
+  await open();
+  await write(id(2, 2));
+  await expect(write(id(1))).rejects.toThrow(
+    "the answer to this write has been acknowledged before, and is forgotten",
+  );
+});

@@ -154,12 +154,12 @@ export class SessionTable {
     }
     if (sequence >= Math.max(1, session.acknowledgedBelow) + MAX_UNCONFIRMED) {
       putSession(state, session);
-      const message = `more than ${MAX_UNCONFIRMED} writes of the session are unacknowledged`;
+      const message = `more than ${MAX_UNCONFIRMED} writes of the session wait to be acknowledged`;
       return refused(refusal("OVERLOADED", message));
     }
     if (sequence >= session.acknowledgedBelow) return FRESH;
     putSession(state, session);
-    const message = "the result of this write was already acknowledged and has been discarded";
+    const message = "the answer to this write has been acknowledged before, and is forgotten";
     return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
   }
 
@@ -244,7 +244,7 @@ function again(state: ShardState, session: Session, slot: number): Verdict {
   readUsage(reader);
   reader.varint();
   if (reader.flag()) return { kind: "again", answer: Uint8Array.from(reader.rest()) };
-  const message = "the write was already applied; its result was too large to store";
+  const message = "the write was done before; its answer was too large to be kept";
   return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
 }
 
@@ -254,7 +254,7 @@ function refused(refusal: ShardRefusal): Verdict {
 
 function expired(): ShardRefusal {
   const message =
-    "the session was closed or has expired: this write was not applied; earlier ones may have been";
+    "the session was closed, or not used for too long: this write was not done; earlier ones of it may have been";
   return refusal("SESSION_EXPIRED", message);
 }
 
