@@ -68,7 +68,7 @@ function change(
   command: Exclude<MapCommand, { readonly type: "found" }>,
 ): MapChange {
   // This is temporary: the leader brings the first map in.
-  if (map === undefined) throw refuse("NO_LEADER", "the cluster is being created");
+  if (map === undefined) throw refuse("NO_LEADER", "the cluster is being founded");
   if ("ifEpoch" in command && command.ifEpoch !== undefined && command.ifEpoch !== map.epoch) {
     const message = `the map has changed: it has epoch ${map.epoch}, not ${command.ifEpoch}`;
     throw refuse("CLUSTER_STATE", message, { epoch: String(map.epoch) });
@@ -115,19 +115,19 @@ function addNode(
   const level = featureLevelOf(map);
   if (featureLevel === undefined && level > 0) {
     // The node that took the request did not know of the level yet, and left the field out.
-    const message = `the cluster has moved to feature level ${level}: try again`;
+    const message = `the cluster has begun to use features of level ${level}: ask again`;
     throw refuse("PEER_UNREACHABLE", message, { node_id: id });
   }
   if ((featureLevel ?? 0) < level) {
     const message =
-      `node ${id} runs an earlier release than the cluster, which uses feature level ${level}: start it with ` +
+      `node ${id} runs an earlier release than the cluster, which uses features of level ${level}: start it with ` +
       "the release that the other nodes run";
     throw refuse("CLUSTER_STATE", message, { node_id: id });
   }
   const same = map.nodes.find((node) => node.joinToken === joinToken);
   if (same !== undefined) {
     if (same.state === "left") {
-      const message = `node ${same.id} has left the cluster permanently: start it with an empty --data-dir`;
+      const message = `node ${same.id} has left the cluster for good: start it with an empty --data-dir`;
       throw refuse("CLUSTER_STATE", message, { node_id: same.id });
     }
     if (same.id !== id) {
@@ -137,16 +137,13 @@ function addNode(
   }
   if (nodeById(map, id) !== undefined) {
     const message =
-      `node ${id} already exists with a different data directory. If that node has lost its disk, remove it ` +
+      `there is a node ${id} already, with another data directory. If that one has lost its disk, remove it ` +
       "first (titan leave, or wait for --replace-after); or start this node with another --node-id";
     throw refuse("NODE_ID_IN_USE", message, { node_id: id });
   }
   requireFreeAddresses(map, undefined, facts);
   if (map.nodes.length >= MAX_NODES) {
-    throw refuse(
-      "CLUSTER_STATE",
-      `at most ${MAX_NODES} nodes can join a cluster over its lifetime`,
-    );
+    throw refuse("CLUSTER_STATE", `a cluster has at most ${MAX_NODES} nodes in its life`);
   }
   const number = map.nextNodeNumber;
   const node: MapNode = { number, id, ...factsOf(facts), state: "active", joinToken };
@@ -170,12 +167,12 @@ function requireFreeAddresses(map: ClusterMap, self: number | undefined, facts: 
     const address = node.raftAddr === raftAddr ? raftAddr : grpcAddr;
     if (node.state === "draining") {
       // The address will soon be free, and this code makes the joining node ask again.
-      const message = `node ${node.id} uses ${address} and is leaving: the address becomes available once it has left`;
+      const message = `node ${node.id} has been at ${address} and is leaving: the address is free once it has left`;
       throw refuse("PEER_UNREACHABLE", message, { node_id: node.id });
     }
     const message =
-      `node ${node.id} already uses ${address}: give each node its own address, and advertise one that ` +
-      "the other nodes can reach (--advertise-grpc-addr, --advertise-raft-addr)";
+      `node ${node.id} is at ${address} already: give each node an address of its own, and advertise one that ` +
+      "the others can dial (--advertise-grpc-addr, --advertise-raft-addr)";
     throw refuse("CLUSTER_STATE", message, { node_id: node.id });
   }
 }
@@ -190,14 +187,14 @@ function setNodeState(
     throw refuse("CLUSTER_STATE", `node ${node.id} is ${node.state}, not ${ifState}`);
   }
   if (node.state === "left") {
-    throw refuse("CLUSTER_STATE", `node ${node.id} has left the cluster permanently`);
+    throw refuse("CLUSTER_STATE", `node ${node.id} has left the cluster for good`);
   }
   const others = map.nodes.filter((one) => one.number !== number && one.state === "active");
   if (state !== "active" && others.length === 0) {
     throw refuse("CLUSTER_STATE", `node ${node.id} is the last active node: add another one first`);
   }
   if (state === "left" && holdsReplicas(map, number)) {
-    throw refuse("CLUSTER_STATE", `node ${node.id} still has shard replicas`);
+    throw refuse("CLUSTER_STATE", `node ${node.id} still keeps replicas of shards`);
   }
   return withNode(map, { ...node, state });
 }
@@ -211,14 +208,14 @@ function createKeyspace(
     throw refuse("FIELD_INVALID", message, { field: "keyspace.name" });
   }
   if (map.keyspaces.some((keyspace) => keyspace.name === name)) {
-    throw refuse("KEYSPACE_EXISTS", `keyspace ${name} already exists`, { keyspace: name });
+    throw refuse("KEYSPACE_EXISTS", `there is a keyspace ${name} already`, { keyspace: name });
   }
   const number = map.nextKeyspaceNumber;
   if (map.keyspaces.length >= MAX_KEYSPACES || number > MAX_KEYSPACE_NUMBER) {
     const message =
       number > MAX_KEYSPACE_NUMBER
-        ? "keyspace numbers are exhausted: they are never reused"
-        : `the maximum of ${MAX_KEYSPACES} keyspaces has been reached`;
+        ? "no numbers are left for keyspaces: they are never used again"
+        : `there are ${MAX_KEYSPACES} keyspaces already`;
     throw refuse("CLUSTER_STATE", message);
   }
   const keyspaces = [...map.keyspaces, { name, number, defaultTtlMs }];
@@ -248,26 +245,26 @@ function beginMove(map: ClusterMap, number: number, move: ShardMove): MapChange 
   const shard = requireShard(map, number);
   if (shard.move !== undefined) {
     if (isSameMove(shard.move, move)) return done(map);
-    throw refuse("CLUSTER_STATE", `shard ${number} is already being moved`);
+    throw refuse("CLUSTER_STATE", `shard ${number} is being moved already`);
   }
   const { add, remove } = move;
   if (add === undefined && remove === undefined) {
-    throw refuse("CLUSTER_STATE", `a move of shard ${number} must add or remove a replica`);
+    throw refuse("CLUSTER_STATE", `a move of shard ${number} that moves nothing`);
   }
   if (add !== undefined) {
     const node = requireNode(map, add);
     if (node.state !== "active") {
-      throw refuse("CLUSTER_STATE", `node ${node.id} is ${node.state} and cannot receive replicas`);
+      throw refuse("CLUSTER_STATE", `node ${node.id} is ${node.state}: it gets no replicas`);
     }
     if (shard.replicas.includes(add)) {
-      throw refuse("CLUSTER_STATE", `node ${node.id} already has a replica of shard ${number}`);
+      throw refuse("CLUSTER_STATE", `node ${node.id} has a replica of shard ${number} already`);
     }
   }
   if (remove !== undefined && !shard.replicas.includes(remove)) {
     throw refuse("CLUSTER_STATE", `node ${remove} has no replica of shard ${number}`);
   }
   if (add === undefined && shard.replicas.length === 1) {
-    throw refuse("CLUSTER_STATE", `shard ${number} has only one replica`);
+    throw refuse("CLUSTER_STATE", `shard ${number} has one replica only`);
   }
   return withShard(map, { ...shard, move: { add, remove } });
 }
@@ -279,14 +276,14 @@ function finishMove(
   const shard = requireShard(map, number);
   if (shard.move === undefined && isDeepStrictEqual(shard.replicas, replicas)) return done(map);
   if (shard.move === undefined || !isSameMove(shard.move, move)) {
-    throw refuse("CLUSTER_STATE", `no such move of shard ${number} is in progress`);
+    throw refuse("CLUSTER_STATE", `no such move of shard ${number} is under way`);
   }
   const holders = holdersOf(shard);
   const mayBe = replicas.length > 0 && new Set(replicas).size === replicas.length;
   if (!mayBe || !replicas.every((node) => holders.includes(node))) {
     throw refuse(
       "CLUSTER_STATE",
-      `nodes ${replicas.join(", ")} are not a valid replica set for shard ${number}`,
+      `nodes ${replicas.join(", ")} cannot be what keeps shard ${number}`,
     );
   }
   return withShard(map, { ...shard, replicas, move: undefined });
@@ -300,10 +297,7 @@ function setReplicaOrder(map: ClusterMap, number: number, replicas: readonly num
     new Set(replicas).size === replicas.length &&
     replicas.every((node) => shard.replicas.includes(node));
   if (!isPermutation) {
-    throw refuse(
-      "CLUSTER_STATE",
-      `the new order must list exactly the replicas of shard ${number}`,
-    );
+    throw refuse("CLUSTER_STATE", `not the replicas of shard ${number} in another order`);
   }
   return withShard(map, { ...shard, replicas });
 }

@@ -35,7 +35,7 @@ export function changeAccess(
   const json = JSON.stringify(access);
   if (json === JSON.stringify(before)) return done(map);
   if (change.kind !== "set-mode" && Buffer.byteLength(json) > MAX_ACCESS_BYTES) {
-    const message = `users and roles are limited to ${MAX_ACCESS_BYTES} bytes: delete unused ones`;
+    const message = `users and roles take at most ${MAX_ACCESS_BYTES} bytes: delete unused ones`;
     throw refuse("CLUSTER_STATE", message);
   }
   checkNames(access);
@@ -45,7 +45,7 @@ export function changeAccess(
   if (lockout !== undefined) throw refuse("CLUSTER_STATE", lockout);
   if (access.mode === "on" && !hasRootToken && !hasAdmin(access, nowMs)) {
     const message =
-      "no administrator could authenticate after this change: first give another user the role admin " +
+      "no administrator could get in after this change: first give another user the role admin " +
       "and a token";
     throw refuse("CLUSTER_STATE", message);
   }
@@ -110,7 +110,7 @@ function apply(state: AccessState, change: AccessChange, nowMs: number): AccessS
 function changedUser(users: readonly User[], change: Change<"change-user">): User {
   const { name, create, addRoles, removeRoles } = change;
   if (create && users.some((user) => user.name === name)) {
-    throw invalid(`user ${name} already exists`);
+    throw invalid(`there is a user ${name} already`);
   }
   const user: User = create
     ? { name, roles: [], certificateNames: [], tokens: [] }
@@ -179,9 +179,7 @@ function validTokens({ tokens }: User, nowMs: number): User["tokens"] {
 
 function refuseBuiltIn(name: string): void {
   if (!BUILT_IN_ROLES.some((role) => role.name === name)) return;
-  throw invalid(
-    `the role ${name} is built in and cannot be changed; create a role with a different name`,
-  );
+  throw invalid(`the role ${name} is built in and cannot be changed; make one of another name`);
 }
 
 interface Named {

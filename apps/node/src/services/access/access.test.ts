@@ -159,9 +159,7 @@ test("changes that lock out, miss their target or take a reserved name are refus
     ...READ_APP,
     prefix: `${at}`.padStart(2048, "0"),
   }));
-  expect(change({ kind: "change-role", name: "app", grant, revoke: [] })).toContain(
-    "are limited to",
-  );
+  expect(change({ kind: "change-role", name: "app", grant, revoke: [] })).toContain("at most");
 });
 
 test("a flood of denials is counted rather than logged", async () => {
