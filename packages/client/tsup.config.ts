@@ -13,13 +13,14 @@ export default defineConfig({
   sourcemap: true,
   clean: true,
   publicDir: "static",
-  plugins: [
+  esbuildPlugins: [
     {
-      name: "preload-grpc",
-      renderChunk(code) {
-        if (this.format !== "esm" || !code.includes('from "nice-grpc"')) return undefined;
-        // Without a line break, so that source maps stay valid.
-        return { code: `import "./preload-grpc.cjs"; ${code}` };
+      // The file needs a real `require`, so ES modules import its copy instead of including it.
+      name: "external-preload",
+      setup(build) {
+        if (build.initialOptions.format !== "esm") return;
+        const copy = { path: "./preload-grpc.cjs", external: true };
+        build.onResolve({ filter: /preload-grpc\.cjs$/ }, () => copy);
       },
     },
   ],

@@ -1,5 +1,6 @@
 /** A client's current token and certificates, which may be replaced while it runs. */
 
+import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import { onAbort, reasonOf } from "@titan/platform";

@@ -1,4 +1,5 @@
 /** Converts the errors of nice-grpc into {@link RpcFailure}. */
+import "../../static/preload-grpc.cjs";
 import { ERROR_DOMAIN } from "@titan/proto";
 import {
   type CallOptions,

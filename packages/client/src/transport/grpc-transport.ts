@@ -5,6 +5,7 @@
  * channel here connects once, and is thrown away when it goes down. Calls are sent only on channels
  * that are up, which tells a refused connection from a lost answer.
  */
+import "../../static/preload-grpc.cjs";
 import type { Http2Session } from "node:http2";
 import timers from "node:timers";
 import { allowPingsWhileDraining, onAbort } from "@titan/platform";
