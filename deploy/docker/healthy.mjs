@@ -1,6 +1,6 @@
 /**
  * Ends with 0 when the titan-node of this container serves, by grpc.health.v1 over plain HTTP/2: loading a gRPC client for
- * each check would cost a tenth of a processor.
+ * each check would cost a tenth of a CPU.
  */
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";

@@ -1,4 +1,4 @@
-/** Causes the failures that the runbooks of docs/operate/runbooks.md mend, and checks their outcomes. */
+/** Causes the failures covered by docs/operate/runbooks.md, and checks their outcomes. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";

@@ -84,17 +84,17 @@ function batchCall() {
 async function check() {
   const keys = Array.from({ length: 32 }, () => rolls.below(KEYS));
   const values = await db.getMany(keys.map(keyOf));
-  for (const [index, key] of keys.entries()) judge(key, values[index]);
+  for (const [index, key] of keys.entries()) checkValue(key, values[index]);
 }
 
 async function scan() {
   const from = keyOf(rolls.below(KEYS));
   for await (const { key, value } of db.entries({ gte: from, limit: 200 })) {
-    judge(Number(Buffer.from(key).toString().slice(5)), value);
+    checkValue(Number(Buffer.from(key).toString().slice(5)), value);
   }
 }
 
-function judge(key, value) {
+function checkValue(key, value) {
   const found = value === undefined ? undefined : versionOf(key, value);
   if (!written.has(key)) return;
   const expected = written.get(key);

@@ -1,5 +1,5 @@
 /**
- * Judges what a killed store holds. Versions count all writes in the order in which they were called, so
+ * Checks what a killed store holds. Versions count all writes in the order in which they were called, so
  * what is found must be the state after some version: at least the last one that was acknowledged.
  */
 import { keyOf, versionOf } from "./soak-load.mjs";
@@ -60,7 +60,7 @@ export class Ledger {
     }
     const unseen = this.invisible(intents, reached);
     for (const key of new Set([...this.state.keys(), ...versions.keys()])) {
-      this.judge(key, versions.get(key), unseen.get(key));
+      this.checkKey(key, versions.get(key), unseen.get(key));
     }
     this.counts.called += intents.length;
     this.counts.acknowledged += intents.filter(({ version }) => version <= acknowledged).length;
@@ -86,7 +86,7 @@ export class Ledger {
     return unseen;
   }
 
-  judge(key, version, unseen) {
+  checkKey(key, version, unseen) {
     const expected = this.state.get(key);
     if (version !== undefined) {
       if (expected?.isPut && expected.version === version) return;
@@ -103,7 +103,7 @@ export class Ledger {
 }
 
 function hasExpired({ expiresAt }) {
-  // A little early, for the time between the store's look at the clock and ours.
+  // A little early, for the time between the store's clock reading and ours.
   return expiresAt > 0 && expiresAt <= Date.now() + 50;
 }
 

@@ -1,10 +1,10 @@
-/** What the soak writes, so that writer and judge know it from the same numbers. */
+/** What the soak writes, so that writer and checker know it from the same numbers. */
 import { brotliCodec, deflateCodec } from "../dist/index.js";
 
 /** Twice what makes a store have an image of its index: deletes and expiries leave some two thirds. */
 export const KEYS = 32_000;
 
-/** Small dice that can be replayed (mulberry32). */
+/** A seeded random number generator (mulberry32). */
 export class Rolls {
   constructor(seed) {
     this.state = seed >>> 0;

@@ -34,7 +34,7 @@ import { NodeReports } from "../services/cluster/node-reports.js";
 import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import { Auditor, serveAudits } from "../services/integrity/auditor.js";
-import { Mender } from "../services/integrity/mender.js";
+import { ReplicaRepairer } from "../services/integrity/replica-repairer.js";
 import { AddressReconciler } from "../services/join/address-reconciler.js";
 import type { ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { Membership } from "../services/join/node-identity.js";
@@ -307,11 +307,11 @@ async function startWork(
   const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
   late.auditor = auditor;
   auditor.start();
-  const mender = new Mender({ ...integrity, request: (shard) => auditor.request(shard) });
-  mender.start();
+  const repair = new ReplicaRepairer({ ...integrity, request: (shard) => auditor.request(shard) });
+  repair.start();
   const dropped = new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout });
   dropped.start();
-  const workers = [finder, announcer, reports, members, balancer, auditor, mender, dropped, quotas];
+  const workers = [finder, announcer, reports, members, balancer, auditor, repair, dropped, quotas];
   return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
 }
 

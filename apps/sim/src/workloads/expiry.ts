@@ -17,7 +17,7 @@ async function judgeGone(judge: SimClient, prefix: string): Promise<void> {
     const isLate = judge.nowMs > endMs;
     const [left] = await judge.insist(`scan ${prefix}`, (sdk) => scanAll(sdk, prefix));
     if (left === undefined) return;
-    if (isLate) judge.fail("not for ever", `${left[0]} did not expire`);
+    if (isLate) judge.fail("eventual expiry", `${left[0]} did not expire`);
     await judge.process.sleep(3_000);
   }
 }

@@ -1,7 +1,7 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../model/kv/kv-error.js";
-import { Mender, type MenderDeps } from "./mender.js";
+import { type RepairerDeps, ReplicaRepairer } from "./replica-repairer.js";
 
 test("a leader that has lost its state asks the others to lead, in turn, for as long as it leads", async () => {
   const asked: number[] = [];
@@ -13,17 +13,17 @@ test("a leader that has lost its state asks the others to lead, in turn, for as 
     group: { transferLeadership: (node: number) => void asked.push(node) },
   };
   const clock = new ManualClock();
-  const mender = new Mender({
+  const repair = new ReplicaRepairer({
     self: 1,
     map: { current: { shards: [{ replicas: [1, 2, 3] }] } },
     replicas: { replicas: () => [replica] },
     calls: { call: () => Promise.reject(new Error("nobody answers")) },
     logger: { error: () => undefined },
     clock,
-  } as unknown as MenderDeps);
-  mender.start();
+  } as unknown as RepairerDeps);
+  repair.start();
   for (let look = 0; look < 200; look += 1) clock.advance(1_000);
-  mender.stop();
+  repair.stop();
   expect(asked.slice(0, 4)).toEqual([2, 3, 2, 3]);
   expect(asked).toHaveLength(200);
 });

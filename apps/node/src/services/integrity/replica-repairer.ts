@@ -1,6 +1,6 @@
 /**
  * Gets this node's damaged replicas replaced: it asks the shard's leader for an audit. That is
- * bounded, so a disk that keeps damaging data is not given new copies for ever.
+ * bounded, so a disk that keeps damaging data is not given new copies indefinitely.
  */
 
 import { encodeJson } from "../../model/json.js";
@@ -8,7 +8,7 @@ import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 
-export interface MenderDeps extends WorkerDeps {
+export interface RepairerDeps extends WorkerDeps {
   /** Asks for an audit of a shard that this node leads. */
   readonly request: (shard: number) => void;
 }
@@ -17,33 +17,33 @@ interface DamageRecord {
   replica: OpenShardReplica;
   /** Replicas of the shard that were found damaged, this one included. */
   count: number;
-  /** Looks to go until the leader is asked again, and how many there were before the last. */
-  looksLeft: number;
-  looks: number;
+  /** Polls left until the next repair request. */
+  pollsLeft: number;
+  backoff: number;
   /** How often another replica was asked to lead in this one's place. */
   handOvers: number;
 }
 
-const LOOK_MS = 1_000;
-const MOST_LOOKS = 60;
+const POLL_MS = 1_000;
+const MAX_BACKOFF_POLLS = 60;
 /** Replicas of one shard that are replaced while a process lives. */
-const MOST_REPLACED = 3;
+const MAX_REPAIRS = 3;
 const ASK = { timeoutMs: 5_000 };
 
-export class Mender {
-  readonly #deps: MenderDeps;
+export class ReplicaRepairer {
+  readonly #deps: RepairerDeps;
   readonly #records = new Map<number, DamageRecord>();
   #cancel: () => void = () => undefined;
 
-  constructor(deps: MenderDeps) {
+  constructor(deps: RepairerDeps) {
     this.#deps = deps;
   }
 
   start(): void {
-    this.#cancel = this.#deps.clock.schedule(LOOK_MS, () => {
+    this.#cancel = this.#deps.clock.schedule(POLL_MS, () => {
       for (const replica of this.#deps.replicas.replicas()) {
         const { damage } = replica;
-        if (isDamage(damage)) this.#see(replica, damage);
+        if (isDamage(damage)) this.#handleDamage(replica, damage);
       }
       this.start();
     });
@@ -53,29 +53,29 @@ export class Mender {
     this.#cancel();
   }
 
-  #see(replica: OpenShardReplica, damage: Error): void {
+  #handleDamage(replica: OpenShardReplica, damage: Error): void {
     const { shard } = replica;
     const { map, self, logger } = this.#deps;
     const others = (map.current.shards[shard]?.replicas ?? []).filter((node) => node !== self);
     const known = this.#records.get(shard);
-    const record = known ?? { replica, count: 0, looksLeft: 0, looks: 1, handOvers: 0 };
+    const record = known ?? { replica, count: 0, pollsLeft: 0, backoff: 1, handOvers: 0 };
     if (known?.replica !== replica) {
-      Object.assign(record, { replica, count: record.count + 1, looksLeft: 0, looks: 1 });
+      Object.assign(record, { replica, count: record.count + 1, pollsLeft: 0, backoff: 1 });
       this.#records.set(shard, record);
       logger.error({ shard, error: damage }, describeDamage(others.length, record.count));
     }
     if (replica.isLeader && !replica.hasState) {
-      // Nobody can write while it leads, so the others are asked in turn, one with each look.
+      // Writes fail while it leads, so the others are asked in turn, one per poll.
       const successor = others[record.handOvers % others.length];
       record.handOvers += 1;
       if (successor !== undefined) replica.group.transferLeadership(successor);
       return;
     }
-    if (others.length === 0 || record.count > MOST_REPLACED) return;
-    record.looksLeft -= 1;
-    if (record.looksLeft > 0) return;
-    record.looks = Math.min(MOST_LOOKS, record.looks * 2);
-    record.looksLeft = record.looks;
+    if (others.length === 0 || record.count > MAX_REPAIRS) return;
+    record.pollsLeft -= 1;
+    if (record.pollsLeft > 0) return;
+    record.backoff = Math.min(MAX_BACKOFF_POLLS, record.backoff * 2);
+    record.pollsLeft = record.backoff;
     this.#ask(replica, others);
   }
 
@@ -94,7 +94,6 @@ export class Mender {
 function describeDamage(others: number, count: number): string {
   const found = "a replica on this node has lost data: ";
   if (others === 0) return `${found}there is no other replica to repair it from`;
-  if (count > MOST_REPLACED)
-    return `${found}this has happened on its disk before. Replace the node`;
+  if (count > MAX_REPAIRS) return `${found}this has happened on its disk before. Replace the node`;
   return `${found}other replicas serve reads until it is repaired from a snapshot`;
 }
