@@ -32,13 +32,13 @@ export interface AccessRole {
   grants: AccessGrant[];
 }
 
-/** What is told of a token. */
+/** A token's metadata. */
 export interface AccessToken {
   /** The first 12 hex digits of its hash. */
   id: string;
   /** When it was made, in milliseconds since the Unix epoch. */
   createdAtMs: number;
-  /** When it ends. Absent: never. */
+  /** When it expires. Absent: never. */
   expiresAtMs?: number | undefined;
 }
 
@@ -58,7 +58,7 @@ export interface AccessUser {
 export interface WhoAmIRequest {
 }
 
-/** Answer to a WhoAmIRequest. */
+/** Response to a WhoAmIRequest. */
 export interface WhoAmIResponse {
   /** Absent without valid credentials. */
   user?:
@@ -76,7 +76,7 @@ export interface WhoAmIResponse {
 export interface GetAccessRequest {
 }
 
-/** Answer to a GetAccessRequest. */
+/** Response to a GetAccessRequest. */
 export interface GetAccessResponse {
   /** See SetAccessModeRequest. */
   mode: string;
@@ -90,13 +90,13 @@ export interface GetAccessResponse {
 export interface SetAccessModeRequest {
   /** "on", "off", or "permissive", which allows all calls and logs those that "on" would deny. */
   mode: string;
-  /** "on" needs proof that somebody can get in afterwards: the caller's credentials, or this token. */
+  /** "on" needs proof that an administrator can authenticate afterwards: the caller's credentials, or this token. */
   adminToken: string;
   /** Switch on although a node does not answer. That node stays open until it hears of the change. */
   force: boolean;
 }
 
-/** Answer to a SetAccessModeRequest. */
+/** Response to a SetAccessModeRequest. */
 export interface SetAccessModeResponse {
 }
 
@@ -116,7 +116,7 @@ export interface ChangeUserRequest {
   removeCertificateNames: string[];
 }
 
-/** Answer to a ChangeUserRequest. */
+/** Response to a ChangeUserRequest. */
 export interface ChangeUserResponse {
 }
 
@@ -126,7 +126,7 @@ export interface DeleteUserRequest {
   name: string;
 }
 
-/** Answer to a DeleteUserRequest. */
+/** Response to a DeleteUserRequest. */
 export interface DeleteUserResponse {
 }
 
@@ -140,7 +140,7 @@ export interface ChangeRoleRequest {
   revoke: AccessGrant[];
 }
 
-/** Answer to a ChangeRoleRequest. */
+/** Response to a ChangeRoleRequest. */
 export interface ChangeRoleResponse {
 }
 
@@ -150,11 +150,11 @@ export interface DeleteRoleRequest {
   name: string;
 }
 
-/** Answer to a DeleteRoleRequest. */
+/** Response to a DeleteRoleRequest. */
 export interface DeleteRoleResponse {
 }
 
-/** Adds a token. The client draws it, with at least 128 random bits. */
+/** Adds a token. The client generates it, with at least 128 random bits. */
 export interface AddTokenRequest {
   /** Whose token it is. */
   user: string;
@@ -164,7 +164,7 @@ export interface AddTokenRequest {
   ttlMs: number;
 }
 
-/** Answer to an AddTokenRequest. */
+/** Response to an AddTokenRequest. */
 export interface AddTokenResponse {
   /** See AccessToken. */
   id: string;
@@ -172,13 +172,13 @@ export interface AddTokenResponse {
   expiresAtMs?: number | undefined;
 }
 
-/** Ends a token. */
+/** Revokes a token. */
 export interface RevokeTokenRequest {
   /** See AccessToken. */
   id: string;
 }
 
-/** Answer to a RevokeTokenRequest. */
+/** Response to a RevokeTokenRequest. */
 export interface RevokeTokenResponse {
 }
 
@@ -186,7 +186,7 @@ export interface RevokeTokenResponse {
 export interface ExportAccessRequest {
 }
 
-/** Answer to an ExportAccessRequest. */
+/** Response to an ExportAccessRequest. */
 export interface ExportAccessResponse {
   /** Opaque. Empty when there are neither users nor roles. */
   rules: Uint8Array;
@@ -200,7 +200,7 @@ export interface ImportAccessRequest {
   checkRules?: Uint8Array | undefined;
 }
 
-/** Answer to an ImportAccessRequest. */
+/** Response to an ImportAccessRequest. */
 export interface ImportAccessResponse {
   /** What existed already in another form and was left alone, as "user NAME" or "role NAME". */
   kept: string[];
@@ -240,7 +240,7 @@ export interface AccessServiceImplementation<CallContextExt = {}> {
   ): Promise<DeepPartial<DeleteRoleResponse>>;
   /** Gives a user one more token. May be repeated. */
   addToken(request: AddTokenRequest, context: CallContext & CallContextExt): Promise<DeepPartial<AddTokenResponse>>;
-  /** Ends a token. */
+  /** Revokes a token. */
   revokeToken(
     request: RevokeTokenRequest,
     context: CallContext & CallContextExt,
@@ -289,7 +289,7 @@ export interface AccessServiceClient<CallOptionsExt = {}> {
   ): Promise<DeleteRoleResponse>;
   /** Gives a user one more token. May be repeated. */
   addToken(request: DeepPartial<AddTokenRequest>, options?: CallOptions & CallOptionsExt): Promise<AddTokenResponse>;
-  /** Ends a token. */
+  /** Revokes a token. */
   revokeToken(
     request: DeepPartial<RevokeTokenRequest>,
     options?: CallOptions & CallOptionsExt,

@@ -8,15 +8,15 @@ export const protobufPackage = "titan.v1";
 
 export const protobufFileName = "titan/v1/cluster.proto";
 
-/** The contract for administration: what a node is, how it is, and the keyspaces it serves. */
+/** The contract for administration: node status, membership and keyspaces. */
 
-/** What a node is to its cluster. */
+/** A node's membership state. */
 export const NodeState = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** ACTIVE - It takes part. */
+  /** ACTIVE - It is an active member. */
   ACTIVE: 1,
-  /** DRAINING - It is being emptied. */
+  /** DRAINING - It is being drained. */
   DRAINING: 2,
 } as const;
 
@@ -40,9 +40,9 @@ export interface Limits {
   valueBytes: number;
   /** Largest batch, keys and values together. */
   batchBytes: number;
-  /** Most operations in a batch. */
+  /** Maximum operations in a batch. */
   batchOperations: number;
-  /** Most requests under way at once. */
+  /** Maximum requests in flight. */
   concurrentRequests: number;
 }
 
@@ -56,15 +56,15 @@ export interface StoreStatus {
   deadBytes: number;
   /** Data files. */
   dataFiles: number;
-  /** Bytes that the file system can still take. */
+  /** Free bytes in the file system. */
   diskFreeBytes: number;
-  /** Bytes of memory that the keys take, about. */
+  /** Approximate key memory in bytes. */
   keyMemoryBytes: number;
-  /** Bytes of memory that keys may take. Beyond that, writes that add keys are refused. */
+  /** Key memory limit in bytes. Beyond that, writes that add keys are refused. */
   maxKeyMemoryBytes: number;
 }
 
-/** Answer to a GetStatusRequest. */
+/** Response to a GetStatusRequest. */
 export interface GetStatusResponse {
   /** The node's id, unique for the life of the cluster. */
   nodeId: string;
@@ -72,7 +72,7 @@ export interface GetStatusResponse {
   version: string;
   /** Milliseconds since the node began to serve. */
   uptimeMs: number;
-  /** Requests under way. */
+  /** Requests in flight. */
   requestsInFlight: number;
   /** Bounds on requests. */
   limits:
@@ -108,11 +108,11 @@ export interface GetStatusResponse {
 
 /** A cluster, as one of its nodes sees it. */
 export interface ClusterStatus {
-  /** A random id, chosen when the cluster was founded. */
+  /** A random id, chosen when the cluster was created. */
   clusterId: string;
   /** The version of the cluster map, which grows with every change. */
   epoch: number;
-  /** Number of the answering node. */
+  /** Number of the responding node. */
   nodeNumber: number;
   /** Number of the node that leads the group which keeps the map. 0: none is known. */
   metaLeader: number;
@@ -120,19 +120,19 @@ export interface ClusterStatus {
   nodes: NodeStatus[];
   /** All shards, by number. */
   shards: ShardStatus[];
-  /** Whether the cluster moves no replicas and leaders for the time being. */
+  /** Whether the balancer is paused. */
   balancerPaused: boolean;
   /** How far the cluster's time is ahead of the node's clock, in milliseconds. */
   clockCorrectionMs: number;
   /** Replicas that each shard should have. */
   replicationFactor: number;
-  /** What the balancer does or waits for, for people. Empty when the node in charge did not answer. */
+  /** Human-readable balancer activity. Empty when the node in charge did not answer. */
   balancer: string;
-  /** Replicas that were found to hold other data than the majority of their shard, and not replaced since. */
+  /** Replicas that were found to differ from the majority of their shard, and not replaced since. */
   divergent: DivergentReplica[];
 }
 
-/** A replica that holds other data than the majority of its shard. */
+/** A replica that differs from the majority of its shard. */
 export interface DivergentReplica {
   /** The shard's number. */
   shard: number;
@@ -146,27 +146,27 @@ export interface NodeStatus {
   node:
     | ClusterNode
     | undefined;
-  /** Whether the answering node had an answer from it just now. */
+  /** Whether the responding node had an answer from it just now. */
   reachable: boolean;
-  /** How far its clock is ahead of the answering node's, in milliseconds. */
+  /** How far its clock is ahead of the responding node's, in milliseconds. */
   clockOffsetMs: number;
   /** Shards that it leads. */
   leads: number;
-  /** Its replicas, as far as they run. */
+  /** Its running replicas. */
   replicas: number;
   /** The server's version. Empty when it did not answer. */
   version: string;
-  /** What keeps it from doing all that it should, such as a full disk or a damaged replica. */
+  /** Its problems, such as a full disk or a damaged replica. */
   troubles: Trouble[];
 }
 
-/** Something that keeps a node from doing all that it should. */
+/** A problem that impairs a node. */
 export interface Trouble {
-  /** What it is, for people. */
+  /** A human-readable description. */
   meaning: string;
 }
 
-/** A shard, as its leader sees it, or else the replica that knows most. */
+/** A shard, as its leader sees it, or else the most advanced replica. */
 export interface ShardStatus {
   /** Its number. */
   shard: number;
@@ -182,7 +182,7 @@ export interface ShardStatus {
   liveBytes: number;
   /** Its replicas, voters first. */
   replicas: ReplicaStatus[];
-  /** A change of its replicas is under way: the node that gets one. 0: none does. */
+  /** A change of its replicas is in progress: the node that gets one. 0: none does. */
   movingTo: number;
   /** The node that loses one. 0: none does. */
   movingFrom: number;
@@ -196,7 +196,7 @@ export interface ReplicaStatus {
   voter: boolean;
   /** Log entries that it is behind the leader. */
   lag: number;
-  /** Whether it runs, as far as the answering node can tell. */
+  /** Whether it runs, as far as the responding node can tell. */
   reachable: boolean;
 }
 
@@ -204,7 +204,7 @@ export interface ReplicaStatus {
 export interface ClusterNode {
   /** Unique for the life of the cluster, never used again. */
   number: number;
-  /** The node's id, as people name it. */
+  /** The node's id, as given by --node-id. */
   nodeId: string;
   /** Where clients reach it. */
   grpcAddr: string;
@@ -214,7 +214,7 @@ export interface ClusterNode {
   zone: string;
   /** Its share of the data, compared with the others', in hundredths. */
   weightPercent: number;
-  /** Whether it takes part. */
+  /** Its membership state. */
   state: NodeState;
 }
 
@@ -230,7 +230,7 @@ export interface ClusterShard {
   start: string;
   /** The nodes that keep a replica, the one that should lead first. */
   replicas: ClusterReplica[];
-  /** Number of the node that led it, when last the answering node heard. 0: it does not know. */
+  /** Number of the node that led it, when last the responding node heard. 0: it does not know. */
   leader: number;
 }
 
@@ -244,15 +244,15 @@ export interface ClusterReplica {
 export interface GetClusterMapRequest {
   /** Wait for a map of a later epoch than this. 0: do not wait. */
   knownEpoch: number;
-  /** Longest wait, in milliseconds; at most 60,000. After it the present map is the answer. */
+  /** Maximum wait, in milliseconds; at most 60,000. After it the current map is returned. */
   waitMs: number;
 }
 
-/** Answer to a GetClusterMapRequest. */
+/** Response to a GetClusterMapRequest. */
 export interface GetClusterMapResponse {
-  /** A random id, chosen when the cluster was founded. */
+  /** A random id, chosen when the cluster was created. */
   clusterId: string;
-  /** Grows with every change of the map. Who leads is no part of the map. */
+  /** Grows with every change of the map. Leadership is not part of the map. */
   epoch: number;
   /** All nodes that have not left, by number. */
   nodes: ClusterNode[];
@@ -266,11 +266,11 @@ export interface GetClusterMapResponse {
 export interface LeaveRequest {
   /** Its id. Empty: the node that is asked. */
   nodeId: string;
-  /** Take it back: the node stays, and gets replicas again. */
+  /** Cancels the removal: the node stays, and gets replicas again. */
   cancel: boolean;
 }
 
-/** Answer to a LeaveRequest. */
+/** Response to a LeaveRequest. */
 export interface LeaveResponse {
   /** Replicas that still have to move away. */
   replicas: number;
@@ -278,11 +278,11 @@ export interface LeaveResponse {
 
 /** Stops or resumes the balancer. */
 export interface SetBalancerRequest {
-  /** Whether the balancer pauses. Moves that are under way are finished. */
+  /** Whether the balancer pauses. Moves in progress are completed. */
   paused: boolean;
 }
 
-/** Answer to a SetBalancerRequest. */
+/** Response to a SetBalancerRequest. */
 export interface SetBalancerResponse {
 }
 
@@ -294,33 +294,33 @@ export interface TransferLeaderRequest {
   nodeId: string;
 }
 
-/** Answer to a TransferLeaderRequest. */
+/** Response to a TransferLeaderRequest. */
 export interface TransferLeaderResponse {
 }
 
-/** A node that says who it is. */
+/** Identifies the calling node. */
 export interface HelloRequest {
-  /** The asking node's id. */
+  /** The calling node's id. */
   nodeId: string;
-  /** The random id of the asking node's data directory. */
+  /** The random id of the calling node's data directory. */
   joinToken: string;
-  /** Names the list of peers that it is to found a cluster with; empty without one. */
+  /** Names the list of peers that it will create a cluster with; empty without one. */
   peersDigest: string;
 }
 
-/** Answer to a HelloRequest. */
+/** Response to a HelloRequest. */
 export interface HelloResponse {
-  /** The answering node's id. */
+  /** The responding node's id. */
   nodeId: string;
-  /** The random id of the answering node's data directory. Empty once it belongs to a cluster. */
+  /** The random id of the responding node's data directory. Empty once it belongs to a cluster. */
   joinToken: string;
-  /** Names the list of peers that it is to found a cluster with; empty without one. */
+  /** Names the list of peers that it will create a cluster with; empty without one. */
   peersDigest: string;
   /** The cluster that it belongs to; empty as long as it belongs to none. */
   clusterId: string;
-  /** The cluster map as nodes keep it, for an asking node that founded the cluster and does not know it yet. */
+  /** The cluster map as nodes keep it, for an calling node that created the cluster and does not know it yet. */
   map: Uint8Array;
-  /** What the answering node says of itself, for the map. */
+  /** The responding node's entry for the map. */
   self: ClusterNode | undefined;
 }
 
@@ -328,7 +328,7 @@ export interface HelloResponse {
 export interface JoinRequest {
   /** The random id of the node's data directory, by which a repeated request is recognised. */
   joinToken: string;
-  /** What it says of itself; number and state are left to the cluster. */
+  /** Its entry for the map; the cluster assigns number and state. */
   node:
     | ClusterNode
     | undefined;
@@ -340,7 +340,7 @@ export interface JoinRequest {
   adminToken?: string | undefined;
 }
 
-/** Answer to a JoinRequest. */
+/** Response to a JoinRequest. */
 export interface JoinResponse {
   /** The cluster that it belongs to now. */
   clusterId: string;
@@ -362,19 +362,19 @@ export interface Keyspace {
 export interface ListKeyspacesRequest {
 }
 
-/** Answer to a ListKeyspacesRequest. */
+/** Response to a ListKeyspacesRequest. */
 export interface ListKeyspacesResponse {
   /** The keyspaces, in order of name. "default" is always there. */
   keyspaces: Keyspace[];
 }
 
-/** Makes a keyspace. */
+/** Creates a keyspace. */
 export interface CreateKeyspaceRequest {
   /** Its name and settings. The name must be free. */
   keyspace: Keyspace | undefined;
 }
 
-/** Answer to a CreateKeyspaceRequest. */
+/** Response to a CreateKeyspaceRequest. */
 export interface CreateKeyspaceResponse {
 }
 
@@ -384,7 +384,7 @@ export interface DropKeyspaceRequest {
   name: string;
 }
 
-/** Answer to a DropKeyspaceRequest. */
+/** Response to a DropKeyspaceRequest. */
 export interface DropKeyspaceResponse {
 }
 
@@ -396,7 +396,7 @@ export interface ClusterServiceImplementation<CallContextExt = {}> {
     request: ListKeyspacesRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<ListKeyspacesResponse>>;
-  /** Makes a keyspace. */
+  /** Creates a keyspace. */
   createKeyspace(
     request: CreateKeyspaceRequest,
     context: CallContext & CallContextExt,
@@ -406,14 +406,14 @@ export interface ClusterServiceImplementation<CallContextExt = {}> {
     request: DropKeyspaceRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<DropKeyspaceResponse>>;
-  /** Who is in the cluster and which shard is where: what a client needs to find its way. */
+  /** Returns the members and shard placement, which clients use for routing. */
   getClusterMap(
     request: GetClusterMapRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<GetClusterMapResponse>>;
-  /** Empties a node and takes it out of the cluster, or takes that back while it is being emptied. Answers at once. */
+  /** Drains a node and removes it from the cluster, or cancels a drain. Returns immediately. */
   leave(request: LeaveRequest, context: CallContext & CallContextExt): Promise<DeepPartial<LeaveResponse>>;
-  /** Stops or resumes the moving of replicas and leaders by the cluster itself. */
+  /** Pauses or resumes automatic balancing of replicas and leaders. */
   setBalancer(
     request: SetBalancerRequest,
     context: CallContext & CallContextExt,
@@ -423,9 +423,9 @@ export interface ClusterServiceImplementation<CallContextExt = {}> {
     request: TransferLeaderRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<TransferLeaderResponse>>;
-  /** Between nodes: who a node is, before either belongs to a cluster. */
+  /** Between nodes: exchanges identities before either belongs to a cluster. */
   hello(request: HelloRequest, context: CallContext & CallContextExt): Promise<DeepPartial<HelloResponse>>;
-  /** Between nodes: takes a node into the cluster, or brings what is known of one up to date. */
+  /** Between nodes: adds a node to the cluster, or updates its entry. */
   join(request: JoinRequest, context: CallContext & CallContextExt): Promise<DeepPartial<JoinResponse>>;
 }
 
@@ -437,7 +437,7 @@ export interface ClusterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<ListKeyspacesRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<ListKeyspacesResponse>;
-  /** Makes a keyspace. */
+  /** Creates a keyspace. */
   createKeyspace(
     request: DeepPartial<CreateKeyspaceRequest>,
     options?: CallOptions & CallOptionsExt,
@@ -447,14 +447,14 @@ export interface ClusterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<DropKeyspaceRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<DropKeyspaceResponse>;
-  /** Who is in the cluster and which shard is where: what a client needs to find its way. */
+  /** Returns the members and shard placement, which clients use for routing. */
   getClusterMap(
     request: DeepPartial<GetClusterMapRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<GetClusterMapResponse>;
-  /** Empties a node and takes it out of the cluster, or takes that back while it is being emptied. Answers at once. */
+  /** Drains a node and removes it from the cluster, or cancels a drain. Returns immediately. */
   leave(request: DeepPartial<LeaveRequest>, options?: CallOptions & CallOptionsExt): Promise<LeaveResponse>;
-  /** Stops or resumes the moving of replicas and leaders by the cluster itself. */
+  /** Pauses or resumes automatic balancing of replicas and leaders. */
   setBalancer(
     request: DeepPartial<SetBalancerRequest>,
     options?: CallOptions & CallOptionsExt,
@@ -464,9 +464,9 @@ export interface ClusterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<TransferLeaderRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<TransferLeaderResponse>;
-  /** Between nodes: who a node is, before either belongs to a cluster. */
+  /** Between nodes: exchanges identities before either belongs to a cluster. */
   hello(request: DeepPartial<HelloRequest>, options?: CallOptions & CallOptionsExt): Promise<HelloResponse>;
-  /** Between nodes: takes a node into the cluster, or brings what is known of one up to date. */
+  /** Between nodes: adds a node to the cluster, or updates its entry. */
   join(request: DeepPartial<JoinRequest>, options?: CallOptions & CallOptionsExt): Promise<JoinResponse>;
 }
 

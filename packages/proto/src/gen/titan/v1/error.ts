@@ -40,9 +40,9 @@ export const ErrorReason = {
   NOT_A_COUNTER: 8,
   /** OVERLOADED - RESOURCE_EXHAUSTED, with RetryInfo. Too much work at once; nothing was done. */
   OVERLOADED: 9,
-  /** DISK_FULL - RESOURCE_EXHAUSTED, with RetryInfo. No space left on the disk; reads go on. */
+  /** DISK_FULL - RESOURCE_EXHAUSTED, with RetryInfo. No space left on the disk; reads still work. */
   DISK_FULL: 10,
-  /** STORE_FAILED - UNAVAILABLE. The store met a failed write or fsync and refuses until the node is restarted. */
+  /** STORE_FAILED - UNAVAILABLE. A write or fsync failed, and the store rejects requests until the node is restarted. */
   STORE_FAILED: 11,
   /** CORRUPT - DATA_LOSS. A record on disk is damaged. Metadata: file, offset. */
   CORRUPT: 12,
@@ -62,7 +62,7 @@ export const ErrorReason = {
    * of the node that leads, empty when it is not known).
    */
   NOT_LEADER: 17,
-  /** TOO_STALE - FAILED_PRECONDITION. No replica can prove the asked freshness. */
+  /** TOO_STALE - FAILED_PRECONDITION. No replica can prove the requested freshness. */
   TOO_STALE: 18,
   /** INTERNAL - INTERNAL. A defect of the server; its log has the details. Metadata: incident. */
   INTERNAL: 19,
@@ -70,15 +70,15 @@ export const ErrorReason = {
   RESPONSE_TOO_LARGE: 20,
   /** REQUEST_TOO_LARGE - INVALID_ARGUMENT. The request has more bytes than the server reads. Metadata: limit (bytes). */
   REQUEST_TOO_LARGE: 21,
-  /** INDEX_FULL - RESOURCE_EXHAUSTED. The index of keys is full; deletes, and writes to keys that exist, go on. */
+  /** INDEX_FULL - RESOURCE_EXHAUSTED. The index of keys is full; deletes, and writes to keys that exist, still work. */
   INDEX_FULL: 22,
   /** READ_FAILED - UNAVAILABLE, with RetryInfo. The disk failed a read; nothing is known to be damaged. */
   READ_FAILED: 23,
-  /** TIMED_OUT - DEADLINE_EXCEEDED. The time that the request may take ran out. */
+  /** TIMED_OUT - DEADLINE_EXCEEDED. The request timed out. */
   TIMED_OUT: 24,
   /** PEER_UNREACHABLE - UNAVAILABLE, with RetryInfo. The node that has to do the work cannot be reached, or was lost while it did it. */
   PEER_UNREACHABLE: 25,
-  /** WATCH_LAGGED - RESOURCE_EXHAUSTED. A watch fell so far behind that it was given up: resume it from the last progress. */
+  /** WATCH_LAGGED - RESOURCE_EXHAUSTED. A watch fell so far behind that it was cancelled: resume it from the last progress. */
   WATCH_LAGGED: 26,
   /** ALREADY_ANSWERED - FAILED_PRECONDITION. A write id was used again after its answer had been acknowledged. */
   ALREADY_ANSWERED: 27,
@@ -143,7 +143,7 @@ export const PolicyReason = {
   UNAUTHENTICATED: 1,
   /** PERMISSION_DENIED - PERMISSION_DENIED. No role of the user allows the call. */
   PERMISSION_DENIED: 2,
-  /** QUOTA_EXCEEDED - RESOURCE_EXHAUSTED. The keyspace holds as much as its quota allows; deletes go on. Metadata: keyspace, limit, unit. */
+  /** QUOTA_EXCEEDED - RESOURCE_EXHAUSTED. The keyspace holds as much as its quota allows; deletes still work. Metadata: keyspace, limit, unit. */
   QUOTA_EXCEEDED: 3,
   /** RATE_LIMITED - RESOURCE_EXHAUSTED, with RetryInfo. The keyspace or the client makes more calls than it may. */
   RATE_LIMITED: 4,

@@ -142,13 +142,13 @@ export interface PutRequest {
   value: Uint8Array;
   /** Keyspace; empty means "default". */
   keyspace: string;
-  /** Time to live from the moment the write is applied. 0: does not expire. */
+  /** Time to live from the moment the write is applied. 0: the keyspace's default, if any. */
   ttlMs: number;
   /** Makes a retry safe. Absent: a retry may apply twice. */
   writeId: WriteId | undefined;
 }
 
-/** Answer to a PutRequest. */
+/** Response to a PutRequest. */
 export interface PutResponse {
   /** Revision that the write got. */
   revision: number;
@@ -166,7 +166,7 @@ export interface GetRequest {
   read: ReadOptions | undefined;
 }
 
-/** Answer to a GetRequest. */
+/** Response to a GetRequest. */
 export interface GetResponse {
   /** Whether the key has a value. */
   found: boolean;
@@ -194,7 +194,7 @@ export interface DeleteRequest {
   writeId: WriteId | undefined;
 }
 
-/** Answer to a DeleteRequest. */
+/** Response to a DeleteRequest. */
 export interface DeleteResponse {
   /** Whether there was a value to remove. */
   existed: boolean;
@@ -210,7 +210,7 @@ export interface PutOperation {
   key: Uint8Array;
   /** Value to store; may be empty. */
   value: Uint8Array;
-  /** Time to live. 0: does not expire. */
+  /** Time to live. 0: the keyspace's default, if any. */
   ttlMs: number;
 }
 
@@ -256,7 +256,7 @@ export interface BatchRequest {
   allowNonAtomic: boolean;
 }
 
-/** Answer to a BatchRequest. */
+/** Response to a BatchRequest. */
 export interface BatchResponse {
   /** One position for each shard that was written. */
   revisions: ShardRevision[];
@@ -289,7 +289,7 @@ export interface CompareAndSetRequest {
     | undefined;
   /** Keyspace; empty means "default". */
   keyspace: string;
-  /** Time to live of the new value. 0: does not expire. */
+  /** Time to live of the new value. 0: the keyspace's default, if any. */
   ttlMs: number;
   /** Makes a retry safe. */
   writeId:
@@ -299,7 +299,7 @@ export interface CompareAndSetRequest {
   keepTtl?: boolean | undefined;
 }
 
-/** Answer to a CompareAndSetRequest. */
+/** Response to a CompareAndSetRequest. */
 export interface CompareAndSetResponse {
   /** Whether the key was as expected and has been changed. */
   applied: boolean;
@@ -331,7 +331,7 @@ export interface IncrementRequest {
   keepTtl?: boolean | undefined;
 }
 
-/** Answer to an IncrementRequest. */
+/** Response to an IncrementRequest. */
 export interface IncrementResponse {
   /** The counter after the change. */
   value: number;
@@ -346,7 +346,7 @@ export interface IncrementResponse {
  * except NOT_EQUAL.
  */
 export interface Compare {
-  /** Key to look at. */
+  /** Key to compare. */
   key: Uint8Array;
   /** How stored and named relate. With `exists` it must be equal or unspecified. */
   operator: CompareOperator;
@@ -386,7 +386,7 @@ export interface TxnOperation {
     | undefined;
 }
 
-/** What a step of a transaction gave. */
+/** The result of a transaction step. */
 export interface TxnResult {
   /** Matches the kind of the operation. */
   result:
@@ -419,7 +419,7 @@ export interface TxnRequest {
   writeId: WriteId | undefined;
 }
 
-/** Answer to a TxnRequest. */
+/** Response to a TxnRequest. */
 export interface TxnResponse {
   /** Whether all conditions held. */
   succeeded: boolean;
@@ -433,7 +433,7 @@ export interface TxnResponse {
 
 /** Reads a range in byte order. */
 export interface ScanRequest {
-  /** The keys that are meant. */
+  /** The key range. */
   range:
     | KeyRange
     | undefined;
@@ -445,7 +445,7 @@ export interface ScanRequest {
   limit: number;
   /** Leave the values out. */
   keysOnly: boolean;
-  /** Go on after an earlier scan of the same range: its last `cursor`. */
+  /** Resume after an earlier scan of the same range: its last `cursor`. */
   cursor: Uint8Array;
   /** Keys per page at most. 0: the server's choice. Pages are also bounded in bytes. */
   pageSize: number;
@@ -458,7 +458,7 @@ export interface ScanResponse {
   /** The entries, in the scan's order. */
   entries: KeyValue[];
   /**
-   * Where to go on after this page. Empty when the range holds no further key: a scan that stops at its
+   * Where to resume after this page. Empty when the range holds no further key: a scan that stops at its
    * limit has a cursor when keys remain.
    */
   cursor: Uint8Array;
@@ -466,7 +466,7 @@ export interface ScanResponse {
 
 /** Asks for changes. */
 export interface WatchRequest {
-  /** The keys that are meant. A single key is the range [key, key + 0x00). */
+  /** The key range. A single key is the range [key, key + 0x00). */
   range:
     | KeyRange
     | undefined;
@@ -527,7 +527,7 @@ export interface OpenSessionRequest {
   idleTimeoutMs: number;
 }
 
-/** Answer to an OpenSessionRequest. */
+/** Response to an OpenSessionRequest. */
 export interface OpenSessionResponse {
   /** The session's opaque id, of 1 to 32 bytes. */
   sessionId: Uint8Array;
@@ -541,7 +541,7 @@ export interface CloseSessionRequest {
   sessionId: Uint8Array;
 }
 
-/** Answer to a CloseSessionRequest. */
+/** Response to a CloseSessionRequest. */
 export interface CloseSessionResponse {
 }
 
@@ -557,7 +557,7 @@ export interface ExpireRequest {
   writeId: WriteId | undefined;
 }
 
-/** Answer to an ExpireRequest. */
+/** Response to an ExpireRequest. */
 export interface ExpireResponse {
   /** Whether the key has a value. If not, nothing has changed. */
   existed: boolean;
@@ -567,9 +567,9 @@ export interface ExpireResponse {
   shard: number;
 }
 
-/** Takes the first keys of a range that nobody holds. */
+/** Takes the first keys of a range that are not held. */
 export interface TakeRequest {
-  /** The keys that are meant. */
+  /** The key range. */
   range:
     | KeyRange
     | undefined;
@@ -577,10 +577,10 @@ export interface TakeRequest {
   keyspace: string;
   /** Take the last keys instead of the first. */
   reverse: boolean;
-  /** Most keys to take, up to 1,000. 0: one. Answers are also bounded in bytes. */
+  /** Maximum keys to take, up to 1,000. 0: one. Answers are also bounded in bytes. */
   limit: number;
   /**
-   * 0: the keys are removed. Otherwise they stay, and every take passes over them for so long, or until
+   * 0: the keys are removed. Otherwise they stay, and every take skips them for this long, or until
    * they are written or deleted.
    */
   holdMs: number;
@@ -588,7 +588,7 @@ export interface TakeRequest {
   writeId: WriteId | undefined;
 }
 
-/** Answer to a TakeRequest. */
+/** Response to a TakeRequest. */
 export interface TakeResponse {
   /** What was taken, in the order asked for. Empty when there was nothing to take. */
   entries: KeyValue[];
@@ -596,21 +596,21 @@ export interface TakeResponse {
 
 /** Removes keys of a range. To be repeated until the answer has no cursor. */
 export interface DeleteRangeRequest {
-  /** The keys that are meant. */
+  /** The key range. */
   range:
     | KeyRange
     | undefined;
   /** Keyspace; empty means "default". */
   keyspace: string;
-  /** The cursor of the answer before; empty in the first step. */
+  /** The cursor of the previous response; empty in the first step. */
   cursor: Uint8Array;
 }
 
-/** Answer to a DeleteRangeRequest. */
+/** Response to a DeleteRangeRequest. */
 export interface DeleteRangeResponse {
   /** Keys that this step removed. */
   deleted: number;
-  /** Where to go on. Empty when the range is done. */
+  /** Where to resume. Empty when the range is done. */
   cursor: Uint8Array;
 }
 

@@ -8,7 +8,7 @@ export const protobufPackage = "titan.v1";
 
 export const protobufFileName = "titan/v1/monitoring.proto";
 
-/** What operators change on running nodes in order to look inside them. */
+/** Diagnostic settings that operators can change on running nodes. */
 
 /** Which nodes to ask. */
 export interface GetLogLevelsRequest {

@@ -84,7 +84,7 @@ export interface ShardLeader {
   nodeNumber: number;
 }
 
-/** What came of one call. */
+/** The result of one call. */
 export interface PipelineAnswer {
   /** The id of the call. */
   id: number;
@@ -124,7 +124,7 @@ export interface PipelineAnswer {
 export interface PipelineFailure {
   /** gRPC status code, 1 to 16. */
   status: number;
-  /** A message for people. */
+  /** A human-readable message. */
   message: string;
   /** Name of an ErrorReason, without its prefix. */
   reason: string;
