@@ -51,6 +51,22 @@ describe("watch", () => {
     ]);
   });
 
+  test("prints positions between changes, and the shard of each change", async () => {
+    const first = { type: "progress", position: [{ shard: 1, revision: 4 }] };
+    const second = { type: "progress", position: [{ shard: 1, revision: 6 }] };
+    const change = { type: "delete", key: "k", revision: 5, shard: 1 };
+    const last = { ...change, shard: 2 };
+    const key = Buffer.from("k");
+    const client = Object.assign(testClient(), {
+      async *watch() {
+        yield* [first, { ...change, key }, second, { ...last, key }];
+      },
+    });
+    const { stdout } = await titan(["watch", "-n", "2", "--json"], { client });
+    const lines = stdout.trimEnd().split("\n");
+    expect(lines.map((line): unknown => JSON.parse(line))).toEqual([first, change, second, last]);
+  });
+
   test("ends with where it stands, to go on from there, also when it fails", async () => {
     const { client, ended } = await watching(["--json", "-n", "2"]);
     const last = lastLine((await ended).stdout);
