@@ -1,10 +1,10 @@
 /** Runs the command that the arguments name, or the shell when they name none. */
 
 import type { ExitCode } from "./exit-codes.js";
-import { parseWords } from "./parse/program.js";
 import { settingWarnings } from "./parse/setting-sources.js";
 import { initialSettings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
+import { parseWords } from "./program.js";
 import { Runner } from "./runner.js";
 import { runShell } from "./shell/shell.js";
 

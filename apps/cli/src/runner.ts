@@ -8,9 +8,9 @@ import { failureOf } from "./failure.js";
 import { OutputClosed } from "./output/output.js";
 import { Printer } from "./output/printer.js";
 import { Streams } from "./output/streams.js";
-import type { Audience, ParsedWork } from "./parse/program.js";
 import { type Settings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
+import type { Audience, ParsedWork } from "./program.js";
 
 export class Runner {
   readonly #ports: CliPorts;

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import type { Permission, RoleInfo } from "@titan/client";
 import { Argument } from "commander";
+import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { readValue } from "../input/read.js";
 import { formatTime, table } from "../output/format.js";
@@ -10,7 +11,6 @@ import { jsonBytes } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import type { Printer } from "../output/printer.js";
 import type { CliCommand, CommandContext } from "../parse/command.js";
-import { decodeArgument } from "../parse/encoding.js";
 
 /** The options of all these commands together. */
 interface Flags {

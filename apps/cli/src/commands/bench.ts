@@ -6,15 +6,14 @@ import { type BenchPlan, type BenchResult, type Load, runBench } from "../bench/
 import { benchKey, MAX_BENCH_KEYS, removeBenchKeys } from "../bench/bench-keys.js";
 import { DEFAULT_MIX, type Mix, parseMix } from "../bench/mix.js";
 import { planText, resultText } from "../bench/result-text.js";
+import { checkKey, decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { failureOf } from "../failure.js";
 import { MAX_VALUE_BYTES } from "../input/read.js";
 import { jsonBytes } from "../output/json.js";
-import { checkKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { decodeArgument } from "../parse/encoding.js";
-import { DAY_MS, parseSize } from "../parse/quantities.js";
+import { DAY_MS, parseSize } from "../quantities.js";
 
 interface BenchFlags {
   readonly rate?: number;

@@ -7,7 +7,7 @@ import type { CertificateRequest, KeyedCertificate } from "../certs/issue.js";
 import { UsageError } from "../errors.js";
 import type { Printer } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { DAY_MS } from "../parse/quantities.js";
+import { DAY_MS } from "../quantities.js";
 
 interface Flags {
   readonly dir: string;

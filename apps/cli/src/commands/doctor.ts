@@ -5,7 +5,7 @@ import { EXIT } from "../exit-codes.js";
 import { counted } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { DAY_MS } from "../parse/quantities.js";
+import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
 import { askAll } from "./status.js";
 

@@ -11,13 +11,13 @@ import {
   positionText,
 } from "@titan/platform/import";
 import { Option } from "commander";
+import { checkKey } from "../encoding.js";
 import { messageOf, StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks } from "../input/read.js";
 import type { TableOptions } from "../input/table.js";
 import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
-import { checkKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { PutWindow } from "./put-window.js";
 

@@ -1,6 +1,7 @@
 /** Commands on one key: `put`, `get`, `delete`, `cas`, `increment`, `expire` and `persist`. */
 
 import type { CasRequest, Expected } from "@titan/client";
+import { decodeArgument, type Encoding } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { formatDuration } from "../output/format.js";
@@ -15,9 +16,8 @@ import {
   toValue,
 } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { decodeArgument, type Encoding } from "../parse/encoding.js";
-import { parseDuration } from "../parse/quantities.js";
 import type { ByteEntry } from "../ports.js";
+import { parseDuration } from "../quantities.js";
 
 interface PutFlags {
   readonly file?: string;

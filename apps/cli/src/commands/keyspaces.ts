@@ -6,7 +6,7 @@ import { UsageError } from "../errors.js";
 import { formatCount, formatSize, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, Work } from "../parse/command.js";
-import { parseCount, parseSize } from "../parse/quantities.js";
+import { parseCount, parseSize } from "../quantities.js";
 
 export function registerKeyspaces(program: CliCommand): void {
   program

@@ -9,8 +9,8 @@ import { formatDuration } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { DAY_MS, parseDuration } from "../parse/quantities.js";
 import type { RunningProcess } from "../ports.js";
+import { DAY_MS, parseDuration } from "../quantities.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const LEAST_TTL_MS = 1_000;

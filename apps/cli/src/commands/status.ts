@@ -9,7 +9,7 @@ import { counted, formatCount, formatDuration, formatSize, formatTime } from "..
 import { frameText } from "../output/frame.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { DAY_MS } from "../parse/quantities.js";
+import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;

@@ -9,10 +9,9 @@
 
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
+import { checkKey, decodeArgument } from "../encoding.js";
 import { messageOf, UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
-import { checkKey } from "../parse/arguments.js";
-import { decodeArgument } from "../parse/encoding.js";
 import type { Line } from "./lines.js";
 
 type JsonObject = Record<string, unknown>;

@@ -1,10 +1,8 @@
 /** Sizes, counts, times and tables for people. */
 
 import { stripVTControlCharacters } from "node:util";
-import { UNIT_MS } from "../parse/quantities.js";
+import { UNIT_MS } from "../quantities.js";
 import type { Colors } from "./printer.js";
-
-/** Sizes and counts for people. */
 
 const SIZE_UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB"] as const;
 

@@ -1,7 +1,7 @@
 /** Keys and values in JSON output. */
 import { Buffer, isUtf8 } from "node:buffer";
 import { MAX_RECORD_LENGTH } from "@titan/platform/import";
-import type { Encoding, Encodings } from "../parse/encoding.js";
+import type { Encoding, Encodings } from "../encoding.js";
 import { bufferOf } from "./printable.js";
 
 export type JsonBytes = string | { readonly base64: string };

@@ -1,7 +1,7 @@
 /** Escapes bytes so that they are safe to show in a terminal or on one line. */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import type { Encoding } from "../parse/encoding.js";
+import type { Encoding } from "../encoding.js";
 
 // Control characters, line and paragraph separators, and marks that reorder text on screen: what could
 // break a line of output, move the cursor or make one key look like another. And U+FFFD, which stands for

@@ -4,16 +4,21 @@
  */
 
 import picocolors from "picocolors";
+import type { Encodings } from "../encoding.js";
 import type { Failure } from "../failure.js";
-import type { Encodings } from "../parse/encoding.js";
-import { colorFromEnv } from "../parse/setting-sources.js";
-import type { Settings } from "../parse/settings.js";
 import type { Environment } from "../ports.js";
 import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
 import { printable } from "./printable.js";
 import type { Streams } from "./streams.js";
 
 export type Colors = ReturnType<typeof picocolors.createColors>;
+
+export interface OutputSettings {
+  readonly json: boolean;
+  /** Is `undefined` when the environment and the terminal decide. */
+  readonly color: boolean | undefined;
+  readonly encodings: Encodings;
+}
 
 export class Printer {
   readonly isJson: boolean;
@@ -24,7 +29,7 @@ export class Printer {
   readonly #encodings: Encodings;
   readonly #isShell: boolean;
 
-  constructor(streams: Streams, { json, color, encodings }: Settings, isShell: boolean) {
+  constructor(streams: Streams, { json, color, encodings }: OutputSettings, isShell: boolean) {
     const { env, isTerminal, isErrorTerminal } = streams;
     this.isJson = json;
     this.streams = streams;
@@ -103,4 +108,10 @@ export class Printer {
 
 function wantsColor(env: Environment, isTerminal: boolean): boolean {
   return colorFromEnv(env) ?? (isTerminal && env["TERM"] !== "dumb");
+}
+
+/** NO_COLOR (https://no-color.org) takes precedence over FORCE_COLOR. */
+export function colorFromEnv({ NO_COLOR, FORCE_COLOR }: Environment): boolean | undefined {
+  if (NO_COLOR) return false;
+  return FORCE_COLOR ? FORCE_COLOR !== "0" && FORCE_COLOR !== "false" : undefined;
 }

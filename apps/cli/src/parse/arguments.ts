@@ -1,24 +1,10 @@
 /** Keys, values, ranges and consistency levels, as several commands take them. */
 
 import { Option } from "commander";
+import { checkKey, checkLength, decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { readValue } from "../input/read.js";
 import type { CliCommand, CommandContext } from "./command.js";
-import { decodeArgument } from "./encoding.js";
-
-/** The limit that `kv.proto` sets. */
-const MAX_KEY_BYTES = 65_535;
-
-/** Returns `bytes`. @throws UsageError when they cannot be a key */
-export function checkKey(bytes: Uint8Array): Uint8Array {
-  if (bytes.length === 0) throw new UsageError("the key is empty; a key has at least one byte");
-  return checkLength(bytes, "key");
-}
-
-function checkLength(bytes: Uint8Array, what: string): Uint8Array {
-  if (bytes.length <= MAX_KEY_BYTES) return bytes;
-  throw new UsageError(`the ${what} has ${bytes.length} bytes; a key has at most ${MAX_KEY_BYTES}`);
-}
 
 /** @throws UsageError when `text` cannot be a key or is not in the keys' encoding */
 export function toKey(text: string, { encodings }: CommandContext): Uint8Array {

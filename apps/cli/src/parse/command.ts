@@ -1,14 +1,14 @@
 /** How a command is declared, and what it gets when it runs. */
 
 import { Argument, Command, Option } from "commander";
+import type { Encodings } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import type { ExitCode } from "../exit-codes.js";
 import type { Inputs } from "../input/read.js";
 import { oneOf } from "../output/format.js";
 import type { Printer } from "../output/printer.js";
 import type { ByteClient, CliPorts } from "../ports.js";
-import type { Encodings } from "./encoding.js";
-import { parseCount, parseDuration } from "./quantities.js";
+import { parseCount, parseDuration } from "../quantities.js";
 import type { Settings } from "./settings.js";
 
 export interface CommandContext {

@@ -1,4 +1,5 @@
 /** Where each effective setting comes from, and which sources were overridden. */
+import { colorFromEnv } from "../output/printer.js";
 import type { Environment } from "../ports.js";
 import { CREDENTIAL_VARIABLES } from "./credential-flags.js";
 import { initialSettings, type Settings, toClientSettings } from "./settings.js";
@@ -45,12 +46,6 @@ export function settingSources(settings: Settings, env: Environment): SettingSou
     row("value-encoding", settings.encodings.value, flag("--hex", "--base64")),
     ...credentialSources(settings, env),
   ];
-}
-
-/** NO_COLOR (https://no-color.org) takes precedence over FORCE_COLOR. */
-export function colorFromEnv({ NO_COLOR, FORCE_COLOR }: Environment): boolean | undefined {
-  if (NO_COLOR) return false;
-  return FORCE_COLOR ? FORCE_COLOR !== "0" && FORCE_COLOR !== "false" : undefined;
 }
 
 function credentialSources(settings: Settings, env: Environment): SettingSource[] {

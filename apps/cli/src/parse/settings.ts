@@ -1,23 +1,20 @@
 /** The global options: servers, timeout, keyspace, encodings and the form of the output. */
 
 import { type Command, Option } from "commander";
+import { ENCODINGS, type Encoding } from "../encoding.js";
 import { UsageError } from "../errors.js";
+import type { OutputSettings } from "../output/printer.js";
 import type { ClientSettings, Environment } from "../ports.js";
 import type { CliCommand } from "./command.js";
 import { applyCredentialFlags, credentialsIn, declareCredentials } from "./credential-flags.js";
-import { ENCODINGS, type Encoding, type Encodings } from "./encoding.js";
 
-export interface Settings {
+export interface Settings extends OutputSettings {
   /** `host:port` of servers. Not empty. */
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
   readonly credentials: Environment;
-  readonly json: boolean;
   /** Is `undefined` for the default keyspace. */
   readonly keyspace: string | undefined;
-  /** Is `undefined` when the environment and the terminal decide. */
-  readonly color: boolean | undefined;
-  readonly encodings: Encodings;
   /** The global options that were given, such as `--timeout`. */
   readonly givenFlags: readonly string[];
 }

@@ -1,8 +1,8 @@
 /** Parses a line of the shell. */
 
 import { UsageError } from "../errors.js";
-import { type Parsed, parseWords, shellHelp } from "../parse/program.js";
 import type { Settings } from "../parse/settings.js";
+import { type Parsed, parseWords, shellHelp } from "../program.js";
 import { type Token, tokenize } from "./tokenize.js";
 
 export type ShellLine =

@@ -3,8 +3,8 @@
 import { Buffer } from "node:buffer";
 import type { CommandOutline, OptionOutline } from "../completion/outline.js";
 import { printable } from "../output/printable.js";
-import { shellOutline } from "../parse/program.js";
 import type { ByteClient } from "../ports.js";
+import { shellOutline } from "../program.js";
 
 /** Most keys offered at once, and how long Tab waits for them. */
 const MAX_KEYS = 50;

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { describe, expect, test } from "vitest";
+import { decodeArgument } from "../encoding.js";
 import { printable } from "../output/printable.js";
-import { decodeArgument } from "../parse/encoding.js";
 import { quoteWord } from "./tab-completion.js";
 import { tokenize } from "./tokenize.js";
 

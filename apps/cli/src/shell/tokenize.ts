@@ -9,8 +9,9 @@
  * - Outside quotes: a backslash takes the next character as it is.
  * - A line whose first character is `#` is a comment. There are no variables and no globs.
  */
+
+import { escapedByte } from "../encoding.js";
 import { UsageError } from "../errors.js";
-import { escapedByte } from "../parse/encoding.js";
 
 /** A word of a line. */
 export interface Token {

@@ -1,12 +1,17 @@
 /** Parses a command line, or a line of the shell, into work. Nothing runs here. */
 
 import { type Command, CommanderError, type Help } from "commander";
-import { COMMANDS } from "../commands/all.js";
-import { namesOf, outlineOf, type ProgramOutline } from "../completion/outline.js";
-import { UsageError } from "../errors.js";
-import { CliCommand, type Work } from "./command.js";
-import { applyFlags, declareRunSettings, declareSettings, type Settings } from "./settings.js";
-import { trackFlags } from "./unused-flags.js";
+import { COMMANDS } from "./commands/all.js";
+import { namesOf, outlineOf, type ProgramOutline } from "./completion/outline.js";
+import { UsageError } from "./errors.js";
+import { CliCommand, type Work } from "./parse/command.js";
+import {
+  applyFlags,
+  declareRunSettings,
+  declareSettings,
+  type Settings,
+} from "./parse/settings.js";
+import { trackFlags } from "./parse/unused-flags.js";
 
 export interface ParsedWork {
   readonly kind: "work";

@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { decodeBytes, excerpt } from "@titan/platform/import";
-import { UsageError } from "../errors.js";
+import { UsageError } from "./errors.js";
 
 export const ENCODINGS = Object.freeze(["utf8", "hex", "base64"] as const);
 
@@ -24,14 +24,14 @@ export interface Encodings {
 const ESCAPED_BYTE = 0xdc00;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** The character that stands for `byte`, 0 to 255, until {@link decodeArgument} meets it. */
+/** The character that stands for `byte`, 0 to 255, until {@link decodeArgument} decodes it. */
 export function escapedByte(byte: number): string {
   return String.fromCharCode(ESCAPED_BYTE + byte);
 }
 
 /**
  * The bytes that `text` stands for. `what` names it in messages: "key", "value", "prefix".
- * @throws UsageError when it is not such an encoding, or was damaged on the way here
+ * @throws UsageError when it is not such an encoding, or had invalid bytes
  */
 export function decodeArgument(text: string, encoding: Encoding, what: string): Uint8Array {
   if (encoding !== "utf8") {
@@ -41,8 +41,8 @@ export function decodeArgument(text: string, encoding: Encoding, what: string): 
     throw new UsageError(`the ${what} ${excerpt(text)} is not ${encoding}${hint}`);
   }
   if (text.includes("\uFFFD")) {
-    // Node replaces bytes that are not UTF-8 with U+FFFD before we can see them. Going on would
-    // store something else than what was typed.
+    // Node replaces bytes that are not UTF-8 with U+FFFD before we can see them. Continuing would
+    // store something other than what was typed.
     throw new UsageError(
       `the ${what} has bytes that are not UTF-8 (or the character U+FFFD); write it with --hex or ` +
         "--base64, or as \\xNN in the shell",
@@ -61,4 +61,18 @@ function decodeEscapedBytes(text: string, what: string): Uint8Array {
     else throw new UsageError(`the ${what} has half of a surrogate pair, which is not text`);
   }
   return Buffer.concat(parts);
+}
+
+/** The limit that `kv.proto` sets. */
+const MAX_KEY_BYTES = 65_535;
+
+/** Returns `bytes`. @throws UsageError when they cannot be a key */
+export function checkKey(bytes: Uint8Array): Uint8Array {
+  if (bytes.length === 0) throw new UsageError("the key is empty; a key has at least one byte");
+  return checkLength(bytes, "key");
+}
+
+export function checkLength(bytes: Uint8Array, what: string): Uint8Array {
+  if (bytes.length <= MAX_KEY_BYTES) return bytes;
+  throw new UsageError(`the ${what} has ${bytes.length} bytes; a key has at most ${MAX_KEY_BYTES}`);
 }

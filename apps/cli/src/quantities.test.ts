@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatDuration } from "../output/format.js";
+import { formatDuration } from "./output/format.js";
 import { parseDuration } from "./quantities.js";
 
 test.each([

@@ -1,5 +1,5 @@
 /** Durations, sizes and counts as people write them. `name` is the option's, for messages. */
-import { UsageError } from "../errors.js";
+import { UsageError } from "./errors.js";
 
 export const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 /** The longest wait that options take; well below what a timer can hold. */
