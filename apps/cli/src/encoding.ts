@@ -58,7 +58,7 @@ function decodeEscapedBytes(text: string, what: string): Uint8Array {
     const isEscaped = character.length === 1 && code >= ESCAPED_BYTE && code <= ESCAPED_BYTE + 0xff;
     if (isEscaped) parts.push(Buffer.of(code - ESCAPED_BYTE));
     else if (!LONE_SURROGATE.test(character)) parts.push(Buffer.from(character, "utf8"));
-    else throw new UsageError(`the ${what} has half of a surrogate pair, which is not text`);
+    else throw new UsageError(`the ${what} has an unpaired surrogate, which is not valid Unicode`);
   }
   return Buffer.concat(parts);
 }
@@ -68,11 +68,12 @@ const MAX_KEY_BYTES = 65_535;
 
 /** Returns `bytes`. @throws UsageError when they cannot be a key */
 export function checkKey(bytes: Uint8Array): Uint8Array {
-  if (bytes.length === 0) throw new UsageError("the key is empty; a key has at least one byte");
+  if (bytes.length === 0)
+    throw new UsageError("the key is empty; a key must have at least one byte");
   return checkLength(bytes, "key");
 }
 
 export function checkLength(bytes: Uint8Array, what: string): Uint8Array {
   if (bytes.length <= MAX_KEY_BYTES) return bytes;
-  throw new UsageError(`the ${what} has ${bytes.length} bytes; a key has at most ${MAX_KEY_BYTES}`);
+  throw new UsageError(`the ${what} has ${bytes.length} bytes; the maximum is ${MAX_KEY_BYTES}`);
 }

@@ -44,33 +44,33 @@ export interface Failure {
 }
 
 const START_A_SERVER =
-  "Is it running? `npm start` in Titan's folder starts a server on 127.0.0.1:7420; name another with " +
+  "Is it running? `npm start` in Titan's folder starts a server on 127.0.0.1:7420; select another with " +
   "--endpoint host:port or TITAN_ENDPOINTS.";
 const CHECK_FIRST =
-  "The write may or may not have happened: look with `titan get` before you repeat it.";
+  "The write may or may not have been applied: check with `titan get` before you retry.";
 
 const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
   KEY_TOO_LARGE: "Use a shorter key; `titan status` shows the limit.",
-  VALUE_TOO_LARGE:
-    "Store less under one key, or raise the server's limit; `titan status` shows it.",
+  VALUE_TOO_LARGE: "Use a smaller value, or raise the server's limit; `titan status` shows it.",
   BATCH_TOO_LARGE: "Split the batch; `titan status` shows the limits.",
-  NOT_A_COUNTER: "increment works on values that are whole numbers as text, within ±(2^53 - 1).",
-  DISK_FULL: "Free space on the server's disk. Reads go on meanwhile.",
+  NOT_A_COUNTER: "increment requires a value that is a decimal integer within ±(2^53 - 1).",
+  DISK_FULL: "Free space on the server's disk. Reads are still served.",
   STORE_FAILED:
-    "The server's disk failed a write. Look at the server's log and disk, then restart it.",
-  CORRUPT: "A record on the server's disk is damaged. Stop the server, keep a copy, see its log.",
-  NOT_IMPLEMENTED: "This server does not do that yet.",
-  OVERLOADED: "The server has too much to do at the moment. Wait a little and repeat.",
-  INTERNAL: "This is a defect of the server; its log has the details.",
-  REQUEST_TOO_LARGE: "Send less at once; `titan status` shows the limits.",
-  INDEX_FULL: "Delete keys that are not needed. Writes to keys that exist go on.",
-  READ_FAILED: "The server's disk failed a read. Look at the server's log and disk.",
-  NOT_SERVING: "The server is starting or stopping. Wait a little and repeat.",
+    "The server's disk failed a write. Check the server's log and disk, then restart it.",
+  CORRUPT:
+    "A record on the server's disk is damaged. Stop the server, keep a copy, and check its log.",
+  NOT_IMPLEMENTED: "This server does not support the operation.",
+  OVERLOADED: "The server is overloaded. Retry shortly.",
+  INTERNAL: "This is a bug in the server; its log has the details.",
+  REQUEST_TOO_LARGE: "Send a smaller request; `titan status` shows the limits.",
+  INDEX_FULL: "Delete keys that are not needed. Writes to existing keys still succeed.",
+  READ_FAILED: "The server's disk failed a read. Check the server's log and disk.",
+  NOT_SERVING: "The server is starting or stopping. Retry shortly.",
 };
 
 const ADVICE_BY_CODE: Readonly<Partial<Record<ClientErrorCode, string>>> = {
   CLIENT_UNAVAILABLE: START_A_SERVER,
-  CLIENT_TIMEOUT: "Try again, or give it longer with --timeout 30s.",
+  CLIENT_TIMEOUT: "Try again, or allow more time with --timeout 30s.",
 };
 
 const UNAVAILABLE_CODES = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
@@ -117,7 +117,7 @@ export function failureOf(error: unknown, endpoints: readonly string[]): Failure
     ...none,
     code: "UNFORESEEN",
     message,
-    advice: "This is a defect of the titan command; please report it.",
+    advice: "This is a bug in the titan command; please report it.",
     outcome: "unknown",
     exitCode: EXIT.failed,
   };

@@ -51,7 +51,7 @@ export function parseWords(
   try {
     program.parse([...words], { from: "user" });
     if (chosen.text !== "") return { kind: "text", text: chosen.text, warnings: warningsOf() };
-    if (chosen.work === undefined) throw new UsageError("no command was named");
+    if (chosen.work === undefined) throw new UsageError("no command was given");
     const settings = applyFlags(base, program);
     return {
       kind: "work",
@@ -83,21 +83,23 @@ export function shellHelp(): string {
   const program = buildProgram("shell");
   const rows: (readonly [string, string])[] = [
     ...program.commands.map((command) => [usageOf(command, "shell"), command.summary()] as const),
-    ["HELP [command]", "explain a command and its options"],
-    ["QUIT", "leave (also EXIT and Ctrl-D)"],
+    ["HELP [command]", "show help for a command"],
+    ["QUIT", "exit the shell (also EXIT and Ctrl-D)"],
   ];
   const width = Math.max(...rows.map(([usage]) => usage.length));
   const list = rows.map(([usage, summary]) => `  ${usage.padEnd(width)}  ${summary}\n`).join("");
   return `${list}
-Commands may be in any case. Quote what has blanks: PUT greeting "hello, world". In double quotes \\n is a
-line break and \\xNN a byte; single quotes take everything as it is. A line that begins with # is a comment.
+Commands are case-insensitive. Quote text with spaces: PUT greeting "hello, world". In double quotes \\n is a
+line break and \\xNN a byte; single quotes disable escapes. A line that begins with # is a comment.
 `;
 }
 
 function buildProgram(audience: Audience, version = ""): CliCommand {
   const program = new CliCommand("titan", audience === "shell", { text: "" });
   program
-    .description("Talks to Titan, a key-value store. Without a command it is an interactive shell.")
+    .description(
+      "Command-line client for the Titan key-value store. Without a command it starts an interactive shell.",
+    )
     .exitOverride()
     .configureOutput({
       writeOut: (text) => void (program.chosen.text += text),
@@ -109,7 +111,7 @@ function buildProgram(audience: Audience, version = ""): CliCommand {
       subcommandTerm: termOf,
       subcommandDescription: (command: Command) => command.summary() || command.description(),
     } satisfies Partial<Help>);
-  program.helpCommand("help [command]", "explain a command");
+  program.helpCommand("help [command]", "show help for a command");
   if (audience === "command") {
     declareRunSettings(program);
     program.version(version).addHelpText("after", EXIT_CODES);
@@ -134,9 +136,9 @@ function explain(error: CommanderError, args: readonly string[], audience: Audie
   const list = audience === "shell" ? "HELP" : "titan help";
   // Commander answers `help nonsense` with all of its help, as an error without words.
   if (error.code === "commander.help")
-    return `no command is called '${args[1]}'; ${list} lists them`;
+    return `unknown command '${args[1]}'; ${list} lists the commands`;
   const hints: Readonly<Record<string, string>> = {
-    "commander.excessArguments": '; quote what has blanks: "hello, world"',
+    "commander.excessArguments": '; quote text with spaces: "hello, world"',
     "commander.unknownOption": "; put -- before arguments that begin with a dash",
     "commander.unknownCommand": `; ${list} lists the commands`,
   };
@@ -147,13 +149,13 @@ function explain(error: CommanderError, args: readonly string[], audience: Audie
 
 const EXIT_CODES = `
 Exit codes:
-  0  done                           4  no server could be reached or none answered in time;
-  1  the server refused, or failed     a write did not happen
-  2  the command line is wrong      5  it is not known whether the write happened
-  3  the key is not there           6  cas, txn: not as expected
-                                    7  doctor: there is a problem
+  0  success                        4  no server was reachable or responded in time;
+  1  request refused or failed         the write was not applied
+  2  invalid usage                  5  the outcome of the write is unknown
+  3  key not found                  6  cas, txn: condition not met
+                                    7  doctor: problem found
 
-  121  lock: not free in time       122  lock: lost while the command ran
+  121  lock: wait timed out         122  lock: lost while the command ran
 
 'titan help <command>' explains a command. TITAN_ENDPOINTS names servers, NO_COLOR turns colours off.
 `;

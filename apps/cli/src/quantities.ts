@@ -20,7 +20,7 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
 export function parseDuration(text: string, name: string, maxMs = Number.MAX_SAFE_INTEGER): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
   if (match === null) {
-    throw new UsageError(`${name} takes a time with its unit, such as 500ms, 5s, 2m, 1h or 7d`);
+    throw new UsageError(`${name} takes a duration with a unit, such as 500ms, 5s, 2m, 1h or 7d`);
   }
   const ms = Math.round(Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS]);
   if (ms < 1) throw new UsageError(`${name} must be at least 1ms`);
@@ -35,7 +35,7 @@ export function parseSize(text: string, name: string, max = Number.MAX_SAFE_INTE
     throw new UsageError(`${name} takes a size, such as 100, 4KiB or 1MiB, not '${text}'`);
   }
   const bytes = Number(match[1]) * (UNIT_BYTES[match[2] ?? ""] ?? 1);
-  if (bytes > max) throw new UsageError(`${name} is at most ${max} bytes, not ${text}`);
+  if (bytes > max) throw new UsageError(`${name} must be at most ${max} bytes, not ${text}`);
   return bytes;
 }
 
@@ -44,7 +44,7 @@ export function parseCount(text: string, name: string, max = Number.MAX_SAFE_INT
   const count = Number(text);
   if (/^\d+$/.test(text) && count >= 1 && count <= max) return count;
   if (count > max && max < Number.MAX_SAFE_INTEGER) {
-    throw new UsageError(`${name} is at most ${max}, not ${text}`);
+    throw new UsageError(`${name} must be at most ${max}, not ${text}`);
   }
-  throw new UsageError(`${name} takes a whole number from 1 on, not '${text}'`);
+  throw new UsageError(`${name} takes a positive integer, not '${text}'`);
 }

@@ -18,7 +18,7 @@ test("from an open cluster to a user with one prefix, and back", async () => {
   expect(await as()("access enable -o /nonexistent/token")).toMatch(/^2 .*cannot write/);
   const admin = as(await as()("access enable"));
   expect(await as()("get k")).toMatch(/^1 .*TITAN_TOKEN_FILE/);
-  expect(await as()("doctor")).toContain("does not let you in");
+  expect(await as()("doctor")).toContain("denies access");
   expect(await admin("doctor")).toContain("Access control is on.");
   await admin("role grant orders read,write --prefix orders/");
   await admin("user create shop --role orders --cert-name shop.example.com");
@@ -43,7 +43,7 @@ test.each([
   ["role grant r", "takes <name> <permissions>"],
   ["role grant r all", "read, write or admin"],
   ["role grant r read --prefix ", "--prefix is empty"],
-  ["user delete u --role r", "--role does not go with user delete"],
+  ["user delete u --role r", "--role cannot be used with user delete"],
   ["user revoke u", "give --role or --cert-name"],
 ])("%s is refused", async (line, message) => {
   const { code, stderr } = await titan(line.split(" "));

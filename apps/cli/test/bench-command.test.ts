@@ -35,7 +35,7 @@ describe("bench", () => {
         "CALLS OF  COUNT  PER SECOND  P50 MS  P90   P99   P99.9  MAX   FAILED",
         "put       10     10.0        0.00    0.00  0.00  0.00   0.00  0",
         "",
-        "10.0 calls per second of 10 wanted, in 1.0 s",
+        "10.0 calls per second of 10 requested, in 1.0 s",
         "",
       ].join("\n"),
     );
@@ -109,9 +109,9 @@ describe("bench", () => {
     const { code, stdout } = await bench(words, { client }, clock);
     expect(code).toBe(1);
     // The second of the load, the timeout, and one second more.
-    expect(stdout).toContain("calls per second of 10 wanted, in 4.0 s\n");
-    expect(stdout).toContain("3 calls were due and not sent, as 4 were under way\n");
-    expect(stdout).toContain("4 calls had no answer when nobody waited any more\n");
+    expect(stdout).toContain("calls per second of 10 requested, in 4.0 s\n");
+    expect(stdout).toContain("3 calls were due but not sent, because 4 were in flight\n");
+    expect(stdout).toContain("4 calls were still unanswered at the end\n");
   });
 
   test("Ctrl-C prints what was measured till then, and ends with 130", async () => {
@@ -122,7 +122,7 @@ describe("bench", () => {
     const { code, stdout, stderr } = await bench(words, { client, ports: { onInterrupt } }, clock);
     expect([code, stderr]).toEqual([130, ""]);
     expect(stdout).toMatch(/^put +6 /m);
-    expect(stdout).toMatch(/wanted, in 0.\d s, until Ctrl-C$/m);
+    expect(stdout).toMatch(/requested, in 0.\d s, until Ctrl-C$/m);
     expect(await keysOf(client)).toEqual([]);
   });
 
@@ -137,7 +137,7 @@ describe("bench", () => {
     const stage = { isTerminal: true, env: { NO_COLOR: "1" } };
     const { stderr } = await bench(OPEN, stage);
     expect(stderr).toBe(
-      "10 calls per second for 1s: get=95,put=5 of 10,000 keys, values of 100 bytes; Ctrl-C ends it\n",
+      "10 calls per second for 1s: get=95,put=5 of 10,000 keys, values of 100 bytes; press Ctrl-C to stop\n",
     );
   });
 });
@@ -191,7 +191,7 @@ describe("keys of bench", () => {
     const words = [...OPEN, "--mix", "put=1"];
     const { code, stdout, stderr } = await bench(words, { client, ports: { onInterrupt } }, clock);
     expect(code).toBe(130);
-    expect(stdout).toContain("wanted, in 1.0 s\n");
+    expect(stdout).toContain("requested, in 1.0 s\n");
     expect(stderr).toContain("Not all keys of the benchmark under 'titan-bench/' were removed");
   });
 
@@ -211,16 +211,16 @@ describe("keys of bench", () => {
 });
 
 test.each([
-  [["--rate", "0"], "--rate takes a whole number from 1 on"],
-  [["--rate", "2000000"], "--rate is at most 1000000"],
+  [["--rate", "0"], "--rate takes a positive integer"],
+  [["--rate", "2000000"], "--rate must be at most 1000000"],
   [["--rate", "5", "--callers", "5"], "give --rate or --callers, not both"],
-  [["--max-in-flight", "5"], "--max-in-flight goes with --rate"],
-  [["--callers", "70000"], "--callers is at most 65536"],
-  [["--duration", "5"], "--duration takes a time with its unit"],
-  [["--mix", "scan=1"], "--mix takes operations and how often"],
-  [["--keys", "0"], "--keys takes a whole number from 1 on"],
+  [["--max-in-flight", "5"], "--max-in-flight requires --rate"],
+  [["--callers", "70000"], "--callers must be at most 65536"],
+  [["--duration", "5"], "--duration takes a duration with a unit"],
+  [["--mix", "scan=1"], "--mix takes operations and their weights"],
+  [["--keys", "0"], "--keys takes a positive integer"],
   [["--value-size", "5kb"], "--value-size takes a size, such as 100, 4KiB or 1MiB"],
-  [["--value-size", "65MiB"], "--value-size is at most 67108864 bytes"],
+  [["--value-size", "65MiB"], "--value-size must be at most 67108864 bytes"],
   [["--distribution", "normal"], "Allowed choices are uniform, zipf"],
   [["--prefix", "x", "--hex"], 'the prefix "x" is not hex'],
   [["extra"], "too many arguments"],
@@ -234,5 +234,5 @@ test.each([
 test("a prefix that leaves no room for a key is a usage error, and nothing is sent", async () => {
   const { code, stderr, client } = await titan(["bench", "--prefix", "k".repeat(65_535)]);
   expect([code, client.methods.length]).toEqual([2, 0]);
-  expect(stderr).toContain("a key has at most 65535");
+  expect(stderr).toContain("the maximum is 65535");
 });

@@ -48,7 +48,7 @@ test.each([
   ["node n2 db2:7420", "without ports"],
   ["node n2 10.0.0.256", "not a host"],
   ["node n2 fe80::1%eth0", "zones"],
-  ["client titan-node", "marks nodes"],
+  ["client titan-node", "is reserved for nodes"],
   ["client bob --dir nowhere", "titan certs ca"],
 ])("certs %s is refused", async (line, advice) => {
   expect(await certs(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(advice) });

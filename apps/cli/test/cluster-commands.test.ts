@@ -68,9 +68,7 @@ describe("looking", () => {
     const { stdout } = await titan(["status"], { client });
     expect(stdout).toMatch(/^cluster +c1, epoch 12$/m);
     expect(stdout).toMatch(/^nodes +n1, n2; not reachable: n2$/m);
-    expect(stdout).toMatch(
-      /^shards +2 with 2 replicas; without leader: 1; 1 replica on the move$/m,
-    );
+    expect(stdout).toMatch(/^shards +2 with 2 replicas; without leader: 1; 1 replica moving$/m);
     expect(stdout).toMatch(/^balancer +nothing to do$/m);
     expect(stdout).toMatch(/^DIVERGED +shard 1 on n2: /m);
   });
@@ -109,7 +107,7 @@ describe("looking", () => {
   test("a node without a cluster says so", async () => {
     const { code, stderr } = await titan(["members"], { client: testClient() });
     expect(code).toBe(2);
-    expect(stderr).toContain("belongs to no cluster yet");
+    expect(stderr).toContain("is not in a cluster yet");
   });
 });
 
@@ -118,7 +116,9 @@ test("keyspaces are listed, with how long their values live", async () => {
   await client.other.admin.createKeyspace("sessions", { defaultTtlMs: 60_000 });
   const { stdout } = await titan(["keyspaces"], { client });
   expect(stdout).toBe(
-    ["KEYSPACE  VALUES", "default   do not expire", "sessions  live 60000 ms", ""].join("\n"),
+    ["KEYSPACE  VALUES", "default   do not expire", "sessions  expire after 60000 ms", ""].join(
+      "\n",
+    ),
   );
   const json = await titan(["keyspaces", "--json"], { client });
   expect(JSON.parse(json.stdout)).toMatchObject({ keyspaces: [{ name: "default" }, {}] });
@@ -152,17 +152,17 @@ describe("join", () => {
   test("refuses an id that is there", async () => {
     const { code, stderr } = await titan(["join", "n2"], { client: clientOf() });
     expect(code).toBe(2);
-    expect(stderr).toContain("the cluster has a node n2 already");
+    expect(stderr).toContain("the cluster already has a node n2");
   });
 });
 
 describe("orders", () => {
   test.each([
-    [["leave", "n2"], "leave", ["n2"], "OK: n2 leaves; 5 replicas to move away first\n"],
+    [["leave", "n2"], "leave", ["n2"], "OK: n2 is leaving; 5 replicas to move away first\n"],
     [["leave", "n2", "--cancel"], "stay", ["n2"], "OK: n2 stays\n"],
     [["transfer", "3", "n1"], "transferLeader", [3, "n1"], "OK: n1 leads shard 3\n"],
-    [["balancer", "pause"], "pauseBalancer", [], "OK: The balancer stands still\n"],
-    [["balancer", "resume"], "resumeBalancer", [], "OK: The balancer goes on\n"],
+    [["balancer", "pause"], "pauseBalancer", [], "OK: The balancer is paused\n"],
+    [["balancer", "resume"], "resumeBalancer", [], "OK: The balancer is running\n"],
   ] as const)("%j is sent to the cluster", async (words, method, args, said) => {
     const client = clientOf();
     // The test server has no other nodes to move shards to.
@@ -177,7 +177,7 @@ describe("orders", () => {
     [["--default-ttl", "1m"], 60_000],
   ])("a keyspace is created with %j, and dropped", async (flags, defaultTtlMs) => {
     const { code, stdout, client } = await titan(["keyspace", "create", "jobs", ...flags]);
-    expect([code, stdout]).toEqual([0, "OK: Made keyspace 'jobs'\n"]);
+    expect([code, stdout]).toEqual([0, "OK: Created keyspace 'jobs'\n"]);
     expect(await client.admin.listKeyspaces()).toContainEqual({ name: "jobs", defaultTtlMs });
     const dropped = await titan(["keyspace", "drop", "jobs"], { client });
     expect([dropped.code, dropped.stdout]).toEqual([0, "OK: Dropped keyspace 'jobs'\n"]);
@@ -186,12 +186,12 @@ describe("orders", () => {
 
   test.each([
     [["leave"], "missing required argument"],
-    [["transfer", "x", "n1"], "a shard is a number, not 'x'"],
+    [["transfer", "x", "n1"], "a shard must be a number, not 'x'"],
     [["transfer", "-1", "n1"], ""],
     [["balancer", "stop"], "takes pause or resume"],
     [["keyspace", "make", "jobs"], "takes create or drop"],
     [["keyspace", "create"], "missing required argument"],
-    [["keyspace", "drop", "jobs", "--default-ttl", "1m"], "--default-ttl goes with create"],
+    [["keyspace", "drop", "jobs", "--default-ttl", "1m"], "--default-ttl applies only to create"],
   ])("%j is refused, and nothing is sent", async (words, why) => {
     const client = clientOf();
     const { code, stderr } = await titan(words, { client });

@@ -63,8 +63,8 @@ describe("put", () => {
     [["put", "k"], "the value is missing"],
     [["put", "k", "a", "b"], "too many arguments"],
     [["put", "", "v"], "the key is empty"],
-    [["put", "k".repeat(65_536), "v"], "a key has at most 65535"],
-    [["put", "k", "v", "--ttl", "5"], "--ttl takes a time with its unit"],
+    [["put", "k".repeat(65_536), "v"], "the maximum is 65535"],
+    [["put", "k", "v", "--ttl", "5"], "--ttl takes a duration with a unit"],
     [["put", "k", "v", "--ttl", "0s"], "--ttl must be at least 1ms"],
     [["put", "k", "v", "--file", "f"], "not both"],
     [["put", "k", "--value"], "unknown option '--value'"],
@@ -72,7 +72,7 @@ describe("put", () => {
     [["put", "--base64", "aGk=", "a*b"], 'the value "a*b" is not base64'],
     [["put", "--hex", "--base64", "k", "v"], "--hex or --base64, not both"],
     [["put", "bad\uFFFDkey", "v"], "not UTF-8"],
-    [["put", "half\ud800", "v"], "half of a surrogate pair"],
+    [["put", "half\ud800", "v"], "an unpaired surrogate"],
   ])("%j is a usage error and stores nothing", async (words, message) => {
     const { code, stdout, stderr, client } = await titan(words);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
@@ -151,7 +151,7 @@ describe("delete", () => {
       "titan: Key 'k' not found; nothing was deleted\n",
     ]);
     const third = await titan(["delete", "k", "--ignore-missing"], { client });
-    expect([third.code, third.stdout]).toEqual([0, "OK: Key 'k' was not there\n"]);
+    expect([third.code, third.stdout]).toEqual([0, "OK: Key 'k' did not exist\n"]);
   });
 });
 
@@ -172,8 +172,8 @@ describe("scan", async () => {
   });
 
   test.each([
-    [["--limit", "0"], "--limit takes a whole number from 1 on"],
-    [["--limit", "1e3"], "--limit takes a whole number from 1 on"],
+    [["--limit", "0"], "--limit takes a positive integer"],
+    [["--limit", "1e3"], "--limit takes a positive integer"],
     [["a", "--prefix", "b"], "give the prefix once"],
   ])("%j is a usage error", async (words, message) => {
     const { code, stderr } = await titan(["scan", ...words], { client });
@@ -209,16 +209,16 @@ describe("batch", () => {
   test.each([
     ["{", "line 2: not JSON"],
     ["[]", "line 2: expected an object"],
-    ['{"type":"merge","key":"k"}', 'line 2: "type" is "put" or "delete", not "merge"'],
-    ['{"type":"constructor","key":"k"}', 'line 2: "type" is "put" or "delete"'],
+    ['{"type":"merge","key":"k"}', 'line 2: "type" must be "put" or "delete", not "merge"'],
+    ['{"type":"constructor","key":"k"}', 'line 2: "type" must be "put" or "delete"'],
     ['{"type":"put","value":"v"}', 'line 2: "key" is missing'],
     ['{"type":"put","key":"k"}', 'line 2: "value" is missing'],
     ['{"type":"put","key":"","value":"v"}', "line 2: the key is empty"],
-    ['{"type":"put","key":5,"value":"v"}', 'line 2: "key" is a string'],
+    ['{"type":"put","key":5,"value":"v"}', 'line 2: "key" must be a string'],
     ['{"type":"put","key":"k","value":"v","ttl":1}', 'line 2: a "put" has no field "ttl"'],
-    ['{"type":"put","key":"k","value":"v","ttlMs":0}', 'line 2: "ttlMs" is a whole number'],
+    ['{"type":"put","key":"k","value":"v","ttlMs":0}', 'line 2: "ttlMs" must be a whole number'],
     ['{"type":"put","key":{"base64":"*"},"value":""}', "line 2: the key"],
-    ['{"type":"put","key":"\\ud800","value":""}', 'line 2: "key" has half of a surrogate pair'],
+    ['{"type":"put","key":"\\ud800","value":""}', 'line 2: "key" has an unpaired surrogate'],
     ["\xff", "line 2 is not UTF-8"],
   ])("refuses %s, names the line, and sends nothing", async (bad, message) => {
     const good = '{"type":"put","key":"k","value":"v"}';
@@ -279,7 +279,7 @@ describe("status", () => {
         "node        n1 at 127.0.0.1:7420",
         "version     1.2.3",
         "up for      1d 1h",
-        "requests    2 under way, at most 1,024",
+        "requests    2 in flight, at most 1,024",
         "keys        1,234,567",
         "data        1.5 KiB live, 512 bytes dead",
         "data files  3",

@@ -135,7 +135,7 @@ test.skipIf(!isThere("fish"))(
       'complete -C "titan pu"; complete -C "titan balancer "; complete -C "titan import --d"';
     const printed = run("fish", ["--no-config"], `${await script("fish")}\n${offers}`);
     expect(printed).toBe(
-      "put\tstore a value\npause\nresume\n--dry-run\tcheck the file, store nothing\n",
+      "put\tstore a value\npause\nresume\n--dry-run\tcheck the file without storing anything\n",
     );
   },
 );

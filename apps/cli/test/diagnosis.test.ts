@@ -66,13 +66,13 @@ describe("endpoints", () => {
         answerOf("n1", THREE),
         { ...answerOf("n9"), status: { ...answerOf("n9").status, cluster: undefined } },
       ],
-      ["problem cluster: n9 at n9:7420 belongs to no cluster yet, and serves nothing."],
+      ["problem cluster: n9 at n9:7420 is not in a cluster yet, and serves no requests."],
     ],
     [
       "they are of two clusters",
       [answerOf("n1"), answerOf("m1", { ...THREE, clusterId: "c2" })],
       [
-        "problem cluster: The endpoints are of 2 clusters (n1:7420 of c1; m1:7420 of c2): a client would mix their data.",
+        "problem cluster: The endpoints belong to 2 clusters (n1:7420 of c1; m1:7420 of c2): a client would mix their data.",
       ],
     ],
   ])("when %s", (_, answers, expected) => {
@@ -80,8 +80,8 @@ describe("endpoints", () => {
   });
 
   test.each([
-    [true, "look for a firewall"],
-    [false, "start that node again"],
+    [true, "check for a firewall"],
+    [false, "restart that node"],
   ])(
     "advice on one that is a node's depends on whether others reach it: %s",
     (reachable, advice) => {
@@ -95,7 +95,7 @@ describe("endpoints", () => {
     const { findings } = diagnose([answerOf("n1")]);
     expect(findings.find(({ check }) => check === "coverage")).toMatchObject({
       severity: "ok",
-      meaning: expect.stringContaining("n2 and n3 were not asked"),
+      meaning: expect.stringContaining("n2 and n3 were not queried"),
       advice: expect.stringContaining("--endpoint n1:7420,n2:7420,n3:7420"),
     });
   });
@@ -103,9 +103,12 @@ describe("endpoints", () => {
   test.each([
     [
       0.2 * GIB,
-      "problem disk: The disk of n1 is full (204.8 MiB free): it refuses writes, reads go on.",
+      "problem disk: The disk of n1 is full (204.8 MiB free): it refuses writes but still serves reads.",
     ],
-    [0.5 * GIB, "warning disk: The disk of n1 has only 512 MiB left; a full one refuses writes."],
+    [
+      0.5 * GIB,
+      "warning disk: The disk of n1 has only 512 MiB left; writes are refused when it is full.",
+    ],
     [1 * GIB, undefined],
   ])("a disk with %d bytes left", (diskFreeBytes, expected) => {
     const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes };
@@ -117,7 +120,7 @@ describe("endpoints", () => {
   test("a node near its bound of requests is a warning", () => {
     const found = troubles([answerOf("n1", THREE, { requestsInFlight: 80 })]);
     expect(found).toEqual([
-      "warning requests: n1 has 80 requests under way and refuses more than 100.",
+      "warning requests: n1 has 80 requests in flight and refuses more than 100.",
     ]);
     expect(troubles([answerOf("n1", THREE, { requestsInFlight: 79 })])).toEqual([]);
   });
@@ -137,7 +140,7 @@ describe("nodes", () => {
     [
       "only some reach is cut off from those",
       [answerOf("n1"), answerOf("n2", withNodes(N3_AWAY))],
-      ["problem nodes: n1 reaches n3, but n2 not."],
+      ["problem nodes: n1 reaches n3, but n2 cannot."],
     ],
   ])("one that %s", (_, answers, expected) => {
     expect(troubles(answers)).toEqual(expected);
@@ -149,7 +152,9 @@ describe("nodes", () => {
       leaderless([0, 1, 2]),
     );
     const found = troubles([answerOf("n3", lonely), answerOf("n1", withNodes(N3_AWAY))]);
-    expect(found).toContain("problem nodes: n3 runs, but n1 cannot reach it: it is cut off.");
+    expect(found).toContain(
+      "problem nodes: n3 is running, but n1 cannot reach it: it is isolated.",
+    );
     expect(found.join()).not.toContain("shard-leaders");
   });
 
@@ -165,7 +170,7 @@ describe("nodes", () => {
     const { findings } = diagnose([answerOf("n1", cluster)]);
     expect(findings.find(({ check }) => check === "nodes")).toMatchObject({
       severity: "ok",
-      meaning: "All 2 nodes that stay are up, as n1 sees it.",
+      meaning: "All 2 nodes that remain are up, according to n1.",
     });
   });
 
@@ -182,42 +187,42 @@ describe("nodes", () => {
     [
       "no leader of the map",
       { ...THREE, metaLeader: undefined },
-      "problem meta-leader: Nobody leads the group that keeps the cluster map: no node can join or leave, and nothing is moved.",
+      "problem meta-leader: The metadata group has no leader: no node can join or leave, and nothing is moved.",
     ],
     [
       "one that leaves",
       withNodes({ n2: { state: "draining", replicas: 4 } }),
-      "warning leaving: n2 is leaving the cluster; 4 of its replicas have to move away yet.",
+      "warning leaving: n2 is leaving the cluster; 4 of its replicas still have to move.",
     ],
     [
       "two versions",
       withNodes({ n2: { version: "1.3.0" } }),
-      "warning versions: The nodes are of different versions: n1 and n3 run 1.2.3; n2 runs 1.3.0.",
+      "warning versions: The nodes run different versions: n1 and n3 run 1.2.3; n2 runs 1.3.0.",
     ],
     [
       "a clock that is off",
       withNodes({ n2: { clockOffsetMs: 501 } }),
-      "warning clocks: The clock of n2 is 501 ms ahead of the others. No deadline follows it, but times in logs do.",
+      "warning clocks: The clock of n2 is 501 ms ahead of the others. This affects log timestamps, but not expiry.",
     ],
     [
       "a clock that is far off, on the node that is asked",
       withNodes({ n2: { clockOffsetMs: 6_000 }, n3: { clockOffsetMs: 6_001 } }),
-      "problem clocks: The clock of n1 is 6000 ms behind the others. No deadline follows it, but times in logs do.",
+      "problem clocks: The clock of n1 is 6000 ms behind the others. This affects log timestamps, but not expiry.",
     ],
     [
       "a paused balancer",
       { ...THREE, balancer: { paused: true, activity: "" } },
-      "warning balancer: The balancer is paused: lost replicas are not made anew, and nothing is evened out.",
+      "warning balancer: The balancer is paused: lost replicas are not replaced, and load is not rebalanced.",
     ],
     [
       "a balancer of which nothing is known",
       { ...THREE, balancer: { paused: false, activity: "" } },
-      "warning balancer: The node that runs the balancer did not say what it does.",
+      "warning balancer: The node that runs the balancer did not report its activity.",
     ],
     [
       "one that leads far more than its share",
       ledBy(["n1", "n1", "n1", "n1", "n1", "n2"]),
-      "warning even-leaders: Leaders are spread unevenly (n1 5, n2 1, n3 0), and with them the load.",
+      "warning even-leaders: Leaders are spread unevenly (n1 5, n2 1, n3 0), and so is the load.",
     ],
   ])("%s", (_, cluster, expected) => {
     expect(troubles(all(cluster))).toEqual([expected]);
@@ -244,7 +249,7 @@ describe("shards", () => {
     [
       "of which a replica does not answer",
       withReplicas(N3_AWAY),
-      "warning replicas: All 6 shards lack some of their replicas: fewer failures can be borne.",
+      "warning replicas: All 6 shards lack some of their replicas: fewer failures can be tolerated.",
     ],
     [
       "of which most do not answer",
@@ -254,17 +259,17 @@ describe("shards", () => {
     [
       "with a replica that does not vote yet",
       withReplicas({ n3: { voter: false, lag: 9_999 } }),
-      "problem replicas: All 6 shards have fewer than the 3 replicas wanted: a lost disk may cost data.",
+      "problem replicas: All 6 shards have fewer than the 3 configured replicas: a disk failure may lose data.",
     ],
     [
       "with a voter that is far behind",
       withReplicas({ n2: { lag: 1_000 } }),
-      "warning lag: n2 is behind with all 6 shards, by up to 1000 entries: reads there wait.",
+      "warning lag: n2 is behind on all 6 shards, by up to 1000 entries: reads there wait.",
     ],
     [
       "with data that differs",
       { ...THREE, divergent: [{ shard: 2, nodeId: "n3" }] },
-      "problem divergence: The replica of shard 2 on n3 holds other data than the majority's.",
+      "problem divergence: The replica of shard 2 on n3 differs from the majority.",
     ],
   ])("%s", (_, cluster, expected) => {
     expect(troubles(all(cluster))).toEqual([expected]);
@@ -277,7 +282,7 @@ describe("shards", () => {
   test.each<[string, Partial<ClusterStatus>, string]>([
     ["nodes are missing", { replicationFactor: 5 }, "add nodes"],
     ["the balancer is paused", { balancer: { paused: true, activity: "" } }, "balancer resume"],
-    ["it is being mended", {}, "The balancer makes them"],
+    ["it is being mended", {}, "The balancer creates them"],
   ])("what to do about too few replicas depends on why: %s", (_, change, advice) => {
     const cluster = { ...withReplicas({ n3: { voter: false } }), ...change };
     const found = diagnose(all(cluster)).findings.find(({ check }) => check === "replicas");

@@ -17,7 +17,7 @@ test("doctor ends with 0 when all is well, and says what it looked at", async ()
   const { code, stdout, stderr } = await titan(["doctor"], { client: clientOf() });
   expect([code, stderr]).toEqual([0, ""]);
   expect(stdout).toMatch(/^ok {7}n1 answers at n1:7420 \(version 1.2.3, up for 1m 1s\)\.\n/);
-  expect(stdout).toMatch(/\n\nAll is well\.\n$/);
+  expect(stdout).toMatch(/\n\nNo problems found\.\n$/);
 });
 
 test("warnings alone end with 0", async () => {
@@ -32,7 +32,7 @@ test("a problem comes first, with what to do, and ends with 7", async () => {
   const nodes = { n2: { version: "2" }, n3: { reachable: false } };
   const { code, stdout } = await titan(["doctor"], { client: clientOf(withNodes(nodes)) });
   expect(code).toBe(7);
-  expect(stdout).toMatch(/^PROBLEM {2}n3 is down: .*\n {9}→ Start it again; .*\nwarning {2}/);
+  expect(stdout).toMatch(/^PROBLEM {2}n3 is down: .*\n {9}→ Restart it; .*\nwarning {2}/);
   expect(stdout).toMatch(/\n\n1 problem, 1 warning\n$/);
 });
 
@@ -67,8 +67,8 @@ test("doctor and status hear nodes of another cluster, and of none yet", async (
   const words = ["--endpoint", "a:1,b:1,c:1", "--timeout", "7s"];
   const doctor = await titan(["doctor", ...words], { ports });
   expect(doctor.code).toBe(7);
-  expect(doctor.stdout).toContain("at c:1 belongs to no cluster yet");
-  expect(doctor.stdout).toContain("The endpoints are of 2 clusters (a:1 of c1; b:1 of c2)");
+  expect(doctor.stdout).toContain("at c:1 is not in a cluster yet");
+  expect(doctor.stdout).toContain("The endpoints belong to 2 clusters (a:1 of c1; b:1 of c2)");
   expect(doctor.stdout).not.toContain("does not answer");
   const status = await titan(["status", ...words], { ports });
   expect([status.code, status.stderr]).toEqual([0, ""]);
@@ -89,7 +89,7 @@ test("--json gives one object", async () => {
         severity: "problem",
         check: "nodes",
         meaning: expect.any(String),
-        advice: expect.stringContaining("Start it again"),
+        advice: expect.stringContaining("Restart it"),
       },
     ]),
   });
@@ -117,7 +117,7 @@ test("--wait looks again until another node can be spared", async () => {
   };
   const { code, stdout } = await waitFor("1h", client);
   expect([code, looks]).toEqual([0, 3]);
-  expect(stdout).toContain("All is well.");
+  expect(stdout).toContain("No problems found.");
 });
 
 test("--wait ends with 7 when its time is over, and names what lacks", async () => {
@@ -140,9 +140,9 @@ test("--wait ends with 0 once a node can be spared, and tells what else is not w
 test("of a dead node that leaves it is not said that it should be started again", async () => {
   const client = clientOf(withNodes({ n3: { reachable: false, state: "draining" } }));
   const { stdout } = await titan(["doctor"], { client });
-  expect(stdout).toContain("n3 is down and leaving the cluster for good");
+  expect(stdout).toContain("n3 is down and leaving the cluster; its replicas");
   expect(stdout).toContain("start a new one, with an empty --data-dir and --join");
-  expect(stdout).not.toMatch(/[Ss]tart (it|n3|that node) again|Leave it running/);
+  expect(stdout).not.toMatch(/[Rr]estart (it|n3|that node)|Leave it running/);
 });
 
 test.each(["shard 2 is damaged here: a bad checksum", "shard 2 does not open here: EIO"])(
@@ -171,5 +171,5 @@ test.each([
   const client = clientOf({ ...THREE, nodes: THREE.nodes.slice(0, given.nodes), shards });
   const { code, stdout } = await waitFor("1s", client);
   expect(code).toBe(given.code);
-  expect(stdout).toContain("fewer than the 3 replicas wanted");
+  expect(stdout).toContain("fewer than the 3 configured replicas");
 });

@@ -143,7 +143,7 @@ describe("export", () => {
   test.each([
     [["a", "--prefix", "b"], "give the prefix once"],
     [["-o", join(scratch, "none", "out")], "cannot write"],
-    [["-o", scratch], "it is a folder"],
+    [["-o", scratch], "it is a directory"],
   ])("%j is a usage error, and writes no file", async (words, message) => {
     const { code, stderr, stdout } = await titan(["export", ...words], { client: await store() });
     expect([code, stdout]).toEqual([2, ""]);
@@ -169,7 +169,7 @@ describe("export", () => {
     const { code, stderr } = await titan(["export"], { client, ports: { onInterrupt } });
     expect([code, stderr]).toEqual([
       130,
-      "titan: interrupted; 1 key had been exported, the output is not whole\n",
+      "titan: interrupted; 1 key had been exported, the output is incomplete\n",
     ]);
   });
 

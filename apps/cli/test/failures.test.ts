@@ -28,15 +28,19 @@ describe("failed calls", () => {
     const client = failing({ ...DOWN, code: "CLIENT_TIMEOUT", outcome: "unknown" });
     const { code, stderr } = await titan(["put", "k", "v"], { client });
     expect(code).toBe(5);
-    expect(stderr).toContain("may or may not have happened");
+    expect(stderr).toContain("may or may not have been applied");
   });
 
   test.each([
     [{ code: "CLIENT_TIMEOUT" as const }, 4, "--timeout"],
-    [{ code: "CLIENT_OVERLOADED" as const, reason: "OVERLOADED" }, 4, "Wait a little"],
+    [{ code: "CLIENT_OVERLOADED" as const, reason: "OVERLOADED" }, 4, "Retry shortly"],
     [{ code: "CLIENT_INVALID_ARGUMENT" as const, reason: "VALUE_TOO_LARGE" }, 1, "titan status"],
     [{ code: "CLIENT_RESOURCE_EXHAUSTED" as const, reason: "DISK_FULL" }, 1, "Free space"],
-    [{ code: "CLIENT_FAILED_PRECONDITION" as const, reason: "NOT_A_COUNTER" }, 1, "whole numbers"],
+    [
+      { code: "CLIENT_FAILED_PRECONDITION" as const, reason: "NOT_A_COUNTER" },
+      1,
+      "decimal integer",
+    ],
     [{ code: "CLIENT_UNAVAILABLE" as const, reason: "STORE_FAILED" }, 4, "restart"],
     [{ code: "CLIENT_ABORTED" as const }, 130, ""],
   ])("%j ends with %i and advice", async (failure, expected, advice) => {
@@ -89,7 +93,7 @@ describe("usage errors", () => {
   test("help for a command that is not there says so", async () => {
     const { code, stdout, stderr } = await titan(["help", "frob"]);
     expect([code, stdout]).toEqual([2, ""]);
-    expect(stderr).toBe("titan: no command is called 'frob'; titan help lists them\n");
+    expect(stderr).toBe("titan: unknown command 'frob'; titan help lists the commands\n");
   });
 
   test("are JSON with --json, even when nothing else could be parsed", async () => {

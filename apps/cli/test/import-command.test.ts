@@ -224,7 +224,7 @@ describe("an import that fails", () => {
         message:
           "no answer in time (127.0.0.1:7420); 4 keys were written, 2 more may have been; " +
           "those up to line 1 are among them",
-        advice: "The import can be repeated: keys that are stored already are stored again.",
+        advice: "The import can be repeated: keys that are already stored are stored again.",
         outcome: "unknown",
         exitCode: 5,
         soFar: { applied: 4, unknown: 2, wholeUpToLine: 1 },

@@ -118,7 +118,7 @@ describe("lock", () => {
       code: 5,
       stdout: "",
       stderr:
-        "titan: the lock 'k' could not be freed (gone (127.0.0.1:7420)); it is free in 10s at the latest\n",
+        "titan: the lock 'k' could not be released (gone (127.0.0.1:7420)); it expires in 10s at the latest\n",
     });
   });
 });
@@ -132,7 +132,7 @@ describe("a lock that is lost", () => {
     const { code, stdout, stderr } = await ended;
     expect([code, stdout]).toEqual([122, ""]);
     expect(stderr).toContain(
-      "the lock is no longer held: its key was deleted or overwritten; the command was ended",
+      "the lock is no longer held: its key was deleted or overwritten; the command was terminated",
     );
     expect(stderr).toContain("TITAN_LOCK_TOKEN");
     expect(system.clock.nextInMs).toBeUndefined();
@@ -180,7 +180,7 @@ describe("a lock that somebody else holds", () => {
     expect(await ended).toMatchObject({
       code: 0,
       stdout: "",
-      stderr: "\r\u001b[Kwaiting for the lock 'k', which somebody else holds\r\u001b[K",
+      stderr: "\r\u001b[Kwaiting for the lock 'k', which another client holds\r\u001b[K",
     });
   });
 
@@ -189,7 +189,7 @@ describe("a lock that somebody else holds", () => {
     const words = ["lock", "k", "--no-wait", "--", "cmd"];
     const { code, stdout, stderr } = await titan(words, { client, ports: system.ports });
     expect([code, stdout]).toEqual([121, ""]);
-    expect(stderr).toBe("titan: somebody else holds the lock\nThe command was not run.\n");
+    expect(stderr).toBe("titan: another client holds the lock\nThe command was not run.\n");
     expect(system.started).toEqual([]);
   });
 
@@ -203,7 +203,7 @@ describe("a lock that somebody else holds", () => {
     expect(JSON.parse(stderr)).toEqual({
       error: {
         code: "LOCK_NOT_FREE",
-        message: "the lock was not free within 1m 30s",
+        message: "the lock was not acquired within 1m 30s",
         advice: "The command was not run.",
         outcome: "unknown",
         exitCode: 121,
@@ -242,7 +242,7 @@ describe("lock does not run the command", () => {
     const { code, stderr } = await titan(words, { client, ports: system.ports });
     expect([code, system.started]).toEqual([4, []]);
     expect(stderr).toContain(
-      "no server answered within 5s (127.0.0.1:7420); should the lock be ours, it is free in 30s\n",
+      "no server answered within 5s (127.0.0.1:7420); if the lock was acquired, it expires in 30s\n",
     );
   });
 
@@ -254,7 +254,7 @@ describe("lock does not run the command", () => {
     [["k", "ls", "-l"], "unknown option '-l'; put -- before"],
     [["k", "--ttl", "500ms", "--", "cmd"], "--ttl must be at least 1s"],
     [["k", "--ttl", "25h", "--", "cmd"], "--ttl must be at most"],
-    [["k", "--wait", "5", "--", "cmd"], "--wait takes a time with its unit"],
+    [["k", "--wait", "5", "--", "cmd"], "--wait takes a duration with a unit"],
   ])("%j is a usage error", async (words, message) => {
     const { code, stderr, client } = await titan(["--json", "lock", ...words]);
     expect([code, client.methods]).toEqual([2, []]);

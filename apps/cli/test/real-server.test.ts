@@ -141,8 +141,8 @@ test("status and doctor tell nodes of other clusters, and of none yet, from thos
     });
     const { code, stdout } = await titan(["doctor", ...named]);
     expect(code).toBe(7);
-    expect(stdout.toString()).toContain("The endpoints are of 2 clusters");
-    expect(stdout.toString()).toContain(`waiting at ${waiting.endpoint} belongs to no cluster yet`);
+    expect(stdout.toString()).toContain("The endpoints belong to 2 clusters");
+    expect(stdout.toString()).toContain(`waiting at ${waiting.endpoint} is not in a cluster yet`);
     expect(stdout.toString()).not.toContain("does not answer");
   } finally {
     await Promise.all([other.stop(), waiting.stop()]);
@@ -229,7 +229,7 @@ test("a lock that is taken away ends the command with it", async () => {
   await once(child.stdout, "data");
   await titan(["delete", "taken"]);
   expect(await ended).toEqual([122, null]);
-  expect(stderr).toContain("its key was deleted or overwritten; the command was ended");
+  expect(stderr).toContain("its key was deleted or overwritten; the command was terminated");
 });
 
 test("SIGINT and SIGTERM reach the command, whose answer to them is the exit code", async () => {
@@ -245,7 +245,7 @@ test("SIGINT and SIGTERM reach the command, whose answer to them is the exit cod
   }
   const none = await titan(["lock", "signals", "--", "no-such-command"]);
   expect(none.code).toBe(127);
-  expect(none.stderr).toContain("no command is called 'no-such-command'");
+  expect(none.stderr).toContain("command not found: 'no-such-command'");
 });
 
 test("a full disk behind the output is a failure", async () => {
@@ -279,6 +279,6 @@ test("a write that a frozen server may have taken ends the script with 5", async
   server.thaw();
   expect([code, stdout]).toEqual([5, "OK: Stored key 'frozen'\n"]);
   expect(stderr).toContain("line 2: ");
-  expect(stderr).toContain("may or may not have happened");
+  expect(stderr).toContain("may or may not have been applied");
   expect((await titan(["get", "frozen"])).stdout.toString()).toMatch(/^(before|after)$/);
 });

@@ -64,7 +64,7 @@ describe("the shell's words", () => {
     for (const line of ['PUT k hello "wide" world', "PUT k a b --ttl 5s", "PUT k a\\ b c"]) {
       const { code, stderr, client } = await script([line]);
       expect(code).toBe(2);
-      expect(stderr).toContain("quote what has blanks");
+      expect(stderr).toContain("quote text with spaces");
       expect((await client.stored()).size).toBe(0);
     }
   });

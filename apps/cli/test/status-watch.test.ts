@@ -50,8 +50,8 @@ describe("status --watch", () => {
     const { stdout } = await watch([], 2, stage);
     const [before, first, second] = stdout.split("\u001b[H");
     expect(before).toBe("\u001b[2J\u001b[?7l");
-    expect(first).toMatch(/^2026-01-01T00:00:00Z, every 1s; Ctrl-C ends it/);
-    expect(second).toMatch(/^2026-01-01T00:00:01Z, every 1s; Ctrl-C ends it/);
+    expect(first).toMatch(/^2026-01-01T00:00:00Z, every 1s; press Ctrl-C to stop/);
+    expect(second).toMatch(/^2026-01-01T00:00:01Z, every 1s; press Ctrl-C to stop/);
     expect(second).toContain("n1 at 127.0.0.1:7420");
   });
 
@@ -102,8 +102,8 @@ describe("status --watch", () => {
   });
 
   test.each([
-    [["--interval", "5s"], "--interval goes with --watch"],
-    [["--watch", "--interval", "5"], "--interval takes a time with its unit"],
+    [["--interval", "5s"], "--interval requires --watch"],
+    [["--watch", "--interval", "5"], "--interval takes a duration with a unit"],
     [["--watch", "--interval", "0s"], "--interval must be at least 1ms"],
     [["--watch", "--interval", "2d"], "--interval must be at most"],
   ])("%j is a usage error", async (words, message) => {

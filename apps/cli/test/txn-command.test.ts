@@ -39,7 +39,7 @@ describe("txn", () => {
         otherwise: [{ type: "delete", key: Buffer.from("a") }],
       },
     ]);
-    expect([code, stdout]).toEqual([0, "b\t0\nOK: The conditions hold; did 3 operations\n"]);
+    expect([code, stdout]).toEqual([0, "b\t0\nOK: The conditions hold; ran 3 operations\n"]);
     expect(stderr).toContain("Key 'c' not found");
   });
 
@@ -65,13 +65,13 @@ describe("txn", () => {
     ['{"if":[{"key":"k","value":9007199254740993}]}', "within ±(2^53 - 1)"],
     ["{", "not JSON"],
     ['{"iff":[]}', 'has no field "iff"'],
-    ['{"then":{}}', '"then" is a list'],
-    ['{"then":[{"type":"merge","key":"k"}]}', 'then[0]: "type" is "put", "delete" or "get"'],
-    ['{"if":[{"key":"k"}]}', "if[0]: a condition has one of"],
-    ['{"if":[{"key":"k","value":"v","revision":1}]}', "if[0]: a condition has one of"],
-    ['{"if":[{"key":"k","exists":1}]}', '"exists" is true or false'],
-    ['{"if":[{"key":"k","value":"v","is":"about"}]}', '"is" is one of'],
-    ['{"if":[{"key":"k","revision":-1}]}', '"revision" is a whole number'],
+    ['{"then":{}}', '"then" must be an array'],
+    ['{"then":[{"type":"merge","key":"k"}]}', 'then[0]: "type" must be "put", "delete" or "get"'],
+    ['{"if":[{"key":"k"}]}', "if[0]: a condition needs exactly one of"],
+    ['{"if":[{"key":"k","value":"v","revision":1}]}', "if[0]: a condition needs exactly one of"],
+    ['{"if":[{"key":"k","exists":1}]}', '"exists" must be true or false'],
+    ['{"if":[{"key":"k","value":"v","is":"about"}]}', '"is" must be one of'],
+    ['{"if":[{"key":"k","revision":-1}]}', '"revision" must be a non-negative integer'],
     ['{"if":[{"key":"","exists":true}]}', "if[0]: "],
   ])("%s is a usage error, and nothing is sent", async (stdin, message) => {
     const { code, stderr, client } = await titan(["txn"], { stdin });

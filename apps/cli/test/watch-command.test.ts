@@ -36,7 +36,7 @@ describe("watch", () => {
 
   test("tells a person when it has begun", async () => {
     const { stderr } = await (await watching(["-n", "3"], { isTerminal: true })).ended;
-    expect(stderr).toBe("watching; Ctrl-C ends it\n");
+    expect(stderr).toBe("watching; press Ctrl-C to stop\n");
   });
 
   test("prints an object per change and per position with --json", async () => {
@@ -94,7 +94,7 @@ describe("watch", () => {
   test.each([
     [["k", "--prefix", "k"], "give the prefix once"],
     [["k", "--key", "k"], "give --key, or a prefix and bounds"],
-    [["-n", "0"], "--limit takes a whole number from 1 on"],
+    [["-n", "0"], "--limit takes a positive integer"],
     [["--from", "7"], "--from takes a position"],
     [["--from", '[{"shard":0}]'], "--from takes a position"],
   ])("%j is a usage error", async (words, message) => {

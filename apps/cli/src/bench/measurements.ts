@@ -61,7 +61,7 @@ export class Measurements {
   /** A failed call has no latency: one that failed at once would make the others look good. */
   record({ operation, error, isMissing }: CallOutcome, latencyMs: number): void {
     const tally = this.#tallies.get(operation);
-    if (tally === undefined) throw new Error(`${operation} was not announced`);
+    if (tally === undefined) throw new Error(`${operation} is not in the mix`);
     if (error !== undefined) {
       const { count, example } = tally.errors.get(error.code) ?? {
         count: 0,

@@ -21,11 +21,11 @@ test.each([
   "scan=1",
   "get=1,",
 ])("%j is no mix", (text) => {
-  expect(() => parseMix(text)).toThrow("--mix takes operations and how often");
+  expect(() => parseMix(text)).toThrow("--mix takes operations and their weights");
 });
 
 test("a mix has each operation once", () => {
-  expect(() => parseMix("get=1,get=2")).toThrow("--mix has get twice");
+  expect(() => parseMix("get=1,get=2")).toThrow("--mix lists get twice");
 });
 
 test("operations are drawn as often as their weights say", () => {

@@ -23,11 +23,11 @@ export function parseMix(text: string): Mix {
     const weight = Number(match?.[2]);
     if (operation === undefined || !(weight >= 1 && weight <= MAX_WEIGHT)) {
       throw new UsageError(
-        `--mix takes operations and how often, such as get=95,put=5, not '${part.trim()}'; ` +
-          `operations are ${BENCH_OPERATIONS.join(", ")}, numbers whole and from 1 on`,
+        `--mix takes operations and their weights, such as get=95,put=5, not '${part.trim()}'; ` +
+          `operations are ${BENCH_OPERATIONS.join(", ")}, and weights are positive integers`,
       );
     }
-    if (mix.has(operation)) throw new UsageError(`--mix has ${operation} twice`);
+    if (mix.has(operation)) throw new UsageError(`--mix lists ${operation} twice`);
     mix.set(operation, weight);
   }
   return mix;

@@ -13,7 +13,7 @@ export function planText({ load, durationMs, keyCount, valueBytes, mix }: BenchP
   const what = [...mix].map(([operation, weight]) => `${operation}=${weight}`).join(",");
   return (
     `${who} for ${formatDuration(durationMs)}: ${what} of ${formatCount(keyCount)} keys, values of ` +
-    `${formatSize(valueBytes)}; Ctrl-C ends it`
+    `${formatSize(valueBytes)}; press Ctrl-C to stop`
   );
 }
 
@@ -37,7 +37,8 @@ export function resultText(result: BenchResult, colors: Colors): string {
     ...latencyCells(one),
     failedText(one, colors),
   ]);
-  const wanted = "callers" in plan.load ? "" : ` of ${formatCount(plan.load.ratePerSecond)} wanted`;
+  const wanted =
+    "callers" in plan.load ? "" : ` of ${formatCount(plan.load.ratePerSecond)} requested`;
   const early = isInterrupted ? ", until Ctrl-C" : "";
   const lines = [
     `${formatRate(perSecond)} calls per second${wanted}, in ${(elapsedMs / 1_000).toFixed(1)} s${early}`,
@@ -45,7 +46,7 @@ export function resultText(result: BenchResult, colors: Colors): string {
     ...exampleLines(operations),
     ...(notSent > 0 ? [colors.red(notSentText(result))] : []),
     ...(unanswered > 0 && !isInterrupted
-      ? [colors.red(`${formatCount(unanswered)} calls had no answer when nobody waited any more`)]
+      ? [colors.red(`${formatCount(unanswered)} calls were still unanswered at the end`)]
       : []),
   ];
   return `${table(head, rows, colors)}\n${lines.join("\n")}\n`;
@@ -83,7 +84,7 @@ function exampleLines(operations: readonly OperationResult[]): readonly string[]
 
 function notSentText({ plan: { load }, notSent }: BenchResult): string {
   const most = "callers" in load ? load.callers : load.maxInFlight;
-  return `${formatCount(notSent)} calls were due and not sent, as ${formatCount(most)} were under way`;
+  return `${formatCount(notSent)} calls were due but not sent, because ${formatCount(most)} were in flight`;
 }
 
 /** Shows three significant digits. */

@@ -22,7 +22,7 @@ export class CertificateDirectory {
   /** @throws UsageError with `advice` if either file exists */
   checkUnused(name: string, advice: string): void {
     const found = Object.values(this.filesOf(name)).find((file) => existsSync(file));
-    if (found !== undefined) throw new UsageError(`${found} exists already: ${advice}`);
+    if (found !== undefined) throw new UsageError(`${found} already exists: ${advice}`);
   }
 
   /** The CA that ca.key belongs to, and all of ca.crt, which holds several during a rotation. */
@@ -35,12 +35,12 @@ export class CertificateDirectory {
       const [found] = all
         .filter((certificate) => certificate.ca && certificate.checkPrivateKey(key))
         .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
-      if (found === undefined) throw new Error("ca.key fits no CA in ca.crt");
+      if (found === undefined) throw new Error("ca.key matches no CA in ca.crt");
       const bundle = all.map(String).join("");
       return { pem: found.toString(), key, expires: new Date(found.validTo), bundle };
     } catch (cause) {
       const why = messageOf(cause);
-      const advice = "make one with `titan certs ca`, or name its directory with --dir";
+      const advice = "create one with `titan certs ca`, or name its directory with --dir";
       throw new UsageError(`no usable CA in ${this.#path} (${why}): ${advice}`, { cause });
     }
   }

@@ -33,12 +33,12 @@ interface Action {
 type Actions = Readonly<Record<string, Action>>;
 
 const ADMIN = "admin";
-const OUTPUT_HELP = "write the new token to this file rather than print it";
+const OUTPUT_HELP = "write the new token to this file instead of printing it";
 
 const ACCESS: Actions = {
   enable: { flags: ["output", "force"], run: (context, _args, flags) => enable(context, flags) },
-  permissive: setMode("permissive", "All calls pass; nodes log those that would be denied."),
-  disable: setMode("off", "Everybody may do everything. Users and roles are kept."),
+  permissive: setMode("permissive", "All calls are allowed; nodes log those that would be denied."),
+  disable: setMode("off", "All clients have full access. Users and roles are kept."),
 };
 
 const USER: Actions = {
@@ -69,32 +69,35 @@ const TOKEN: Actions = {
 export function registerAccess(program: CliCommand): void {
   defineWithActions(program, "access", "switch access control on or off", ACCESS)
     .description(
-      "enable switches access control on. Unless you call as an administrator, it first makes " +
+      "enable switches access control on. Unless you call as an administrator, it first creates " +
         "the user admin and a token for it. permissive allows all calls, and logs those that " +
         "would be denied. titan whoami shows the mode.",
     )
     .option("-o, --output <path>", `enable: ${OUTPUT_HELP}`)
-    .option("--force", "enable: go on although a node is down, which stays open until it is back");
+    .option(
+      "--force",
+      "enable: proceed even if a node is down; it is unprotected until it reconnects",
+    );
   defineWithActions(program, "user", "list, create, change and delete users", USER)
     .description("Manages users. grant and revoke add and remove roles and certificate names.")
     .argument("[name]", "the user")
     .option("--role <name>", "a role, such as admin, read-write or read-only; repeatable", collect)
     .option("--cert-name <name>", "a name in the user's client certificate; repeatable", collect);
-  defineWithActions(program, "role", "say what a role may read, write and administer", ROLE)
+  defineWithActions(program, "role", "define what a role may read, write and administer", ROLE)
     .description(
       "Manages roles; grant creates one if needed. A grant is for the keyspace of --keyspace, " +
         "where '*' means all. Example: titan role grant orders read,write --prefix orders/",
     )
     .argument("[name]", "the role")
-    .argument("[permissions]", "read, write or admin, with commas between them")
-    .option("--prefix <prefix>", "only keys that begin with this (default: all keys)");
+    .argument("[permissions]", "read, write or admin, separated by commas")
+    .option("--prefix <prefix>", "only keys with this prefix (default: all keys)");
   defineWithActions(program, "token", "list, create and revoke tokens", TOKEN)
-    .description("Manages tokens. A user can have several, so that they can be replaced in turn.")
+    .description("Manages tokens. A user can have several, so that they can be rotated.")
     .argument("[name]", "create: the user; revoke: the token's id")
     .durationOption("--ttl <duration>", "create: how long it is valid (default: until revoked)")
     .option("-o, --output <path>", `create: ${OUTPUT_HELP}`);
   program
-    .define("whoami", "", "show which user you are, and what you may do")
+    .define("whoami", "", "show the current user and permissions")
     .description("Shows your user, its roles, and whether access control is on.")
     .run(whoami);
 }
@@ -104,7 +107,7 @@ function defineWithActions(program: CliCommand, name: string, summary: string, a
   const takesName = Object.values(actions).some(({ args }) => args !== undefined);
   const command = program
     .define(name, `<action>${takesName ? " [name]" : ""} [options]`, summary)
-    .addArgument(new Argument("<action>", "what to do").choices(Object.keys(actions)));
+    .addArgument(new Argument("<action>", "the action").choices(Object.keys(actions)));
   return command.plan(() => {
     const [chosen = "", ...args] = command.args;
     const action = actions[chosen];
@@ -116,7 +119,7 @@ function defineWithActions(program: CliCommand, name: string, summary: string, a
     for (const option of command.options) {
       const flag = option.attributeName() as keyof Flags;
       if (flags[flag] === undefined || action.flags?.includes(flag) === true) continue;
-      throw new UsageError(`--${option.name()} does not go with ${name} ${chosen}`);
+      throw new UsageError(`--${option.name()} cannot be used with ${name} ${chosen}`);
     }
     return async (context) => void (await action.run(context, args, flags));
   });
@@ -136,7 +139,7 @@ async function enable(context: CommandContext, flags: Flags): Promise<void> {
   }
   await access.setMode("on", { ...call, adminToken, force: flags.force });
   const review =
-    names.length === 0 ? "" : " Check what was made while it was off: titan user list.";
+    names.length === 0 ? "" : " Check what was created while it was off: titan user list.";
   const advice = `Give commands a token with TITAN_TOKEN_FILE or TITAN_TOKEN.${review}`;
   await printMode("on", advice, print);
 }
@@ -175,7 +178,7 @@ async function createToken(
       return made.token;
     }
     const what = `token ${made.id} for user ${user} (expires: ${timeText(made.expiresAtMs)})`;
-    const note = file ? `Wrote ${what} to ${path}.` : `Made ${what}. It cannot be shown again.`;
+    const note = file ? `Wrote ${what} to ${path}.` : `Created ${what}. It cannot be shown again.`;
     if (file === undefined) await print.streams.write(`${made.token}\n`);
     await print.streams.note(`${note}\n`);
     return made.token;
@@ -228,7 +231,7 @@ function changeRole(method: "grantRole" | "revokeRole"): Action {
     flags: ["prefix"],
     async run({ client, call, encodings, print }, [name = "", permissions = ""], flags) {
       // An unset shell variable must not open the whole keyspace.
-      if (flags.prefix === "") throw new UsageError("--prefix is empty; leave it out for all keys");
+      if (flags.prefix === "") throw new UsageError("--prefix is empty; omit it for all keys");
       const prefix = decodeArgument(flags.prefix ?? "", encodings.key, "prefix");
       const grants = permissions
         .split(",")

@@ -35,16 +35,16 @@ interface RestoreFlags extends TransferFlags {
 export function registerBackup(program: CliCommand): void {
   const command = program
     .define("backup", "[verify] <path> [options]", "back up the cluster, or verify a backup")
-    .description("Backs up a cluster while it serves. `backup verify` needs no cluster.")
+    .description("Backs up a cluster while it is running. `backup verify` needs no cluster.")
     .argument("<path...>", "a new directory, or - for standard output; after verify, backups")
-    .option("--base <path>", "make it incremental on this backup or manifest")
-    .option("--prefix <prefix>", "only keys that begin with this")
+    .option("--base <path>", "create an incremental backup based on this backup or manifest")
+    .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "encrypt it with the secret in this file")
-    .option("--no-access", "leave out users and roles")
+    .option("--no-access", "omit users and roles")
     .option("--manifest <path>", "also write the manifest to this .json file")
     .option("--resume", "continue an interrupted backup in the directory")
-    .option("--stale", "read what survives without a majority; writes may be missing")
-    .option("--allow-missing-shards", "with --stale, leave out shards of which nothing survives")
+    .option("--stale", "read the surviving replicas without a majority; writes may be missing")
+    .option("--allow-missing-shards", "with --stale, skip shards that have no surviving replica")
     .examples(BACKUP_HELP);
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
@@ -66,7 +66,7 @@ export function registerBackup(program: CliCommand): void {
 }
 
 const BACKUP_HELP = `
-It covers all keyspaces, unless --keyspace names some (a,b). --timeout is for each call, and 30s
+It covers all keyspaces, unless --keyspace names some (a,b). --timeout applies to each call, and is 30s
 by default. --json prints the manifest.
 
 Examples:
@@ -123,7 +123,7 @@ const NO_MAJORITY =
 function stopped(cause: unknown, keys: number | undefined, isStream: boolean): unknown {
   const isFromNode = isClientError(cause) && cause.endpoint !== undefined;
   if (keys === undefined && !isFromNode && !isStream) return cause;
-  const next = isStream ? "the output is not a whole backup" : "continue with --resume";
+  const next = isStream ? "the output is not a complete backup" : "continue with --resume";
   return new StoppedMidway(cause, {
     text: keys === undefined ? "no backup was made" : `${keyCount(keys)} had been read, ${next}`,
     counts: { keys: keys ?? 0 },
@@ -152,9 +152,9 @@ export function registerRestore(program: CliCommand): void {
     .define("restore", "<path...> [options]", "restore a backup into an empty cluster")
     .description("Verifies a backup and restores it into a cluster of any size.")
     .argument("<path...>", "a full backup and its incremental ones; - for standard input")
-    .option("--prefix <prefix>", "only keys that begin with this")
+    .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
-    .option("--no-access", "leave out users, roles and the access mode, even if keys become public")
+    .option("--no-access", "omit users, roles and the access mode, even if keys become public")
     .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
@@ -162,8 +162,8 @@ export function registerRestore(program: CliCommand): void {
 }
 
 const RESTORE_HELP = `
-It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: what it
-restores into must have no keys. --timeout is for each call, and 30s by default.
+It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: the
+target must be empty. --timeout applies to each call, and is 30s by default.
 If access control was on, call with the token of an administrator of the original cluster, or
 enable access control in the new one first.
 

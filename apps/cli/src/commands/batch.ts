@@ -18,13 +18,13 @@ const MAX_BATCH_OPERATIONS = 1_000_000;
 export function registerBatch(program: CliCommand): void {
   const usage = program.isShell ? "<file>" : "[file] [options]";
   program
-    .define("batch", usage, "apply puts and deletes together")
+    .define("batch", usage, "apply puts and deletes atomically")
     .description(
-      "Applies puts and deletes from a file together: all of them or none. In a cluster their keys must be on " +
+      "Applies puts and deletes from a file atomically. In a cluster their keys must be on " +
         "one shard, as those with the same {hash tag} are.",
     )
     .fileArgument()
-    .option("--non-atomic", "take keys of several shards: each shard's part is applied by itself")
+    .option("--non-atomic", "allow keys on several shards; each shard's part is applied separately")
     .addHelpText("after", BATCH_HELP)
     .run(async (context, file: string | undefined, flags: { nonAtomic?: true }) => {
       const { client, call, print } = context;
@@ -39,8 +39,8 @@ const BATCH_HELP = `
 Each line of the file is a JSON object:
   {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
   {"type":"delete","key":"user:2"}
-Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. A line that
-is wrong is named, and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
+Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. If a line
+is invalid, it is reported and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
 `;
 
 async function readOperations(
@@ -73,10 +73,10 @@ async function readOperations(
 export function registerTxn(program: CliCommand): void {
   const usage = program.isShell ? "<file>" : "[file]";
   program
-    .define("txn", usage, "compare, then do one list of operations or the other")
+    .define("txn", usage, "run a conditional transaction")
     .description(
-      "Does all of one list of operations when all conditions hold, and all of another when one does not, at one " +
-        "moment. In a cluster their keys must be on one shard, as those with the same {hash tag} are.",
+      "Atomically runs one list of operations if all conditions hold, and another list " +
+        "otherwise. In a cluster their keys must be on one shard, as those with the same {hash tag} are.",
     )
     .fileArgument()
     .addHelpText("after", TXN_HELP)
@@ -88,10 +88,10 @@ The file is a JSON object:
   {"if":[{"key":"{cart}owner","value":"Ada"},{"key":"{cart}closed","exists":false}],
    "then":[{"type":"put","key":"{cart}total","value":"3"},{"type":"get","key":"{cart}note"}],
    "otherwise":[{"type":"get","key":"{cart}owner"}]}
-A condition names a value, a revision (0: there is none) or whether there is one; "is" relates the first two: equal
-(when left out), not-equal, less, greater. Keys and values that are not text are {"base64":"…"} or {"hex":"…"}.
+A condition tests a value, a revision (0: no such key) or existence. For the first two, "is" can be equal
+(the default), not-equal, less or greater. Keys and values that are not text are {"base64":"…"} or {"hex":"…"}.
 A "value" that is a JSON number is compared as a number (9 < 30); a string is compared by bytes ("9" > "30").
-Exit code 6 says that a condition did not hold, and "otherwise" was done.
+Exit code 6 means that a condition did not hold, and "otherwise" was run.
 `;
 
 async function txn({ client, ports, call, print }: CommandContext, file = "-"): Ending {
@@ -105,7 +105,7 @@ async function txn({ client, ports, call, print }: CommandContext, file = "-"): 
   }
   const json = { succeeded, operations: steps.length, revision };
   const done = counted(steps.length, "operation");
-  if (succeeded) return print.done(`The conditions hold; did ${done}`, json);
-  await print.remark(`A condition does not hold; did ${done} of "otherwise"`, json);
+  if (succeeded) return print.done(`The conditions hold; ran ${done}`, json);
+  await print.remark(`A condition does not hold; ran ${done} of "otherwise"`, json);
   return EXIT.conditionNotMet;
 }

@@ -41,17 +41,17 @@ const MAX_AT_ONCE = 65_536;
 
 export function registerBench(program: CliCommand): void {
   program
-    .define("bench", "[options]", "put load on a cluster, and measure it")
+    .define("bench", "[options]", "benchmark a cluster")
     .description(
-      "Puts load on a cluster, and prints how long calls took, how many there were and how many " +
-        "failed. With --rate calls come at fixed times, whatever becomes of those before, and latency " +
-        "counts from these times; without, so many callers call again once they are answered. Ends " +
-        "with 1 when a call failed.",
+      "Generates load and reports latency, throughput and errors. " +
+        "With --rate, calls start on a fixed schedule, and latency is measured from the scheduled " +
+        "time. Otherwise each caller waits for a response before its next call. Exits " +
+        "with 1 if a call failed.",
     )
     .countOption("--rate <count>", "calls per second", MAX_RATE)
     .countOption(
       "--max-in-flight <count>",
-      `with --rate: calls under way at once; more are not sent, but counted (default: ${DEFAULTS.maxInFlight})`,
+      `with --rate: maximum calls in flight; further calls are skipped and counted (default: ${DEFAULTS.maxInFlight})`,
       MAX_AT_ONCE,
     )
     .countOption(
@@ -59,25 +59,25 @@ export function registerBench(program: CliCommand): void {
       `without --rate: callers (default: ${DEFAULTS.callers})`,
       MAX_AT_ONCE,
     )
-    .durationOption("--duration <duration>", "how long calls are made (default: 10s)", DAY_MS)
-    .option("--mix <mix>", "get, put, delete, and how often (default: get=95,put=5)", parseMix)
+    .durationOption("--duration <duration>", "duration of the run (default: 10s)", DAY_MS)
+    .option("--mix <mix>", "weights of get, put and delete (default: get=95,put=5)", parseMix)
     .countOption(
       "--keys <count>",
-      `how many different keys (default: ${DEFAULTS.keyCount})`,
+      `number of distinct keys (default: ${DEFAULTS.keyCount})`,
       MAX_BENCH_KEYS,
     )
     .option(
       "--value-size <size>",
-      `bytes of each value: 100, 4KiB, 1MiB (default: ${DEFAULTS.valueBytes})`,
+      `size of each value: 100, 4KiB, 1MiB (default: ${DEFAULTS.valueBytes})`,
       (text) => parseSize(text, "--value-size", MAX_VALUE_BYTES),
     )
     .addOption(
-      new Option("--distribution <name>", "whether all keys are called alike, or a few most often")
+      new Option("--distribution <name>", "distribution of calls over the keys")
         .choices(["uniform", "zipf"])
         .default("uniform"),
     )
-    .option("--prefix <prefix>", `what its keys begin with (default: ${DEFAULTS.prefix})`)
-    .option("--keep", "leave its keys there afterwards")
+    .option("--prefix <prefix>", `prefix of the benchmark's keys (default: ${DEFAULTS.prefix})`)
+    .option("--keep", "keep the keys after the run")
     .examples(HELP)
     .plan((flags: BenchFlags) => {
       const load = toLoad(flags);
@@ -87,7 +87,7 @@ export function registerBench(program: CliCommand): void {
 
 function toLoad({ rate, maxInFlight, callers }: BenchFlags): Load {
   if (rate === undefined) {
-    if (maxInFlight !== undefined) throw new UsageError("--max-in-flight goes with --rate");
+    if (maxInFlight !== undefined) throw new UsageError("--max-in-flight requires --rate");
     return { callers: callers ?? DEFAULTS.callers };
   }
   if (callers !== undefined) throw new UsageError("give --rate or --callers, not both");
@@ -147,18 +147,18 @@ async function cleanUp(prefix: Uint8Array, context: CommandContext): Promise<Exi
     const failure = failureOf(error, endpoints);
     const text = `Not all keys of the benchmark under ${print.quoted(prefix)} were removed`;
     const lead = print.errorColors.red("titan:");
-    const note = `${lead} ${text}: ${failure.message}\nThe next one with this --prefix does.\n`;
+    const note = `${lead} ${text}: ${failure.message}\nThe next run with this --prefix removes them.\n`;
     await (print.isJson ? print.failure(failure) : print.streams.note(note));
     return failure.exitCode === EXIT.interrupted ? EXIT.interrupted : EXIT.failed;
   }
 }
 
 const HELP = `
-Latencies are in milliseconds, of calls that were answered well, and within 1 % (p99.9: one in a
-thousand took longer). Keys are <prefix>key-0000000000 and so on; what has this form under the prefix is
-removed in the end, unless nothing was put. Gets of keys that nobody has put yet find nothing: to fill the
-store first, see the examples. Ctrl-C prints what was measured till then, and removes the keys; a second
-one leaves them.
+Latencies are in milliseconds, cover successful calls only, and are accurate to 1% (p99.9: one call in a
+thousand took longer). Keys are <prefix>key-0000000000 and so on; all keys of this form are
+removed at the end, unless nothing was written. A get of an unwritten key finds nothing; to fill the
+store first, see the examples. Ctrl-C prints the results so far and removes the keys; a second
+Ctrl-C skips the removal.
 
 Examples:
   titan bench

@@ -24,15 +24,15 @@ const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 export function registerCerts(program: CliCommand): void {
   if (program.isShell) return;
-  const summary = "make a CA, and certificates for nodes and clients";
-  const lifetimeHelp = "its lifetime (default: 365d; 3650d for a CA)";
+  const summary = "create a CA, and certificates for nodes and clients";
+  const lifetimeHelp = "validity period (default: 365d; 3650d for a CA)";
   program
     .define("certs", "<ca|node|client> [name] [host...] [options]", summary)
     .description("Writes a certificate and its key into a directory. It needs no server.")
     .argument("<kind>", "ca, node or client")
-    .argument("[name]", "of the node's files, or of the client")
-    .argument("[host...]", "names and IP addresses of a node (default: the loopback ones)")
-    .option("--dir <path>", "where the CA is and new files go", "certs")
+    .argument("[name]", "the name of the node's files, or of the client")
+    .argument("[host...]", "names and IP addresses of a node (default: loopback)")
+    .option("--dir <path>", "directory of the CA and the new files", "certs")
     .durationOption("--valid-for <duration>", lifetimeHelp, 100 * YEAR_MS)
     .option("--overwrite", "node, client: replace the certificate and key")
     .option("--rotate", "ca: sign with a new CA from now on, and keep the old one in ca.crt")
@@ -65,7 +65,8 @@ function toLeaf(kind: string, name: string | undefined, hosts: readonly string[]
   }
   const file = `${kind}-${name}`;
   if (kind === "client") {
-    if (name === NODE_NAME) throw new UsageError(`${NODE_NAME} marks nodes: choose another name`);
+    if (name === NODE_NAME)
+      throw new UsageError(`${NODE_NAME} is reserved for nodes: choose another name`);
     if (hosts.length > 0) throw new UsageError("a client's certificate has no hosts");
     return { kind, file, commonName: name, hosts };
   }
@@ -91,7 +92,7 @@ async function makeLeaf({ ports, print }: CommandContext, leaf: Leaf, flags: Fla
   if (!flags.overwrite) directory.checkUnused(leaf.file, "renew it with --overwrite");
   const ca = await directory.readCa();
   if (ca.expires.getTime() <= nowMs) {
-    throw new UsageError("the CA has expired: make a new one with `titan certs ca --rotate`");
+    throw new UsageError("the CA has expired: create a new one with `titan certs ca --rotate`");
   }
   const { issue } = await import("../certs/issue.js");
   const made = await issue({ ...leaf, nowMs, validForMs: flags.validFor ?? YEAR_MS }, ca);
@@ -127,7 +128,7 @@ async function save(
 }
 
 const HELP = `
-Nodes and clients need ca.crt and their own two files. Keep ca.key away from them.
+Nodes and clients need ca.crt and their own two files. Do not give them ca.key.
 
 Examples:
   titan certs ca

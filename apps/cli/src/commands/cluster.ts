@@ -9,57 +9,59 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 export function registerCluster(program: CliCommand): void {
   program
     .define("members", "", "list the nodes of the cluster")
-    .description("Lists the nodes of the cluster, as the node that is asked sees them.")
+    .description("Lists the nodes of the cluster, as seen by the node that responds.")
     .run(members);
   program
-    .define("shards", "", "list the shards, who leads them and where they are")
-    .description("Lists the shards with leader, replicas, and how far those are behind.")
+    .define("shards", "", "list the shards with their leaders and replicas")
+    .description("Lists the shards with their leaders, replicas and replication lag.")
     .run(shards);
   program
-    .define("join", "<node> [options]", "say how a new node joins the cluster")
+    .define("join", "<node> [options]", "print the command that adds a node")
     .description(
-      "Prints the command that a new machine joins this cluster with: it is that machine that joins. It gets its share of " +
-        "the replicas by itself; `titan members` shows how far it is. With TLS, add its --tls flags.",
+      "Prints the command to run on a new machine to join this cluster. The node receives its share of " +
+        "the replicas automatically; `titan members` shows the progress. With TLS, add its --tls flags.",
     )
-    .argument("<node>", "the new node's id, which no node has had before")
-    .option("--grpc-addr <address>", "where clients and nodes are to reach it", "HOST:7420")
-    .option("--data-dir <directory>", "an empty directory of its own", "/var/lib/titan")
+    .argument("<node>", "the new node's id, which must not have been used before")
+    .option("--grpc-addr <address>", "the address at which clients and nodes reach it", "HOST:7420")
+    .option("--data-dir <directory>", "an empty data directory", "/var/lib/titan")
     .run(join);
   program
-    .define("leave", "<node> [options]", "take a node out of the cluster")
+    .define("leave", "<node> [options]", "remove a node from the cluster")
     .description(
-      "Empties a node, one replica at a time, and takes it out of the cluster; then its process ends. " +
-        "Answers at once; `titan members` shows how far it is.",
+      "Drains a node, one replica at a time, and removes it from the cluster; its process then exits. " +
+        "Returns immediately; `titan members` shows the progress.",
     )
     .argument("<node>", "the node's id")
-    .option("--cancel", "take it back: the node stays")
+    .option("--cancel", "cancel the removal")
     .run(leave);
   program
-    .define("transfer", "<shard> <node>", "hand a shard's leadership over")
-    .description("Hands a shard's leadership over to another of its replicas, without a gap.")
+    .define("transfer", "<shard> <node>", "transfer a shard's leadership")
+    .description("Transfers a shard's leadership to another of its replicas, without downtime.")
     .argument("<shard>", "the shard's number", parseShard)
-    .argument("<node>", "the id of the node that is to lead")
+    .argument("<node>", "the id of the new leader")
     .run(async ({ client, call, print }, shard: number, leader: string) => {
       await client.admin.transferLeader(shard, leader, call);
       await print.done(`${leader} leads shard ${shard}`, { shard, leader });
     });
   program
-    .define("balancer", "<pause|resume>", "stop or resume the moving of replicas and leaders")
+    .define("balancer", "<pause|resume>", "pause or resume automatic rebalancing")
     .description(
-      "Stops or resumes the moving of replicas and leaders by the cluster itself. What is under way is finished.",
+      "Pauses or resumes the automatic rebalancing of replicas and leaders. Moves in progress are completed.",
     )
-    .choiceArgument("<order>", "what it is to do", ["pause", "resume"], "the balancer")
+    .choiceArgument("<order>", "the action", ["pause", "resume"], "the balancer")
     .run(async ({ client, call, print }, order: string) => {
       const paused = order === "pause";
       await (paused ? client.admin.pauseBalancer(call) : client.admin.resumeBalancer(call));
-      await print.done(paused ? "The balancer stands still" : "The balancer goes on", { paused });
+      await print.done(paused ? "The balancer is paused" : "The balancer is running", { paused });
     });
 }
 
 async function clusterOf({ client, call }: CommandContext): Promise<ClusterStatus> {
   const { cluster, endpoint } = await client.status(undefined, call);
   if (cluster !== undefined) return cluster;
-  throw new UsageError(`${endpoint} belongs to no cluster yet; it waits to be founded or admitted`);
+  throw new UsageError(
+    `${endpoint} is not in a cluster yet; it is waiting to bootstrap or join one`,
+  );
 }
 
 async function members(context: CommandContext): Ending {
@@ -117,7 +119,7 @@ async function join(
 ): Ending {
   const { nodes } = await clusterOf(context);
   if (nodes.some(({ nodeId }) => nodeId === node)) {
-    throw new UsageError(`the cluster has a node ${node} already; ids are not used twice`);
+    throw new UsageError(`the cluster already has a node ${node}; ids cannot be reused`);
   }
   const seeds = nodes
     .filter(({ reachable, state }) => reachable && state === "active")
@@ -136,11 +138,11 @@ async function leave(context: CommandContext, node: string, flags: { cancel?: tr
   }
   const { replicas } = await client.admin.leave(node, call);
   const left = replicas === 0 ? "" : `; ${counted(replicas, "replica")} to move away first`;
-  await print.done(`${node} leaves${left}`, { node, leaves: true, replicas });
+  await print.done(`${node} is leaving${left}`, { node, leaves: true, replicas });
 }
 
 function parseShard(text: string): number {
   const shard = Number(text);
   if (/^\d+$/.test(text) && shard <= 0xffff_ffff) return shard;
-  throw new UsageError(`a shard is a number, not '${text}'; \`titan shards\` lists them`);
+  throw new UsageError(`a shard must be a number, not '${text}'; \`titan shards\` lists them`);
 }

@@ -11,9 +11,9 @@ export function registerCompletion(program: CliCommand): void {
   // Titan's own shell completes by itself.
   if (program.isShell) return;
   program
-    .define("completion", "<bash|zsh|fish>", "print a script that completes commands and options")
-    .description("Prints a script with which a shell completes commands, options and files.")
-    .choiceArgument("<shell>", "whose script to print", Object.keys(SCRIPTS), "completion")
+    .define("completion", "<bash|zsh|fish>", "print a shell completion script")
+    .description("Prints a shell completion script for commands, options and files.")
+    .choiceArgument("<shell>", "the shell", Object.keys(SCRIPTS), "completion")
     .examples(HELP)
     .action((shell: keyof typeof SCRIPTS) => {
       program.chosen.text = SCRIPTS[shell](outlineOf(program));

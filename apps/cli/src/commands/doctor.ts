@@ -15,15 +15,15 @@ const LABEL_WIDTH = LABELS.problem.length;
 
 export function registerDoctor(program: CliCommand): void {
   program
-    .define("doctor", "[options]", "say what is wrong with a cluster, and what to do")
+    .define("doctor", "[options]", "diagnose a cluster and suggest fixes")
     .description(
-      "Asks every endpoint, and says of what is not as it should be what it means and what to do about it: servers " +
-        "that do not answer, nodes that are down, shards without leader or with too few replicas, replicas that " +
-        "are behind, full disks, clocks and versions that differ. Changes nothing. Ends with 7 when there is a problem.",
+      "Checks every endpoint, and explains each problem and how to fix it: unreachable servers, " +
+        "nodes that are down, shards without a leader or with too few replicas, lagging " +
+        "replicas, full disks, clock skew and mixed versions. Changes nothing. Exits with 7 if there is a problem.",
     )
     .durationOption(
       "--wait <duration>",
-      "look again until every node is up and every shard has all its replicas, for so long at most",
+      "wait up to this long until every node is up and every shard has all its replicas",
       DAY_MS,
     )
     .examples(HELP)
@@ -55,15 +55,15 @@ function textOf({ findings, counts }: Diagnosis, colors: Colors): string {
   const totals = (["problem", "warning"] as const)
     .filter((severity) => counts[severity] > 0)
     .map((severity) => counted(counts[severity], severity));
-  return `${lines.join("\n")}\n\n${totals.join(", ") || "All is well."}\n`;
+  return `${lines.join("\n")}\n\n${totals.join(", ") || "No problems found."}\n`;
 }
 
 const HELP = `
-Problems come first, then warnings, which do not change the exit code. What only a node itself knows, such as
-room on its disk, is known of the endpoints that are named. With --json it is one object.
+Problems come first, then warnings, which do not change the exit code. Local state, such as
+free disk space, is checked only on the given endpoints. --json prints one object.
 
-With --wait it ends with 0 once another node may be restarted: wait so between two restarts. What else is not
-well, such as a full disk, is a warning then.
+With --wait it exits with 0 once it is safe to restart another node; use it between restarts. Other
+problems, such as a full disk, are then reported as warnings.
 
 Examples:
   titan doctor

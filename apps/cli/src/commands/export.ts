@@ -23,7 +23,7 @@ export function registerExport(program: CliCommand): void {
     .description(
       "Writes keys with their values and expiry times, one JSON object per line, for `titan import`.",
     )
-    .option("-o, --output <path>", "write to this file, which is there once it is whole")
+    .option("-o, --output <path>", "write to this file, which appears only when complete")
     .addOption(
       new Option(
         "--ttl <mode>",
@@ -65,7 +65,7 @@ async function run(
     }
     await file?.commit();
   } catch (error) {
-    const rest = path === undefined ? "the output is not whole" : `${path} was not written`;
+    const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
     throw new StoppedMidway(call.signal.aborted ? call.signal.reason : error, {
       text: `${keyCount(meter.entries)} had been exported, ${rest}`,
       counts: { exported: meter.entries },

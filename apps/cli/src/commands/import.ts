@@ -30,11 +30,11 @@ export function registerImport(program: CliCommand): void {
   program
     .define("import", usage, "store the keys and values of a file")
     .description(
-      "Stores keys and values from a JSON, CSV or TSV file. Other keys stay as they are. Each key " +
-        "is stored by itself: an import that fails has stored some, says which, and can be repeated.",
+      "Stores keys and values from a JSON, CSV or TSV file. Other keys are unchanged. Each key " +
+        "is stored separately: a failed import reports which keys were stored, and can be repeated.",
     )
     .fileArgument()
-    .option("--dry-run", "check the file, store nothing")
+    .option("--dry-run", "check the file without storing anything")
     .addOption(
       new Option("--format <name>", "the format (default: detected)").choices([
         ...JSON_FORMATS,
@@ -43,8 +43,8 @@ export function registerImport(program: CliCommand): void {
       ]),
     )
     .option("--encoding <name>", "the character encoding, such as windows-1252")
-    .option("--key-column, --key-field <name>", "where the key is (default: key)")
-    .option("--value-column, --value-field <name>", "where the value is (default: value)")
+    .option("--key-column, --key-field <name>", "the field with the key (default: key)")
+    .option("--value-column, --value-field <name>", "the field with the value (default: value)")
     .option("--whole-record", "store each row or record as a JSON object")
     .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>
       text.split(","),
@@ -157,7 +157,7 @@ function stopped(
     text: applied > 0 && wholeUpToLine > 0 ? `${what}; ${upTo}` : what,
     counts: { applied, unknown, wholeUpToLine },
     outcome: isUntouched ? "not-applied" : "unknown",
-    advice: "The import can be repeated: keys that are stored already are stored again.",
+    advice: "The import can be repeated: keys that are already stored are stored again.",
   });
 }
 
@@ -172,7 +172,7 @@ Formats, detected from the content, also with gzip or in UTF-16:
 
 Strings are stored as text, or decoded with --base64 or --hex; other JSON values are stored as JSON. In a
 record, {"base64":"…"} and {"hex":"…"} are bytes, "ttlMs" counts from now, and an entry whose "expiresAtMs"
-has passed is skipped. Of two entries with one key the later one stays. An invalid entry ends the import,
+has passed is skipped. Of two entries with one key the later one wins. An invalid entry ends the import,
 and earlier ones may be stored by then: --dry-run finds it first, without contacting a server.
 `;
 

@@ -27,11 +27,11 @@ interface PutFlags {
 export function registerPut(program: CliCommand): void {
   program
     .define("put", "<key> <value> [options]", "store a value")
-    .description("Stores a value under a key, replacing what was there.")
+    .description("Stores a value under a key, replacing any existing value.")
     .argument("<key>", "the key")
     .argument("[value]", `the value${program.isShell ? "" : ", or - for standard input"}`)
     .option("-f, --file <path>", "read the value from a file, byte for byte")
-    .durationOption("--ttl <duration>", "how long the value lives (30s, 5m, 2h, 7d)")
+    .durationOption("--ttl <duration>", "time to live (30s, 5m, 2h, 7d)")
     .examples(PUT_HELP)
     .run(async (context, keyText: string, argument: string | undefined, flags: PutFlags) => {
       const { client, call, print } = context;
@@ -66,12 +66,12 @@ export function registerGet(program: CliCommand): void {
       if (print.isJson) return print.json({ found: true, ...jsonEntry(entry) });
       return flags.raw ? print.streams.write(entry.value) : printValue(entry.value, context);
     });
-  if (!program.isShell) command.option("--raw", "print the bytes as they are, even to a terminal");
+  if (!program.isShell) command.option("--raw", "print the raw bytes, even to a terminal");
 }
 
 const GET_HELP = `
-Into a pipe or a file go the value's bytes and nothing else. On a terminal a line break is added, and
-control characters and bytes that are not UTF-8 are shown as \\xNN. Ends with 3 when there is no such key.
+A pipe or file receives only the bytes of the value. On a terminal a line break is added, and
+control characters and bytes that are not UTF-8 are shown as \\xNN. Exits with 3 if the key does not exist.
 
 Examples:
   titan get greeting
@@ -95,23 +95,23 @@ async function printValue(value: Uint8Array, context: CommandContext): Promise<v
   const { text, isExact } = terminalText(value);
   await streams.write(text.endsWith("\n") ? text : `${text}\n`);
   if (isExact) return;
-  await print.remark("shown with \\ escapes; pipe it, or use --raw, for the bytes themselves");
+  await print.remark("shown with \\ escapes; pipe it, or use --raw, for the raw bytes");
 }
 
 export function registerDelete(program: CliCommand): void {
   program
     .define("delete", "<key> [options]", "remove a key")
     .alias("del")
-    .description("Removes a key. Ends with 3 when there was no such key.")
+    .description("Removes a key. Exits with 3 if the key did not exist.")
     .argument("<key>", "the key")
-    .option("--ignore-missing", "a key that is not there is fine")
+    .option("--ignore-missing", "succeed even if the key does not exist")
     .run(async (context, keyText: string, flags: { ignoreMissing?: true }) => {
       const { client, call, print } = context;
       const key = toKey(keyText, context);
       const deleted = await client.delete(key, call);
       const json = { deleted, key: jsonBytes(key) };
       if (deleted) return print.done(`Deleted key ${print.quoted(key)}`, json);
-      if (flags.ignoreMissing) return print.done(`Key ${print.quoted(key)} was not there`, json);
+      if (flags.ignoreMissing) return print.done(`Key ${print.quoted(key)} did not exist`, json);
       await print.remark(`Key ${print.quoted(key)} not found; nothing was deleted`, json);
       return EXIT.notFound;
     });
@@ -127,9 +127,9 @@ interface CasFlags extends PutFlags {
 
 export function registerCas(program: CliCommand): void {
   program
-    .define("cas", "<key> <value> --if-… [options]", "change a key if it is as expected")
+    .define("cas", "<key> <value> --if-… [options]", "change a key if a condition holds")
     .description(
-      "Compare and set: changes a key if it is as expected, as one step. Ends with 6 when it is not.",
+      "Compare and set: atomically changes a key if a condition holds. Exits with 6 otherwise.",
     )
     .argument("<key>", "the key")
     .argument("[value]", `the new value${program.isShell ? "" : ", or - for standard input"}`)
@@ -139,7 +139,7 @@ export function registerCas(program: CliCommand): void {
     .option("--if-present", "only if it exists")
     .option("--remove", "remove the key instead of storing a value")
     .option("-f, --file <path>", "read the new value from a file")
-    .durationOption("--ttl <duration>", "how long the new value lives (30s, 5m, 2h, 7d)")
+    .durationOption("--ttl <duration>", "time to live of the new value (30s, 5m, 2h, 7d)")
     .examples(CAS_HELP)
     .run(async (context, keyText: string, argument: string | undefined, flags: CasFlags) => {
       const { client, call, print, encodings } = context;
@@ -167,7 +167,7 @@ Examples:
 function parseRevision(text: string): number {
   const revision = Number(text);
   if (/^\d+$/.test(text) && revision >= 1 && Number.isSafeInteger(revision)) return revision;
-  throw new UsageError(`--if-revision takes a revision, a whole number from 1 on, not '${text}'`);
+  throw new UsageError(`--if-revision takes a revision, a positive integer, not '${text}'`);
 }
 
 async function toCasRequest(
@@ -207,10 +207,10 @@ export function registerIncrement(program: CliCommand): void {
   program
     .define("increment", "<key> [delta] [options]", "add to a counter")
     .alias("incr")
-    .description("Adds to a counter and prints it. A key that is not there counts as 0.")
-    .argument("<key>", "the key, whose value is a whole number as text")
-    .argument("[delta]", "what to add; may be negative (default: 1)", parseDelta)
-    .durationOption("--ttl <duration>", "how long the counter lives from now (default: as before)")
+    .description("Adds to a counter and prints it. A missing key counts as 0.")
+    .argument("<key>", "the key, whose value is a decimal integer")
+    .argument("[delta]", "the amount to add; may be negative (default: 1)", parseDelta)
+    .durationOption("--ttl <duration>", "new time to live (default: unchanged)")
     .run(async (context, keyText: string, delta: number | undefined, flags: { ttl?: number }) => {
       const { client, call, print, isShell } = context;
       const key = toKey(keyText, context);
@@ -224,21 +224,21 @@ export function registerIncrement(program: CliCommand): void {
 function parseDelta(text: string): number {
   const delta = Number(text);
   if (/^[+-]?\d+$/.test(text) && Number.isSafeInteger(delta)) return delta;
-  throw new UsageError(`the delta is a whole number within ±(2^53 - 1), not '${text}'`);
+  throw new UsageError(`the delta must be an integer within ±(2^53 - 1), not '${text}'`);
 }
 
 export function registerExpiry(program: CliCommand): void {
   program
     .define("expire", "<key> <duration> [options]", "set a key's time to live")
-    .description("Makes a key expire. Ends with 3 when there is no such key.")
+    .description("Sets a key's time to live. Exits with 3 if the key does not exist.")
     .argument("<key>", "the key")
-    .argument("<duration>", "how long it lives from now, such as 30s", (text) =>
+    .argument("<duration>", "the time to live, such as 30s", (text) =>
       parseDuration(text, "expire"),
     )
     .run(setExpiry);
   program
     .define("persist", "<key> [options]", "remove a key's time to live")
-    .description("Keeps a key from expiring. Ends with 3 when there is no such key.")
+    .description("Removes a key's time to live. Exits with 3 if the key does not exist.")
     .argument("<key>", "the key")
     .run((context, key: string) => setExpiry(context, key, undefined));
 }

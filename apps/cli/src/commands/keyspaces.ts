@@ -11,36 +11,35 @@ import { parseCount, parseSize } from "../quantities.js";
 export function registerKeyspaces(program: CliCommand): void {
   program
     .define("keyspaces", "", "list the keyspaces")
-    .description(
-      "Lists the keyspaces, each a set of keys by itself, and how long their values live.",
-    )
+    .description("Lists the keyspaces (separate sets of keys) and their default time to live.")
     .run(async ({ client, call, print }) => {
       const keyspaces = await client.admin.listKeyspaces(call);
       const rows = keyspaces.map(({ name, defaultTtlMs }) => [
         name,
-        defaultTtlMs === undefined ? "do not expire" : `live ${defaultTtlMs} ms`,
+        defaultTtlMs === undefined ? "do not expire" : `expire after ${defaultTtlMs} ms`,
       ]);
       await print.answer({ keyspaces }, (colors) => table(["KEYSPACE", "VALUES"], rows, colors));
     });
-  const summary = "make a keyspace, or drop one with all its keys";
+  const summary = "create a keyspace, or drop one with all its keys";
   program
     .define("keyspace", "<create|drop> <name> [options]", summary)
     .description(
-      "Makes a keyspace, or drops one with all its keys, for good. Commands work in one with --keyspace <name>.",
+      "Creates a keyspace, or permanently drops one with all its keys. Select one with --keyspace <name>.",
     )
-    .choiceArgument("<order>", "what to do", ["create", "drop"], "keyspace")
+    .choiceArgument("<order>", "the action", ["create", "drop"], "keyspace")
     .argument("<name>", "1 to 64 of a-z, 0-9, - and _, beginning with a letter")
     .durationOption(
       "--default-ttl <duration>",
-      "create: how long values live that say nothing else (default: they do not expire)",
+      "create: time to live of values written without one (default: no expiry)",
     )
     .run(async (context, order: string, keyspace: string, flags: { defaultTtl?: number }) => {
       const { client, call, print } = context;
       if (order === "create") {
         await client.admin.createKeyspace(keyspace, { ...call, defaultTtlMs: flags.defaultTtl });
-        return print.done(`Made keyspace '${keyspace}'`, { keyspace, created: true });
+        return print.done(`Created keyspace '${keyspace}'`, { keyspace, created: true });
       }
-      if (flags.defaultTtl !== undefined) throw new UsageError("--default-ttl goes with create");
+      if (flags.defaultTtl !== undefined)
+        throw new UsageError("--default-ttl applies only to create");
       await client.admin.dropKeyspace(keyspace, call);
       await print.done(`Dropped keyspace '${keyspace}'`, { keyspace, dropped: true });
     });
@@ -63,14 +62,14 @@ export function registerQuotas(program: CliCommand): void {
   program
     .define("quota", "<set|clear> <keyspace> [options]", "limit a keyspace's bytes, keys or calls")
     .description(
-      "Sets limits of a keyspace, or clears them all. A limit that is not named stays as it is, " +
+      "Sets limits of a keyspace, or clears them all. An omitted limit is unchanged, " +
         "and 'none' removes it.",
     )
-    .addArgument(new Argument("<order>", "what to do").choices(["set", "clear"]))
+    .addArgument(new Argument("<order>", "the action").choices(["set", "clear"]))
     .argument("<keyspace>", "the name of the keyspace")
     .option("--max-bytes <size>", "bytes of keys and values, such as 10GiB")
     .option("--max-keys <count>", "number of keys")
-    .option("--max-rate <count>", "calls per second, over all nodes")
+    .option("--max-rate <count>", "calls per second, across all nodes")
     .plan(planQuota);
 }
 
@@ -99,7 +98,7 @@ function planQuota(order: "set" | "clear", keyspace: string, flags: QuotaFlags):
 function toLimit(text: string | undefined, name: string, parse: typeof parseCount) {
   if (text === undefined) return undefined;
   const limit = text === "none" ? null : parse(text, name);
-  if (limit === 0) throw new UsageError(`${name} is at least 1, or 'none' for no limit`);
+  if (limit === 0) throw new UsageError(`${name} must be at least 1, or 'none' for no limit`);
   return limit;
 }
 

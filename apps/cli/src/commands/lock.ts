@@ -26,7 +26,7 @@ interface LockFlags {
 export function registerLock(program: CliCommand): void {
   // The command would have to share the terminal that the shell reads.
   if (program.isShell) return;
-  const ttlHelp = "until the lock is free when this machine is gone (default: 10s)";
+  const ttlHelp = "time until the lock is released if this machine fails (default: 10s)";
   program
     .define(
       "lock",
@@ -34,15 +34,15 @@ export function registerLock(program: CliCommand): void {
       "run a command while holding a lock",
     )
     .description(
-      "Takes the lock that a key stands for, runs a command, and frees the lock. The key is the lock's alone: no value " +
-        "is to be stored under it. The lock is renewed for as long as the command runs.",
+      "Acquires the lock on a key, runs a command, and releases the lock. Do not store " +
+        "a value under that key. The lock is renewed while the command runs.",
     )
     .argument("<key>", "the lock's key")
-    .argument("<command>", "what to run")
+    .argument("<command>", "the command to run")
     .argument("[arguments...]", "its arguments")
     .option("--ttl <duration>", ttlHelp, parseTtl)
-    .durationOption("--wait <duration>", "wait at most so long for the lock (default: 24h)", DAY_MS)
-    .option("--no-wait", "give up at once when somebody else holds it")
+    .durationOption("--wait <duration>", "maximum time to wait for the lock (default: 24h)", DAY_MS)
+    .option("--no-wait", "fail immediately if the lock is held")
     .examples(HELP)
     .run(lockAndRun);
 }
@@ -75,8 +75,8 @@ async function lockAndRun(
     await lock.release().catch((error: unknown) => (failure = failureOf(error, endpoints)));
   }
   if (failure !== undefined) {
-    const end = `it is free in ${formatDuration(flags.ttl ?? DEFAULT_TTL_MS)} at the latest`;
-    const text = `the lock ${print.quoted(key)} could not be freed (${failure.message}); ${end}`;
+    const end = `it expires in ${formatDuration(flags.ttl ?? DEFAULT_TTL_MS)} at the latest`;
+    const text = `the lock ${print.quoted(key)} could not be released (${failure.message}); ${end}`;
     await print.aside(text, { released: false, key: jsonBytes(key), error: failure });
   }
   return exitCode;
@@ -94,12 +94,12 @@ async function acquire(
     throw isTimeout(error) ? noAnswer(call.timeoutMs, ttlMs, endpoints) : error;
   });
   if (free !== undefined) return free;
-  if (wait === false) throw notFree("somebody else holds the lock", "not-applied");
-  await print.status(`waiting for the lock ${print.quoted(key)}, which somebody else holds`);
+  if (wait === false) throw notFree("another client holds the lock", "not-applied");
+  await print.status(`waiting for the lock ${print.quoted(key)}, which another client holds`);
   return client.lock(key, { ...call, ttlMs, timeoutMs: wait }).catch((error: unknown) => {
     call.signal.throwIfAborted();
     if (!isTimeout(error)) throw error;
-    throw notFree(`the lock was not free within ${formatDuration(wait)}`, "unknown");
+    throw notFree(`the lock was not acquired within ${formatDuration(wait)}`, "unknown");
   });
 }
 
@@ -138,10 +138,10 @@ async function supervise(
 
 function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]): LockFailure {
   const within = `no server answered within ${formatDuration(timeoutMs)}`;
-  const end = `should the lock be ours, it is free in ${formatDuration(ttlMs)}`;
+  const end = `if the lock was acquired, it expires in ${formatDuration(ttlMs)}`;
   return new LockFailure(`${within} (${endpoints.join(", ")}); ${end}`, {
     code: "CLIENT_TIMEOUT",
-    advice: "The command was not run. Try again, or give it longer with --timeout 30s.",
+    advice: "The command was not run. Try again, or allow more time with --timeout 30s.",
     outcome: "unknown",
     exitCode: EXIT.unavailable,
   });
@@ -154,28 +154,28 @@ function notFree(message: string, outcome: Outcome): LockFailure {
 }
 
 function lockLost(reason: unknown): LockFailure {
-  const why = reason instanceof Error ? reason.message : "the lock is lost";
-  return new LockFailure(`${why}; the command was ended`, {
+  const why = reason instanceof Error ? reason.message : "the lock was lost";
+  return new LockFailure(`${why}; the command was terminated`, {
     code: "LOCK_LOST",
     advice:
-      "Somebody else may have held it before the command had ended. With a longer --ttl a lock outlives longer " +
-      "failures; what must never happen twice at once is to be fenced by TITAN_LOCK_TOKEN.",
+      "Another client may have acquired it before the command exited. A longer --ttl tolerates longer " +
+      "outages; use TITAN_LOCK_TOKEN to fence operations that must never overlap.",
     outcome: "unknown",
     exitCode: EXIT.lockLost,
   });
 }
 
 const HELP = `
-The command gets TITAN_LOCK_KEY, the key as it is given here, and TITAN_LOCK_TOKEN, a number that grows with
-each holder of the lock: whoever takes orders from holders can refuse those with a smaller one. SIGINT and
-SIGTERM are passed on to it, and then the lock is freed.
+The command receives TITAN_LOCK_KEY, the key as given here, and TITAN_LOCK_TOKEN, a fencing token that increases
+with each holder, so that other services can reject requests with an older token. SIGINT and
+SIGTERM are forwarded to the command, and then the lock is released.
 
-Ends with the command's exit code, or 128 and the signal's number. Its own exit codes:
-  121  the lock was not free in time; the command was not run
-  122  the lock was lost while the command ran: it got SIGTERM and, 5s later, SIGKILL
+Exits with the command's exit code, or 128 plus the signal number. Other exit codes:
+  121  the lock was not acquired in time; the command was not run
+  122  the lock was lost while the command ran: it was sent SIGTERM and, 5s later, SIGKILL
   126  the command could not be run
-  127  there is no such command
-What a command has started is not ended with it: use exec in scripts.
+  127  the command was not found
+Child processes of the command are not terminated with it: use exec in scripts.
 
 Examples:
   titan lock jobs/report -- ./report.sh --daily

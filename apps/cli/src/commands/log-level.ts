@@ -16,7 +16,7 @@ interface LogLevelFlags {
 
 export function registerLogLevel(program: CliCommand): void {
   program
-    .define("log-level", "[level] [options]", "show or change what the nodes log")
+    .define("log-level", "[level] [options]", "show or change log levels")
     .description(
       "Shows the log level of each component on each node. Given a level, sets it until the " +
         "node restarts; 'default' is the level that the node was started with.",

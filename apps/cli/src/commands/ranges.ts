@@ -25,10 +25,10 @@ interface ScanFlags extends RangeFlags, ConsistencyFlags {
 
 export function registerScan(program: CliCommand): void {
   withRange(program.define("scan", "[prefix] [options]", "list keys and values in order"))
-    .description("Lists keys with their values in byte order, one per line, a tab between.")
-    .countOption("-n, --limit <count>", "stop after so many keys")
-    .option("--reverse", "from the last key to the first")
-    .option("--keys-only", "leave the values out")
+    .description("Lists keys with their values in byte order, one per line, separated by a tab.")
+    .countOption("-n, --limit <count>", "stop after this many keys")
+    .option("--reverse", "list in descending order")
+    .option("--keys-only", "omit the values")
     .addOption(consistencyOption())
     .examples(SCAN_HELP)
     .run(scan);
@@ -75,12 +75,12 @@ export function registerTake(program: CliCommand): void {
   withRange(program.define("take", "[prefix] [options]", summary))
     .description(
       "Removes the first keys of a range and prints them as scan does. Each key goes to one " +
-        "caller only. Ends with 3 when there is nothing to take.",
+        "caller only. Exits with 3 if there is nothing to take.",
     )
-    .countOption("-n, --limit <count>", "take up to so many keys (default: 1)")
+    .countOption("-n, --limit <count>", "take up to this many keys (default: 1)")
     .option("--reverse", "take the last keys")
-    .durationOption("--hold <duration>", "keep the keys, but hide them from takes for so long")
-    .durationOption("--wait <duration>", "wait so long when there is nothing to take")
+    .durationOption("--hold <duration>", "keep the keys, but hide them from takes for this long")
+    .durationOption("--wait <duration>", "wait up to this long if there is nothing to take")
     .run(take);
 }
 
@@ -118,27 +118,27 @@ interface WatchFlags extends RangeFlags {
 
 export function registerWatch(program: CliCommand): void {
   program
-    .define("watch", "[prefix] [options]", "show changes of keys as they happen")
+    .define("watch", "[prefix] [options]", "show changes to keys as they happen")
     .description(
-      "Shows changes as they happen, one per line: put, delete or expire, the key, and the value of a put, with " +
-        "tabs between. Goes on until Ctrl-C, also when nodes fail meanwhile; no change is left out or shown twice.",
+      "Shows changes as they happen, one per line: put, delete or expire, the key, and the value of a put, separated by " +
+        "tabs. Runs until Ctrl-C, even if nodes fail; no change is skipped or repeated.",
     )
-    .argument("[prefix]", "only keys that begin with this")
-    .option("--prefix <prefix>", "the same as an option")
+    .argument("[prefix]", "only keys with this prefix")
+    .option("--prefix <prefix>", "the prefix, as an option")
     .option("--key <key>", "only this key")
-    .option("--start <key>", "only keys from this one on")
-    .option("--end <key>", "only keys before this one")
-    .option("--from <position>", "begin behind a position that --json has shown", parsePosition)
+    .option("--start <key>", "the first key (inclusive)")
+    .option("--end <key>", "the end key (exclusive)")
+    .option("--from <position>", "resume after a position printed with --json", parsePosition)
     .option("--positions", "with --json, give each change the position after it")
-    .countOption("-n, --limit <count>", "stop after so many changes")
-    .option("--keys-only", "leave the values out")
+    .countOption("-n, --limit <count>", "stop after this many changes")
+    .option("--keys-only", "omit the values")
     .examples(WATCH_HELP)
     .run(watch);
 }
 
 const WATCH_HELP = `
 Keys and values are written as by 'titan scan'. With --json each line is an object; lines of the type
-"progress" say how far all has been shown, for --from; the last line is one. Use --positions if the
+"progress" give a position for --from, as the last line always does. Use --positions if the
 reader may stop at any line, or the command may be killed.
 
 Examples:
@@ -169,7 +169,7 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
       const { type } = event;
       if (type === "progress") {
         if (print.isJson) await print.json({ type, position: event.position });
-        if (!hasBegun) await print.hint("watching; Ctrl-C ends it");
+        if (!hasBegun) await print.hint("watching; press Ctrl-C to stop");
         hasBegun = true;
         continue;
       }
@@ -196,7 +196,7 @@ function parsePosition(text: string): WatchPosition {
   }
   if (Array.isArray(position) && position.every(isPlace)) return position;
   throw new UsageError(
-    `--from takes a position as 'watch --json' shows it, such as '[{"shard":0,"revision":7}]', not '${text}'`,
+    `--from takes a position printed by 'watch --json', such as '[{"shard":0,"revision":7}]', not '${text}'`,
   );
 }
 

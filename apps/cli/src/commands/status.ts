@@ -15,24 +15,24 @@ import { sleep } from "../system/clock.js";
 const DEFAULT_INTERVAL_MS = 1_000;
 
 export function registerStatus(program: CliCommand): void {
-  const intervalHelp = "how long --watch waits between looks (default: 1s)";
+  const intervalHelp = "refresh interval of --watch (default: 1s)";
   program
-    .define("status", "[options]", "show how the servers are")
-    .description("Asks every endpoint how it is. Ends with 4 when one cannot be reached.")
-    .option("--watch", "look again and again, until Ctrl-C")
+    .define("status", "[options]", "show the status of the servers")
+    .description("Shows the status of every endpoint. Exits with 4 if one is unreachable.")
+    .option("--watch", "refresh until Ctrl-C")
     .durationOption("--interval <duration>", intervalHelp, DAY_MS)
     .examples(HELP)
     .plan(({ watch, interval }: { watch?: true; interval?: number }) => {
       if (watch) return (context) => watchStatus(context, interval ?? DEFAULT_INTERVAL_MS);
-      if (interval !== undefined) throw new UsageError("--interval goes with --watch");
+      if (interval !== undefined) throw new UsageError("--interval requires --watch");
       return showStatus;
     });
 }
 
 const HELP = `
-With --watch a terminal shows the newest look in place; into a pipe or a file they go one after the other, with
---json one object per endpoint and line, with the time. An endpoint that does not answer does not end it; Ctrl-C
-does, with 130.
+With --watch a terminal is updated in place, and a pipe or file receives one report after another. --json
+prints one line per endpoint, with the time. An unreachable endpoint does not stop the command; Ctrl-C
+does, with exit code 130.
 
 Examples:
   titan status
@@ -99,7 +99,7 @@ async function watchStatus(context: CommandContext, intervalMs: number): Ending 
       const time = new Date(atMs).toISOString();
       for (const answer of answers) await print.json({ time, ...answerJson(answer) });
     } else if (streams.isTerminal && ports.env["TERM"] !== "dumb") {
-      const head = `${formatTime(atMs)}, every ${formatDuration(intervalMs)}; Ctrl-C ends it`;
+      const head = `${formatTime(atMs)}, every ${formatDuration(intervalMs)}; press Ctrl-C to stop`;
       const text = [`${colors.dim(head)}\n`, ...answers.map(textOf)].join("\n");
       await streams.write(frameText(text, { isFirst, rows: ports.stdout.rows }));
     } else {
@@ -125,7 +125,7 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
     ["node", `${status.nodeId} at ${status.endpoint}`],
     ["version", status.version],
     ["up for", formatDuration(status.uptimeMs)],
-    ["requests", `${formatCount(status.requestsInFlight)} under way${most}`],
+    ["requests", `${formatCount(status.requestsInFlight)} in flight${most}`],
   ];
   if (store !== undefined) rows.push(...storeRows(store));
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
@@ -158,10 +158,10 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   const rows: Row[] = [["cluster", `${cluster.clusterId}, epoch ${cluster.epoch}`]];
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
-  rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "not known"]);
+  rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
-    rows.push(["DIVERGED", `${places}: not the data of the majority`]);
+    rows.push(["DIVERGED", `${places}: data differs from the majority`]);
   }
   for (const { nodeId, troubles = [] } of nodes) {
     for (const trouble of troubles) rows.push(["TROUBLE", `${nodeId}: ${trouble}`]);
@@ -184,6 +184,6 @@ function shardsText({ shards, replicationFactor }: ClusterStatus): string {
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
-  if (moving > 0) parts.push(`${counted(moving, "replica")} on the move`);
+  if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return parts.join("; ");
 }

@@ -5,7 +5,7 @@ export function bashCompletion({ options, commands }: ProgramOutline): string {
   const verbs = commands.flatMap(({ names }) => names).join(" ");
   return `# Completion of titan for bash, as 'titan completion bash' prints it.
 
-# Sets the options that fit command $1, and those of them that take a value.
+# Sets the options of command $1, and those that take a value.
 _titan_options() {
   options='${flagsOf(options)}'
   valued=' ${flagsOf(options.filter(takesValue))} '
@@ -14,7 +14,7 @@ ${commands.flatMap(optionCase).join("\n")}
   esac
 }
 
-# Sets what stands behind an option $2, or in the place of the $2nd argument, of command $1.
+# Sets the completions for option $2, or for argument number $2, of command $1.
 _titan_value() {
   case "$1 $2" in
 ${[...options.flatMap((option) => optionValueCase(["*"], option)), ...commands.flatMap(valueCases)].join("\n")}
@@ -25,7 +25,7 @@ _titan() {
   local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD-1]}
   local verb= place=0 is_over= options valued choices= kind= at word
   COMPREPLY=()
-  # Bash takes --option=value apart.
+  # Bash splits --option=value.
   if [[ $current == = ]]; then current=
   elif [[ $previous == = ]]; then previous=\${COMP_WORDS[COMP_CWORD-2]}
   fi

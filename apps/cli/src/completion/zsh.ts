@@ -32,7 +32,7 @@ ${commands.map(commandCase).join("\n")}
   esac
 }
 
-# Loaded from a file of $fpath this is the function's first call; evaluated it only declares.
+# When autoloaded from $fpath, this is the first call; with eval it only registers the function.
 if [[ $funcstack[1] == _titan ]]; then _titan "$@"; fi
 `;
 }

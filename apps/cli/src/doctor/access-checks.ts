@@ -13,7 +13,7 @@ export function checkAccess(nodes: readonly NodeStatus[]): readonly Finding[] {
   const found: Finding[] = [];
   if (open.length > 0) {
     const meaning =
-      `Access control is not on, and ${listed(open)} can be reached beyond loopback: anybody ` +
+      `Access control is not on, and ${listed(open)} can be reached beyond loopback: anyone ` +
       "there can read and delete all data.";
     found.push(
       warning("access", meaning, "Run titan access enable; see docs/operate/access-control.md."),
@@ -21,7 +21,7 @@ export function checkAccess(nodes: readonly NodeStatus[]): readonly Finding[] {
   }
   if (plaintext.length > 0) {
     const meaning =
-      `TLS is not required by ${listed(plaintext)}: tokens can be overheard, and anybody who ` +
+      `TLS is not required by ${listed(plaintext)}: tokens can be intercepted, and anyone who ` +
       "reaches the Raft port can act as a node.";
     found.push(warning("access", meaning, "Move the cluster to TLS; see docs/operate/tls.md."));
   }

@@ -12,8 +12,8 @@ export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly
     return [
       warning(
         "balancer",
-        "The balancer is paused: lost replicas are not made anew, and nothing is evened out.",
-        "Once the work is done for which it was paused: `titan balancer resume`.",
+        "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.",
+        "When maintenance is complete, run `titan balancer resume`.",
       ),
     ];
   }
@@ -24,8 +24,8 @@ export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly
   return [
     warning(
       "balancer",
-      "The node that runs the balancer did not say what it does.",
-      "Look again in a moment; if it stays so, look at the log of the node that leads the cluster map's group.",
+      "The node that runs the balancer did not report its activity.",
+      "Retry shortly; if this persists, check the log of the metadata group's leader.",
     ),
   ];
 }
@@ -50,10 +50,10 @@ export function checkEvenness({ nodes, shards, balancer }: ClusterStatus): reado
   return [
     warning(
       "even-leaders",
-      `Leaders are spread unevenly (${shown}), and with them the load.`,
+      `Leaders are spread unevenly (${shown}), and so is the load.`,
       balancer.paused
-        ? "The balancer would even them out: `titan balancer resume`."
-        : "The balancer evens them out within minutes; if it does not, `titan status` says what it waits for.",
+        ? "To rebalance them, run `titan balancer resume`."
+        : "The balancer redistributes them within minutes; if it does not, `titan status` shows what it is waiting for.",
     ),
   ];
 }

@@ -32,22 +32,22 @@ export function checkEndpoints(
     }
     const { endpoint, failure } = answer;
     if (failure.reason === "UNAUTHENTICATED") {
-      const refusal = `${endpoint} answers, but does not let you in: ${failure.message}`;
+      const refusal = `${endpoint} answers, but denies access: ${failure.message}`;
       return problem("endpoint", refusal, "Give any user's token with --token-file.");
     }
     const meaning = `${endpoint} does not answer: ${failure.message}`;
     const node = knownAt(endpoint, views);
     if (node === undefined) {
-      return problem("endpoint", meaning, failure.advice ?? "Look at that server and its log.");
+      return problem("endpoint", meaning, failure.advice ?? "Check that server and its log.");
     }
     return problem(
       "endpoint",
       meaning,
       node.reachable
-        ? `The other nodes reach ${node.nodeId}, which lives there: look for a firewall between here and it.`
+        ? `The other nodes reach ${node.nodeId} at that address: check for a firewall between it and this machine.`
         : node.state === "draining"
-          ? `It is the address of ${node.nodeId}, which leaves the cluster: name other endpoints.`
-          : `It is the address of ${node.nodeId}: start that node again; its log says why it ended.`,
+          ? `It is the address of ${node.nodeId}, which is leaving the cluster: use other endpoints.`
+          : `It is the address of ${node.nodeId}: restart that node; its log shows why it stopped.`,
     );
   });
 }
@@ -69,8 +69,8 @@ export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] 
     .map(({ nodeId, endpoint }) =>
       problem(
         "cluster",
-        `${nodeId} at ${endpoint} belongs to no cluster yet, and serves nothing.`,
-        "It waits to be founded (--bootstrap, --peers) or admitted (--join): its log says which.",
+        `${nodeId} at ${endpoint} is not in a cluster yet, and serves no requests.`,
+        "It is waiting to bootstrap (--bootstrap, --peers) or join (--join): its log shows which.",
       ),
     );
   const ids = [...new Set(nodes.flatMap(({ cluster }) => cluster?.clusterId ?? []))];
@@ -83,8 +83,8 @@ export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] 
     ...homeless,
     problem(
       "cluster",
-      `The endpoints are of ${ids.length} clusters (${members.join("; ")}): a client would mix their data.`,
-      "Name endpoints of one cluster only, here and in your programs.",
+      `The endpoints belong to ${ids.length} clusters (${members.join("; ")}): a client would mix their data.`,
+      "Use endpoints of one cluster only, here and in your programs.",
     ),
   ];
 }
@@ -101,8 +101,8 @@ export function checkCoverage(
   return [
     ok(
       "coverage",
-      `${names} ${others.length === 1 ? "was" : "were"} not asked, so disk and load there are not known here.`,
-      `For a look at all nodes: --endpoint ${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`,
+      `${names} ${others.length === 1 ? "was" : "were"} not queried, so disk space and load are unknown.`,
+      `To check all nodes: --endpoint ${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`,
     ),
   ];
 }
@@ -118,17 +118,17 @@ export function checkDisks(nodes: readonly NodeStatus[]): readonly Finding[] {
       free < FULL_BYTES
         ? problem(
             "disk",
-            `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes, reads go on.`,
-            "Free space there; the node goes on by itself.",
+            `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes but still serves reads.`,
+            "Free space there; the node resumes automatically.",
           )
         : warning(
             "disk",
-            `The disk of ${nodeId} has only ${formatSize(free)} left; a full one refuses writes.`,
+            `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`,
             "Free space there, or add a node so that data moves away.",
           ),
     );
   const rooms = known.map(({ nodeId, free }) => `${nodeId} ${formatSize(free)}`);
-  return orFine(found, ok("disk", `There is room on disk: ${listed(rooms)} free.`));
+  return orFine(found, ok("disk", `Disk space is sufficient: ${listed(rooms)} free.`));
 }
 
 export function checkLoad(nodes: readonly NodeStatus[]): readonly Finding[] {
@@ -138,9 +138,9 @@ export function checkLoad(nodes: readonly NodeStatus[]): readonly Finding[] {
     return [
       warning(
         "requests",
-        `${nodeId} has ${formatCount(requestsInFlight)} requests under way and refuses more than ` +
+        `${nodeId} has ${formatCount(requestsInFlight)} requests in flight and refuses more than ` +
           `${formatCount(most)}.`,
-        "Spread clients over the nodes, let them ask for less at once, or look for what makes it slow.",
+        "Spread clients over the nodes, reduce their concurrency, or find out why the node is slow.",
       ),
     ];
   });

@@ -19,11 +19,11 @@ export function checkNodes(
   const asked = listed(views.map(({ nodeId }) => nodeId));
   // `checkLeaving` reports a node that is down and leaving.
   const staying = nodes.filter(({ state, reachable }) => reachable || state !== "draining").length;
-  const all = `All ${staying} nodes${staying === nodes.length ? "" : " that stay"}`;
+  const all = `All ${staying} nodes${staying === nodes.length ? "" : " that remain"}`;
   const fine =
     nodes.length === 1
       ? `The cluster has one node, ${asked}.`
-      : `${all} are up, as ${asked} ${views.length === 1 ? "sees" : "see"} it.`;
+      : `${all} are up, according to ${asked}.`;
   return orFine(found, ok("nodes", fine));
 }
 
@@ -41,15 +41,15 @@ function checkNode(
   const far = others.filter((view) => !reaches(view)).map((view) => view.nodeId);
   if (far.length === 0) return [];
   if (near.length > 0) {
-    const meaning = `${listed(near)} ${near.length === 1 ? "reaches" : "reach"} ${nodeId}, but ${listed(far)} not.`;
-    const advice = `Look at the network between ${listed(far)} and ${raftAddr}.`;
+    const meaning = `${listed(near)} ${near.length === 1 ? "reaches" : "reach"} ${nodeId}, but ${listed(far)} cannot.`;
+    const advice = `Check the network between ${listed(far)} and ${raftAddr}.`;
     return [problem("nodes", meaning, advice)];
   }
   if (views.some((view) => view.nodeId === nodeId)) {
-    const meaning = `${nodeId} runs, but ${listed(far)} cannot reach it: it is cut off.`;
+    const meaning = `${nodeId} is running, but ${listed(far)} cannot reach it: it is isolated.`;
     const advice =
-      `Look at the network to ${raftAddr}, and whether --advertise-raft-addr of that node names ` +
-      "what others can reach.";
+      `Check the network to ${raftAddr}, and whether --advertise-raft-addr of that node is ` +
+      "reachable from the others.";
     return [problem("nodes", meaning, advice)];
   }
   // Without a majority no node can leave, and this one may hold the last copy of some data.
@@ -58,14 +58,14 @@ function checkNode(
     problem(
       "nodes",
       `${nodeId} is down: its replicas neither vote nor answer.`,
-      `Start it again; its log says why it ended.${canReplace ? replacing(nodeId) : ""}`,
+      `Restart it; its log shows why it stopped.${canReplace ? replacing(nodeId) : ""}`,
     ),
   ];
 }
 
 function replacing(nodeId: string): string {
   return (
-    ` If it is gone for good: \`titan leave ${nodeId}\`, then start a new node with another id, an empty ` +
+    ` If it is permanently lost: \`titan leave ${nodeId}\`, then start a new node with another id, an empty ` +
     "directory and --join."
   );
 }
@@ -79,20 +79,20 @@ export function checkMaps(views: readonly View[]): readonly Finding[] {
       warning(
         "map",
         `${nodeId} lags: it has the cluster map of epoch ${cluster.epoch}, the newest is ${newest}.`,
-        "Look again in a moment; if it stays so, look at that node's log and its connection to the others.",
+        "Retry shortly; if this persists, check that node's log and its connection to the others.",
       ),
     );
 }
 
 export function checkMetaLeader({ metaLeader }: ClusterStatus): readonly Finding[] {
   if (metaLeader !== undefined) {
-    return [ok("meta-leader", `${metaLeader} leads the group that keeps the cluster map.`)];
+    return [ok("meta-leader", `${metaLeader} leads the metadata group.`)];
   }
   return [
     problem(
       "meta-leader",
-      "Nobody leads the group that keeps the cluster map: no node can join or leave, and nothing is moved.",
-      "It takes a majority of the nodes: start those that are down. An election takes about a second.",
+      "The metadata group has no leader: no node can join or leave, and nothing is moved.",
+      "It needs a majority of the nodes: start those that are down. An election takes about a second.",
     ),
   ];
 }
@@ -104,12 +104,12 @@ export function checkLeaving(cluster: ClusterStatus): readonly Finding[] {
       reachable
         ? warning(
             "leaving",
-            `${nodeId} is leaving the cluster; ${replicas} of its replicas have to move away yet.`,
-            `Leave it running until it ends by itself, or have it stay: \`titan leave ${nodeId} --cancel\`.`,
+            `${nodeId} is leaving the cluster; ${replicas} of its replicas still have to move.`,
+            `Leave it running until it exits, or cancel the removal: \`titan leave ${nodeId} --cancel\`.`,
           )
         : warning(
             "leaving",
-            `${nodeId} is down and leaving the cluster for good; its replicas are made anew on other nodes.`,
+            `${nodeId} is down and leaving the cluster; its replicas are being rebuilt on other nodes.`,
             howToReplace(cluster),
           ),
     );
@@ -117,11 +117,12 @@ export function checkLeaving(cluster: ClusterStatus): readonly Finding[] {
 
 /** Says what the replicas of a node that is down and leaving are waiting for. */
 export function howToReplace({ nodes, replicationFactor, balancer }: ClusterStatus): string {
-  if (balancer.paused) return "The balancer is paused, which makes them: `titan balancer resume`.";
+  if (balancer.paused)
+    return "The paused balancer cannot create them: run `titan balancer resume`.";
   const active = nodes.filter(({ state, reachable }) => state === "active" && reachable).length;
   return active < replicationFactor
     ? "There are too few nodes for them: start a new one, with an empty --data-dir and --join."
-    : "Nothing has to be done: `titan status` shows how far it is.";
+    : "No action is needed: `titan status` shows the progress.";
 }
 
 export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
@@ -135,8 +136,8 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
     const own = known.filter((node) => node.version === version).map(({ nodeId }) => nodeId);
     return `${listed(own)} ${own.length === 1 ? "runs" : "run"} ${version}`;
   });
-  const meaning = `The nodes are of different versions: ${runs.join("; ")}.`;
-  const advice = "Fine during an upgrade: finish it, one node after the other.";
+  const meaning = `The nodes run different versions: ${runs.join("; ")}.`;
+  const advice = "This is expected during an upgrade: finish it, one node at a time.";
   return [warning("versions", meaning, advice)];
 }
 
@@ -144,7 +145,7 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 export function checkTroubles({ nodes }: ClusterStatus): readonly Finding[] {
   return nodes.flatMap(({ nodeId, troubles = [] }) =>
     troubles.map((trouble) => {
-      const advice = "See to it on that machine; its log says more.";
+      const advice = "Fix this on that machine; its log has the details.";
       const finding = problem("troubles", `${nodeId}: ${trouble}.`, advice);
       return isOfReplica(trouble) ? { ...finding, delaysRestart: true } : finding;
     }),
@@ -166,9 +167,9 @@ export function checkClocks({ nodes }: ClusterStatus): readonly Finding[] {
     const offMs = clockOffsetMs - middle;
     if (Math.abs(offMs) <= CLOCK_OFF_MS) return [];
     const how = `${Math.abs(offMs)} ms ${offMs > 0 ? "ahead of" : "behind"} the others`;
-    const meaning = `The clock of ${nodeId} is ${how}. No deadline follows it, but times in logs do.`;
+    const meaning = `The clock of ${nodeId} is ${how}. This affects log timestamps, but not expiry.`;
     const judge = Math.abs(offMs) > CLOCK_FAR_OFF_MS ? problem : warning;
-    return [judge("clocks", meaning, "Have that machine set its clock by NTP.")];
+    return [judge("clocks", meaning, "Synchronize that machine's clock with NTP.")];
   });
   const apart = Math.max(...sorted) - Math.min(...sorted);
   return orFine(found, ok("clocks", `Clocks differ by ${apart} ms at most.`));

@@ -33,7 +33,7 @@ export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
       sentence(
         `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`,
       ),
-      "An election takes about a second: look again. If it stays so, a majority of the replicas is " +
+      "An election takes about a second: check again. If this persists, a majority of the replicas is " +
         "down: start those nodes.",
     ),
   ];
@@ -53,19 +53,19 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
   if (lost.length > 0) {
     const verb = plural(lost, "has lost the majority of its", "have lost the majority of their");
     const meaning = `${shardsNamed(lost, shards.length)} ${verb} replicas: no writes.`;
-    const advice = `Start ${listed(awayFrom(lost))} again, with the data they had. Do not empty their directories.`;
+    const advice = `Restart ${listed(awayFrom(lost))} with the existing data. Do not empty their directories.`;
     found.push(problem("replicas", sentence(meaning), advice));
   }
   if (thin.length > 0) {
     const verb = plural(thin, "lacks some of its", "lack some of their");
-    const meaning = `${shardsNamed(thin, shards.length)} ${verb} replicas: fewer failures can be borne.`;
+    const meaning = `${shardsNamed(thin, shards.length)} ${verb} replicas: fewer failures can be tolerated.`;
     const leaving = new Set(
       cluster.nodes.filter(({ state }) => state === "draining").map(({ nodeId }) => nodeId),
     );
     const expected = awayFrom(thin).filter((nodeId) => !leaving.has(nodeId));
     const advice =
       expected.length > 0
-        ? `Start ${listed(expected)} again before another node fails.`
+        ? `Restart ${listed(expected)} before another node fails.`
         : howToReplace(cluster);
     found.push(warning("replicas", sentence(meaning), advice));
   }
@@ -83,14 +83,14 @@ function tooFew(
 ): Finding {
   const active = nodes.filter(({ state }) => state === "active").length;
   const verb = plural(few, "has", "have");
-  const wanted = `fewer than the ${replicationFactor} replicas wanted`;
-  const meaning = `${shardsNamed(few, shards.length)} ${verb} ${wanted}: a lost disk may cost data.`;
+  const wanted = `fewer than the ${replicationFactor} configured replicas`;
+  const meaning = `${shardsNamed(few, shards.length)} ${verb} ${wanted}: a disk failure may lose data.`;
   const advice =
     active < replicationFactor
       ? `The cluster has ${active} ${active === 1 ? "node" : "nodes"} for them: add nodes, with titan-node --join.`
       : balancer.paused
-        ? "The balancer is paused, which makes them: `titan balancer resume`."
-        : "The balancer makes them, one after the other: `titan status` shows what it does or waits for.";
+        ? "The paused balancer cannot create them: run `titan balancer resume`."
+        : "The balancer creates them one at a time: `titan status` shows its progress.";
   const judge = active < replicationFactor ? warning : problem;
   const finding = judge("replicas", sentence(meaning), advice);
   const isOnEveryNode = few.every((shard) => votersOf(shard).length >= active);
@@ -115,9 +115,9 @@ export function checkLag({ shards }: ClusterStatus): readonly Finding[] {
     const own = behind.filter((one) => one.nodeId === nodeId);
     const most = Math.max(...own.map(({ lag }) => lag));
     const what = `${shardsNamed(own, shards.length)}, by up to ${most} entries`;
-    const meaning = `${nodeId} is behind with ${what}: reads there wait.`;
+    const meaning = `${nodeId} is behind on ${what}: reads there wait.`;
     const advice =
-      "It catches up by itself after a restart. If that does not shrink, its disk, processor or " +
+      "It catches up automatically after a restart. If the lag does not shrink, its disk, CPU or " +
       "network is too slow.";
     return warning("lag", meaning, advice);
   });
@@ -127,8 +127,8 @@ export function checkDivergence({ divergent }: ClusterStatus): readonly Finding[
   return divergent.map(({ shard, nodeId }) =>
     problem(
       "divergence",
-      `The replica of shard ${shard} on ${nodeId} holds other data than the majority's.`,
-      `The cluster replaces it where a majority agrees. Check the disk and memory of ${nodeId}, and its log.`,
+      `The replica of shard ${shard} on ${nodeId} differs from the majority.`,
+      `The cluster replaces it if a majority agrees. Check the disk and memory of ${nodeId}, and its log.`,
     ),
   );
 }

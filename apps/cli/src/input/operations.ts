@@ -40,7 +40,7 @@ export function parseBatchLine(line: Line, nowMs: number): Operation<"put" | "de
     const put = toOperation(fields, ["put"]);
     if (put.ttlMs !== undefined) throw new UsageError('give "ttlMs" or "expiresAtMs", not both');
     if (!isIntegerFrom(1, expiresAtMs)) {
-      throw new UsageError('"expiresAtMs" is a whole number of milliseconds since 1970');
+      throw new UsageError('"expiresAtMs" must be a whole number of milliseconds since 1970');
     }
     return expiresAtMs <= nowMs ? "expired" : { ...put, ttlMs: Math.ceil(expiresAtMs - nowMs) };
   });
@@ -91,7 +91,7 @@ function toObject(value: unknown, example: string): JsonObject {
 
 function listOf<Item>(txn: JsonObject, name: string, toItem: (item: JsonObject) => Item): Item[] {
   const list = txn[name] ?? [];
-  if (!Array.isArray(list)) throw new UsageError(`"${name}" is a list`);
+  if (!Array.isArray(list)) throw new UsageError(`"${name}" must be an array`);
   return list.map((item, index) =>
     at(`${name}[${index}]`, () => toItem(toObject(item, TXN_EXAMPLE))),
   );
@@ -113,7 +113,7 @@ function toOperation<const Type extends OperationType>(
   const type = types.find((one) => one === (object["type"] ?? "put"));
   if (type === undefined) {
     const names = oneOf(types.map((one) => `"${one}"`));
-    throw new UsageError(`"type" is ${names}, not ${JSON.stringify(object["type"])}`);
+    throw new UsageError(`"type" must be ${names}, not ${JSON.stringify(object["type"])}`);
   }
   checkFields(object, `a "${type}"`, FIELDS[type]);
   const key = checkKey(toBytes(object["key"], "key"));
@@ -123,7 +123,7 @@ function toOperation<const Type extends OperationType>(
 function toPut(key: Uint8Array, object: JsonObject): Operation<"put"> {
   const { ttlMs } = object;
   if (ttlMs !== undefined && !isIntegerFrom(1, ttlMs)) {
-    throw new UsageError('"ttlMs" is a whole number of milliseconds, at least 1');
+    throw new UsageError('"ttlMs" must be a whole number of milliseconds, at least 1');
   }
   const value = toBytes(object["value"], "value");
   return ttlMs === undefined ? { type: "put", key, value } : { type: "put", key, value, ttlMs };
@@ -134,27 +134,30 @@ function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
   const key = checkKey(toBytes(object["key"], "key"));
   const { value, revision, exists, is: operator } = object;
   if ([value, revision, exists].filter((field) => field !== undefined).length !== 1) {
-    throw new UsageError('a condition has one of "value", "revision" and "exists"');
+    throw new UsageError('a condition needs exactly one of "value", "revision" and "exists"');
   }
   if (exists !== undefined) {
-    if (typeof exists !== "boolean") throw new UsageError('"exists" is true or false');
-    if (operator !== undefined) throw new UsageError('"is" does not go with "exists"');
+    if (typeof exists !== "boolean") throw new UsageError('"exists" must be true or false');
+    if (operator !== undefined) throw new UsageError('"is" cannot be used with "exists"');
     return { key, exists };
   }
   const is = OPERATORS.find((one) => one === (operator ?? "equal"));
   if (is === undefined) {
-    throw new UsageError(`"is" is one of ${OPERATORS.join(", ")}, not ${JSON.stringify(operator)}`);
+    throw new UsageError(
+      `"is" must be one of ${OPERATORS.join(", ")}, not ${JSON.stringify(operator)}`,
+    );
   }
   if (typeof value === "number") {
     if (Math.abs(value) > Number.MAX_SAFE_INTEGER) {
       throw new UsageError(
-        'a number as "value" is within ±(2^53 - 1); give a string to compare bytes',
+        'a number as "value" must be within ±(2^53 - 1); give a string to compare bytes',
       );
     }
     return { key, is, value: Buffer.from(String(value)), as: "json" };
   }
   if (revision === undefined) return { key, is, value: toBytes(value, "value") };
-  if (!isIntegerFrom(0, revision)) throw new UsageError('"revision" is a whole number from 0 on');
+  if (!isIntegerFrom(0, revision))
+    throw new UsageError('"revision" must be a non-negative integer');
   return { key, is, revision };
 }
 
@@ -162,7 +165,7 @@ function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
 function toBytes(field: unknown, name: string): Uint8Array {
   if (typeof field === "string") {
     if (!/\p{Surrogate}/u.test(field)) return Buffer.from(field, "utf8");
-    throw new UsageError(`"${name}" has half of a surrogate pair`);
+    throw new UsageError(`"${name}" has an unpaired surrogate`);
   }
   if (typeof field === "object" && field !== null) {
     const [[encoding, text] = [], more] = Object.entries(field);
@@ -170,5 +173,5 @@ function toBytes(field: unknown, name: string): Uint8Array {
     if (isEncoded && more === undefined) return decodeArgument(text, encoding, name);
   }
   const what = field === undefined ? `"${name}" is missing; it` : `"${name}"`;
-  throw new UsageError(`${what} is a string, {"base64":"…"} or {"hex":"…"}`);
+  throw new UsageError(`${what} must be a string, {"base64":"…"} or {"hex":"…"}`);
 }

@@ -66,7 +66,9 @@ export async function readValue(
   for await (const chunk of readChunks(inputs, path, signal)) {
     bytes += chunk.length;
     if (bytes > MAX_VALUE_BYTES) {
-      throw new UsageError(`a value has at most ${MAX_VALUE_BYTES} bytes; this input has more`);
+      throw new UsageError(
+        `the maximum value size is ${MAX_VALUE_BYTES} bytes; this input is larger`,
+      );
     }
     chunks.push(chunk);
   }

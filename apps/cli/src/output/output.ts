@@ -80,7 +80,7 @@ export class Output {
   #fail(error: Error): void {
     if (this.failure !== undefined) return;
     const isClosed = CLOSED_CODES.includes((error as NodeJS.ErrnoException).code);
-    this.failure = isClosed ? new OutputClosed("nobody reads the output any more") : error;
+    this.failure = isClosed ? new OutputClosed("the output was closed") : error;
     this.#onFailure();
   }
 }

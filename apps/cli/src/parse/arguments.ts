@@ -43,10 +43,10 @@ export interface RangeFlags {
 /** Declares the argument and the options that {@link toRange} reads. */
 export function withRange(command: CliCommand): CliCommand {
   return command
-    .argument("[prefix]", "only keys that begin with this")
-    .option("--prefix <prefix>", "the same as an option")
-    .option("--start <key>", "begin with this key, included")
-    .option("--end <key>", "end before this key");
+    .argument("[prefix]", "only keys with this prefix")
+    .option("--prefix <prefix>", "the prefix, as an option")
+    .option("--start <key>", "the first key (inclusive)")
+    .option("--end <key>", "the end key (exclusive)");
 }
 
 /** @param prefix is the argument, which `--prefix` may replace. @throws UsageError */

@@ -77,7 +77,7 @@ export class CliCommand extends Command {
 
   /** Adds the argument of a command that reads a file or standard input. */
   fileArgument(): this {
-    const help = this.isShell ? "the file" : "the file; standard input when left out or -";
+    const help = this.isShell ? "the file" : "the file; standard input if omitted or -";
     return this.argument("[file]", help);
   }
 

@@ -5,11 +5,11 @@ import type { Environment } from "../ports.js";
 
 const FLAGS = {
   "--tls-enabled": "use TLS; implied by https:// and by the other --tls options",
-  "--tls-ca-file <path>": "trust servers of these CAs (default: the public ones)",
+  "--tls-ca-file <path>": "trust these CAs (default: public CAs)",
   "--tls-cert-file <path>": "the client's certificate",
   "--tls-key-file <path>": "the private key of that certificate",
-  "--tls-server-name <name>": "expect this name in servers' certificates, in place of their hosts",
-  "--tls-insecure-skip-verify": "accept any server, even an impostor",
+  "--tls-server-name <name>": "expect this name in server certificates instead of the host",
+  "--tls-insecure-skip-verify": "do not verify server certificates (insecure)",
   "--token-file <path>": "read the token from this file (default: $TITAN_TOKEN)",
 };
 

@@ -55,19 +55,19 @@ interface Flags {
 /** Declares the options that fit any command. */
 export function declareSettings(program: CliCommand): void {
   program
-    .durationOption("--timeout <duration>", "give up after so long (default: 5s)")
-    .option("--keyspace <name>", "work on the keys of this keyspace (default: default)", (name) => {
+    .durationOption("--timeout <duration>", "request timeout (default: 5s)")
+    .option("--keyspace <name>", "the keyspace to use (default: default)", (name) => {
       if (name === "") throw new UsageError("--keyspace takes the name of a keyspace");
       return name;
     })
-    .option("--json", "print one JSON object per line, errors too")
+    .option("--json", "print one JSON object per line, including errors")
     .option("--hex", "keys and values are hex, in arguments, text output and imported files")
-    .option("--base64", "the same with base64")
+    .option("--base64", "like --hex, but base64")
     .addOption(
-      new Option("--key-encoding <encoding>", "the same for keys alone").choices(ENCODINGS),
+      new Option("--key-encoding <encoding>", "the encoding of keys only").choices(ENCODINGS),
     )
     .addOption(
-      new Option("--value-encoding <encoding>", "the same for values alone").choices(ENCODINGS),
+      new Option("--value-encoding <encoding>", "the encoding of values only").choices(ENCODINGS),
     );
 }
 
@@ -76,15 +76,15 @@ export function declareRunSettings(program: Command): void {
   program
     .option(
       "--endpoint, --endpoints <addresses>",
-      `[https://]host:port, several with commas (default: $TITAN_ENDPOINTS or ${DEFAULT_ENDPOINT})`,
+      `[https://]host:port, comma-separated (default: $TITAN_ENDPOINTS or ${DEFAULT_ENDPOINT})`,
       addEndpoints,
     )
     .addOption(
-      new Option("--server <addresses>", "another name for --endpoint")
+      new Option("--server <addresses>", "alias for --endpoint")
         .argParser(addEndpoints)
         .conflicts("endpoints"),
     )
-    .option("--color", "colour the output even where it is not a terminal")
+    .option("--color", "colour the output even if it is not a terminal")
     .option("--no-color", "do not colour the output (as NO_COLOR=1 does)");
   declareCredentials(program);
 }

@@ -28,7 +28,7 @@ export function parseShellLine(line: string, base: Settings): ShellLine {
     name === "help" ? [name, ...rest.map((word) => word.toLowerCase())] : [name, ...rest];
   const parsed = parseWords(words, { audience: "shell", base, version: "" });
   if (parsed.kind === "shell")
-    throw new UsageError("a line begins with a command; HELP lists them");
+    throw new UsageError("a line must begin with a command; HELP lists them");
   return parsed;
 }
 

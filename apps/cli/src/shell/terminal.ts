@@ -18,7 +18,7 @@ export async function runTerminal(shell: Shell): Promise<ExitCode> {
   const { ports, settings } = shell;
   const history = await History.open(historyPath(ports.env, ports.homeDirectory));
   await shell.say(
-    `Titan at ${settings.endpoints.join(", ")}. HELP lists the commands, Ctrl-D leaves.\n`,
+    `Titan at ${settings.endpoints.join(", ")}. HELP lists the commands, Ctrl-D exits.\n`,
   );
   return new TerminalSession(shell, history).run();
 }
@@ -106,7 +106,7 @@ class TerminalSession {
     const isEmpty = this.#editor.line === "";
     if (isEmpty && this.#isWarned) return this.#editor.close();
     this.#isWarned = isEmpty;
-    this.#shell.ports.stdout.write(isEmpty ? "\n(Ctrl-C again, Ctrl-D or QUIT leaves)\n" : "^C\n");
+    this.#shell.ports.stdout.write(isEmpty ? "\n(Ctrl-C again, Ctrl-D or QUIT exits)\n" : "^C\n");
     this.#editor.write(null, { ctrl: true, name: "e" });
     this.#editor.write(null, { ctrl: true, name: "u" });
     this.#editor.prompt();

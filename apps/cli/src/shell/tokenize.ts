@@ -118,6 +118,6 @@ function readEscape(line: string, at: number): Part {
   }
   throw new UsageError(
     `column ${at + 1}: inside double quotes a backslash begins one of \\\\ \\" \\' \\n \\r \\t \\0 ` +
-      "\\xNN \\u{H}; single quotes take everything as it is",
+      "\\xNN \\u{H}; single quotes disable escapes",
   );
 }

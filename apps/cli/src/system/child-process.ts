@@ -32,11 +32,11 @@ export function runProcess(
 function notStarted(command: string, error: unknown): LockFailure {
   const isMissing = (error as { code?: unknown }).code === "ENOENT";
   const message = isMissing
-    ? `no command is called '${command}'`
+    ? `command not found: '${command}'`
     : `cannot run '${command}': ${messageOf(error)}`;
   return new LockFailure(message, {
     code: "NOT_STARTED",
-    advice: isMissing ? "A pipe or a list of commands takes a shell: sh -c 'a | b'." : undefined,
+    advice: isMissing ? "A pipe or a list of commands needs a shell: sh -c 'a | b'." : undefined,
     outcome: "not-applied",
     exitCode: isMissing ? EXIT.commandNotFound : EXIT.commandNotRun,
   });

@@ -31,7 +31,7 @@ export async function createFile(path: string, { isSecret = false } = {}): Promi
     // A symbolic link is kept, and leads to the new file.
     const target = await realpath(path).catch(() => path);
     const old = await stat(target).catch(() => undefined);
-    if (old?.isDirectory()) throw new Error("it is a folder");
+    if (old?.isDirectory()) throw new Error("it is a directory");
     if (old?.isFile() === false) return new OpenFile(await open(target, "w"));
     const temporary = `${target}.${randomUUID()}.tmp`;
     // A new file is readable by its owner only. A replaced file keeps its mode, except that a
