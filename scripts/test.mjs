@@ -12,6 +12,7 @@ process.exitCode = await turboChecks(
   "//#lint:root",
   "//#typecheck:root",
   "//#knip",
+  "//#layers",
   "//#test:docs",
   // One task more than there are cores fills the gaps in which tests wait.
   `--concurrency=${availableParallelism() + 1}`,
