@@ -22,10 +22,10 @@ import { streamBackup } from "./maintenance/backup.js";
 import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
 import type { MergeResult } from "./merge/merge.js";
 import { openStore } from "./open/open-store.js";
-import type { MergeOptions } from "./options.js";
 import {
   type BatchOperation,
   type BitcaskOptions,
+  type MergeOptions,
   type PutOptions,
   type ReadOptions,
   resolveOptions,

@@ -3,11 +3,11 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkKey, checkValue } from "./bytes.js";
 import { notApplied } from "./errors.js";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "./format/record-format.js";
-import type { MergeOptions } from "./options.js";
 import {
   type BatchOperation,
   checkOnDamage,
   checkSyncMode,
+  type MergeOptions,
   type PutOptions,
   type ReadOptions,
   type ScanOptions,

@@ -1,3 +1,14 @@
+export type {
+  Clock,
+  FileHandle,
+  FileStat,
+  FileSystem,
+  OpenMode,
+  ProcessIdentity,
+  ProcessTable,
+  Random,
+  Uptime,
+} from "@titan/platform";
 export {
   bytesValues,
   type Change,
@@ -71,17 +82,6 @@ export type {
   SyncMode,
   WriteOptions,
 } from "./options.js";
-export type {
-  Clock,
-  FileHandle,
-  FileStat,
-  FileSystem,
-  OpenMode,
-  ProcessIdentity,
-  ProcessTable,
-  Random,
-  Uptime,
-} from "./ports.js";
 export { Snapshot } from "./read/snapshot.js";
 export type {
   BitcaskStats,

@@ -3,10 +3,14 @@
  * that no inner code meets an optional or a nonsense value.
  */
 import {
+  type Clock,
   checkOptions,
+  type FileSystem,
   guardRejection,
   NodeFileSystem,
   NodeProcessTable,
+  type ProcessTable,
+  type Random,
   SystemClock,
   SystemRandom,
   unknownOption,
@@ -21,7 +25,6 @@ import {
 import { checkEncryption, type EncryptionOptions } from "./encryption/key-ring.js";
 import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
-import type { Clock, FileSystem, ProcessTable, Random } from "./ports.js";
 import type { OpenProgress } from "./stats.js";
 
 /**

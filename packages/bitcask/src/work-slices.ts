@@ -1,5 +1,4 @@
-import { turnOfEventLoop } from "@titan/platform";
-import type { Clock } from "./ports.js";
+import { type Clock, turnOfEventLoop } from "@titan/platform";
 
 /** Two slices and a garbage collection can fall into one turn, which should stay below 20 ms. */
 const SLICE_MS = 3;

@@ -43,7 +43,7 @@ import type {
 } from "./requests.js";
 
 const NO_RESULT = "the server returned no result for an operation of the transaction";
-export const OPERATORS = {
+const OPERATORS = {
   equal: CompareOperator.EQUAL,
   "not-equal": CompareOperator.NOT_EQUAL,
   less: CompareOperator.LESS,

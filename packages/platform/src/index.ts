@@ -14,6 +14,15 @@ export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
 export { HoldIndex } from "./hold-index.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
+export { isRecord } from "./json-values.js";
+export { isWithin, type KeyBounds, type KeySpan, spanOf } from "./key-span.js";
+export {
+  fromEntry,
+  fromRead,
+  fromTxnResult,
+  type TxnStepResult,
+  toCondition,
+} from "./kv-messages.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export { NodeFileSystem } from "./node/node-file-system.js";
 export { NodeProcessTable } from "./node/process-table.js";

@@ -1,5 +1,5 @@
 /**
- * Namespaces for both Keyv adapters.
+ * Namespaces and entry checks for both Keyv adapters.
  *
  * Keyv 5 assigns `adapter.namespace` and prefixes each key, unless `useKeyPrefix` is false. Keyv 6
  * prefixes keys only if the adapter has no `namespace` property, so adapters must not define one.
@@ -179,4 +179,22 @@ function isKeyvJson(text: string): boolean {
   const parsed = attempt((): unknown => JSON.parse(text));
   if (!isRecord(parsed) || !("value" in parsed)) return false;
   return Object.keys(parsed).every((field) => field === "value" || field === "expires");
+}
+
+/** @returns undefined for an entry that has expired already */
+export function toPut(
+  key: string,
+  value: unknown,
+  ttl: number | undefined,
+): { key: string; value: string; ttlMs?: number } | undefined {
+  if (typeof value !== "string") {
+    throw new TypeError(
+      `the adapter stores strings, not ${typeof value}; configure a Keyv serializer that returns strings`,
+    );
+  }
+  if (ttl === undefined || ttl === null || ttl === Number.POSITIVE_INFINITY) return { key, value };
+  if (typeof ttl !== "number" || Number.isNaN(ttl)) {
+    throw new TypeError(`ttl must be a number of milliseconds: ${String(ttl)}`);
+  }
+  return ttl <= 0 ? undefined : { key, value, ttlMs: Math.ceil(ttl) };
 }

@@ -1,5 +1,6 @@
 /** The boundary between request validation and the protocol that replicates a keyspace. */
 
+import type { KeyBounds } from "@titan/platform";
 import type { Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
@@ -8,7 +9,6 @@ import type { WriteId } from "../shard/commands/definition.js";
 import type { ShardWrite } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
 import type { MergedEntry, MergedPage } from "./merged-scan.js";
-import type { KeyBounds } from "./scan-range.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
 export interface ReadLevel {

@@ -3,6 +3,7 @@
  * direction (0 forward, 1 reverse), and the last key of the page.
  */
 
+import { isWithin, type KeyBounds, type KeySpan, spanOf } from "@titan/platform";
 import { invalidField } from "../model/kv/kv-error.js";
 import { MAX_KEY_BYTES } from "../model/kv/limits.js";
 import type { ScanRequest } from "../model/kv/requests.js";
@@ -10,20 +11,6 @@ import type { ShardRange } from "../shard/shard-replica.js";
 
 const CURSOR_VERSION = 1;
 const CURSOR_HEADER_BYTES = 2;
-const NOTHING = new Uint8Array(0);
-
-/** The keys from `start` up to but not including `end` that have `prefix`. Empty means not set. */
-export interface KeyBounds {
-  readonly prefix: Uint8Array;
-  readonly start: Uint8Array;
-  readonly end: Uint8Array;
-}
-
-/** Keys `from <= key`, and `key < to` unless `to` is empty. */
-export interface KeySpan {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-}
 
 /**
  * The keys that are meant; `undefined` when there can be none.
@@ -38,16 +25,7 @@ export function toKeySpan({ prefix, start, end }: KeyBounds): KeySpan | undefine
     if (bytes.length > MAX_KEY_BYTES + 1)
       throw invalidField(field, "exceeds the maximum key length");
   }
-  const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
-  const behindPrefix = successor(prefix);
-  const to = behindPrefix.length === 0 || isBefore(end, behindPrefix) ? end : behindPrefix;
-  if (to.length > 0 && Buffer.compare(from, to) >= 0) return undefined;
-  return { from, to };
-}
-
-export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
-  if (Buffer.compare(key, from) < 0) return false;
-  return to.length === 0 || Buffer.compare(key, to) < 0;
+  return spanOf({ prefix, start, end });
 }
 
 /**
@@ -90,20 +68,4 @@ function decodeCursor(cursor: Uint8Array, reverse: boolean): Uint8Array {
     throw invalidField("cursor", "belongs to a scan in the other direction");
   }
   return key;
-}
-
-/** Whether the end `bytes` is set and comes before `other`. */
-function isBefore(bytes: Uint8Array, other: Uint8Array): boolean {
-  return bytes.length > 0 && Buffer.compare(bytes, other) < 0;
-}
-
-/** The least byte string above all that begin with `prefix`; empty if there is none. */
-function successor(prefix: Uint8Array): Uint8Array {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
-  if (length === 0) return NOTHING;
-  // It has to be copied, since `slice` of a Buffer is a view.
-  const next = Uint8Array.from(prefix.subarray(0, length));
-  next[length - 1] = (next[length - 1] ?? 0) + 1;
-  return next;
 }

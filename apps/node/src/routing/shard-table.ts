@@ -1,10 +1,10 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
 
+import type { KeyBounds } from "@titan/platform";
 import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
 import { KvError, shownName } from "../model/kv/kv-error.js";
 import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
-import type { KeyBounds } from "./scan-range.js";
 import type { ClusterView } from "./shard-routes.js";
 
 export class ShardTable {

@@ -18,8 +18,7 @@ import type { ScanEntry } from "../model/kv/requests.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import type { ShardRange } from "../shard/shard-replica.js";
 import { withUnknownOutcome } from "./attempts.js";
-import type { Coordinator } from "./coordinator.js";
-import { settle } from "./coordinator.js";
+import { type Coordinator, settle } from "./coordinator.js";
 import type { MergedEntry } from "./merged-scan.js";
 import { behind } from "./scan-range.js";
 

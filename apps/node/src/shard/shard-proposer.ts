@@ -15,8 +15,7 @@ import {
   writesNothing,
 } from "./commands/command-codec.js";
 import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
-import type { ShardClock } from "./shard-clock.js";
-import { waitsForTime } from "./shard-clock.js";
+import { type ShardClock, waitsForTime } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
 
 export interface ProposerInit {

@@ -1,16 +1,15 @@
 /** What a node in the container image waits for before it starts. */
 
 import { once } from "node:events";
-import { connect } from "node:net";
 import { EXIT_CRASH, EXIT_OK } from "../model/exit-code.js";
 import type { LogSink } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
-import { hostOf, splitAddress } from "../model/settings/addresses.js";
 import { quote } from "../model/settings/quote.js";
 import { addressList } from "../model/settings/value-types.js";
 import { sleep } from "../model/waiting.js";
+import { reaches } from "../services/join/cluster-dialer.js";
 import { readVariable } from "./config/environment.js";
-import { type Environment } from "./config/sources.js";
+import type { Environment } from "./config/sources.js";
 import type { StorePorts } from "./store-ports.js";
 
 const CONNECT_MS = 1_000;
@@ -65,8 +64,9 @@ async function waitForSeed(
   }
   stderr.write(`titan-node: waiting for ${seeds}\n`);
   const endMs = clock.monotonicMs() + Number(seconds) * 1_000;
+  const isUp = (address: string): Promise<boolean> => reaches(address, CONNECT_MS);
   while (!signal.aborted) {
-    if ((await Promise.all(addresses.map(acceptsConnections))).includes(true)) return undefined;
+    if ((await Promise.all(addresses.map(isUp))).includes(true)) return undefined;
     if (clock.monotonicMs() >= endMs) {
       stderr.write(`titan-node: none of ${seeds} accepted a connection within ${seconds} s\n`);
       return EXIT_CRASH;
@@ -74,13 +74,4 @@ async function waitForSeed(
     await sleep(clock, PAUSE_MS);
   }
   return EXIT_OK;
-}
-
-function acceptsConnections(address: string): Promise<boolean> {
-  const { port } = splitAddress(address);
-  const socket = connect({ host: hostOf(address), port, timeout: CONNECT_MS });
-  return new Promise<boolean>((resolve) => {
-    socket.once("connect", () => resolve(true));
-    for (const event of ["timeout", "error"]) socket.once(event, () => resolve(false));
-  }).finally(() => socket.destroy());
 }

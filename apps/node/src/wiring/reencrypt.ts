@@ -4,8 +4,13 @@
  */
 
 import { deepStrictEqual } from "node:assert";
-import type { FileSystem } from "@titan/bitcask";
-import { DirectoryInUse, DirectoryLock, syncNames, unlinkIfPresent } from "@titan/platform";
+import {
+  DirectoryInUse,
+  DirectoryLock,
+  type FileSystem,
+  syncNames,
+  unlinkIfPresent,
+} from "@titan/platform";
 import type { GroupLogs } from "@titan/raft";
 import { type LogStorage, toLogIndex } from "@titan/raft/core";
 import { NodeError } from "../model/node-error.js";

@@ -1,6 +1,7 @@
+import { isWithin, type KeySpan } from "@titan/platform";
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
-import { isWithin, type KeySpan, toKeySpan } from "../../src/routing/scan-range.js";
+import { toKeySpan } from "../../src/routing/scan-range.js";
 import { SpanIndex } from "../../src/routing/watch/span-index.js";
 
 const NOTHING = new Uint8Array(0);

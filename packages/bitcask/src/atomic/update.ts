@@ -7,6 +7,7 @@
 import {
   type Change,
   ChurnMap,
+  type Clock,
   checkOptions,
   checkUntouched,
   completeUpdate,
@@ -21,7 +22,6 @@ import type { Coding } from "../coding.js";
 import type { Key } from "../entries.js";
 import { type BitcaskError, notApplied } from "../errors.js";
 import type { SyncMode } from "../options.js";
-import type { Clock } from "../ports.js";
 import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
 import type { UpdateOptions } from "./requests.js";
 

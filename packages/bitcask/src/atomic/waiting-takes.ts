@@ -2,9 +2,8 @@
  * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
  * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
  */
-import { onAbort } from "@titan/platform";
+import { type Clock, onAbort } from "@titan/platform";
 import { notApplied } from "../errors.js";
-import type { Clock } from "../ports.js";
 import type { Holds } from "./holds.js";
 import type { ByteEntry, LatestState, WriteObserver } from "./latest-state.js";
 import type { BoundedRange } from "./range-walk.js";

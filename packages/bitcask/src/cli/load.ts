@@ -1,5 +1,5 @@
 /** `bitcask load`: stores the entries of a file in atomic batches. */
-import { reasonOf } from "@titan/platform";
+import { type Clock, reasonOf } from "@titan/platform";
 import {
   type ImportEntry,
   InputError,
@@ -10,7 +10,6 @@ import {
 import type { Bitcask } from "../bitcask.js";
 import { BitcaskError } from "../errors.js";
 import type { BatchOperation } from "../options.js";
-import type { Clock } from "../ports.js";
 
 /** The highest limit that a store can have. */
 export const MAX_KEY_BYTES = 131_071;

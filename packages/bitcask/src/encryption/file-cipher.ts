@@ -24,6 +24,7 @@ import {
   hkdfSync,
   type KeyObject,
 } from "node:crypto";
+import type { Random } from "@titan/platform";
 import {
   EXPIRY_BYTES,
   HAS_EXPIRY,
@@ -32,7 +33,6 @@ import {
   type RecordHeader,
   TAG_BYTES,
 } from "../format/record-format.js";
-import type { Random } from "../ports.js";
 
 export const ALGORITHM = "aes-256-gcm";
 export const GCM = { authTagLength: TAG_BYTES };

@@ -1,9 +1,8 @@
 /** The user's keys, asked for while a store is opened, and the ciphers of files made from them. */
 import { createSecretKey, type KeyObject, timingSafeEqual } from "node:crypto";
-import { isBytes, isError } from "@titan/platform";
+import { isBytes, isError, type Random } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 import type { DataFileHeader } from "../format/data-file-header.js";
-import type { Random } from "../ports.js";
 import { type CipherIdentity, FileCipher } from "./file-cipher.js";
 import { WHOLE_STORE } from "./sealed-file.js";
 

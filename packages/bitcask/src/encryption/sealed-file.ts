@@ -18,10 +18,9 @@
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
 import { createCipheriv, type KeyObject } from "node:crypto";
-import { turnOfEventLoop } from "@titan/platform";
+import { type FileHandle, turnOfEventLoop } from "@titan/platform";
 import { fileHeaderFault, sealHeader } from "../format/file-header.js";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
-import type { FileHandle } from "../ports.js";
 import { ALGORITHM, decrypt, type FileCipher, GCM } from "./file-cipher.js";
 
 const SEALED_HEADER_BYTES = 64;

@@ -5,10 +5,9 @@
  * may own the directory, and the next opening removes such files.
  */
 
-import { posixCode } from "@titan/platform";
+import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 import { storeClosed } from "../errors.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfDescriptors, toBitcaskError } from "../system/io-errors.js";
 import type { DataFile } from "./data-file.js";
 import {

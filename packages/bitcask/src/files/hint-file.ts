@@ -1,6 +1,11 @@
 /** Writing and reading of whole hint files; the bytes are described in `hint-format.ts`. */
 import { crc32 } from "node:zlib";
-import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
+import {
+  type FileHandle,
+  type FileSystem,
+  turnOfEventLoop,
+  unlinkIfPresent,
+} from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, writeSealed } from "../encryption/sealed-file.js";
 import {
@@ -18,7 +23,6 @@ import {
   unpackBlock,
 } from "../format/hint-packing.js";
 import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "../format/record-format.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
 import type { WorkSlices } from "../work-slices.js";
 import { type DataFile, hintFileName } from "./data-file.js";

@@ -1,5 +1,12 @@
 /** Replaces the manifest atomically, one replacement at a time. */
-import { posixCode, readSmallFile, syncNames, turnOfEventLoop } from "@titan/platform";
+import {
+  type FileHandle,
+  type FileSystem,
+  posixCode,
+  readSmallFile,
+  syncNames,
+  turnOfEventLoop,
+} from "@titan/platform";
 import {
   encodeManifest,
   MANIFEST_NAME,
@@ -7,7 +14,6 @@ import {
   type ManifestFile,
 } from "../format/manifest.js";
 import type { Health } from "../health.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfDescriptors, isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { DataFile } from "./data-file.js";

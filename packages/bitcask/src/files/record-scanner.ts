@@ -1,6 +1,6 @@
 /** Walks the records of a data file in order, in bounded memory, and finds where they stop. */
 
-import { turnOfEventLoop } from "@titan/platform";
+import { type FileHandle, turnOfEventLoop } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { ByteView } from "../format/byte-view.js";
 import { crc32Of } from "../format/crc32.js";
@@ -15,7 +15,6 @@ import {
   type RecordHeader,
   syncedBefore,
 } from "../format/record-format.js";
-import type { FileHandle } from "../ports.js";
 import { readFailure } from "../system/io-errors.js";
 
 const WINDOW_BYTES = 1024 * 1024;

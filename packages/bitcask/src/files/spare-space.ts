@@ -7,9 +7,9 @@
  * data files are kept small enough to be merged within the spare space.
  */
 
+import type { FileHandle, FileSystem } from "@titan/platform";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { IMAGE_NAME } from "../format/image-format.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import type { LogParts } from "./log-parts.js";
 

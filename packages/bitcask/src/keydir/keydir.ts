@@ -11,8 +11,8 @@
  * `load`.
  */
 
+import type { Random } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
-import type { Random } from "../ports.js";
 import type { HashIndex } from "../tables/hash-index.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";

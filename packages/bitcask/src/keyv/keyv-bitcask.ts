@@ -5,7 +5,7 @@
  */
 import { EventEmitter } from "node:events";
 import { reasonOf } from "@titan/platform";
-import { KeyvNamespaces } from "@titan/platform/keyv";
+import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
 import type { Bitcask } from "../bitcask.js";
 import { asBuffer } from "../bytes.js";
 import type { ViewOptions } from "../coding.js";
@@ -253,16 +253,6 @@ function text(value: Uint8Array | undefined): string | undefined {
 
 /** @throws TypeError for a value that is no string or a ttl that is no number */
 function toOperation({ key, value, ttl }: KeyvBitcaskEntry): BatchOperation {
-  if (typeof value !== "string") {
-    throw new TypeError(
-      `the adapter stores strings, not ${typeof value}; configure a Keyv serializer that returns strings`,
-    );
-  }
-  if (ttl === undefined || ttl === null || ttl === Number.POSITIVE_INFINITY) {
-    return { type: "put", key, value };
-  }
-  if (typeof ttl !== "number" || Number.isNaN(ttl)) {
-    throw new TypeError(`ttl must be a number of milliseconds: ${String(ttl)}`);
-  }
-  return ttl <= 0 ? { type: "delete", key } : { type: "put", key, value, ttlMs: Math.ceil(ttl) };
+  const put = toPut(key, value, ttl);
+  return put === undefined ? { type: "delete", key } : { type: "put", ...put };
 }

@@ -3,7 +3,7 @@
  * comes and until the manifest is durable: after a crash it is whole, or refused, or not there.
  */
 
-import { createSyncedFile, posixCode, syncNames } from "@titan/platform";
+import { createSyncedFile, type FileSystem, posixCode, syncNames } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 import { encodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import {
@@ -12,7 +12,6 @@ import {
   INCOMPLETE_NAME,
   syncAncestors,
 } from "../open/directory.js";
-import type { FileSystem } from "../ports.js";
 import { isSystemName } from "../system/file-system-limits.js";
 
 export class CopyTarget {

@@ -3,6 +3,7 @@
  * that its hint agrees with its records.
  */
 
+import type { FileHandle } from "@titan/platform";
 import {
   type ByteRange,
   endOfContent,
@@ -30,7 +31,6 @@ import {
   TOMBSTONE,
 } from "../format/record-format.js";
 import { unsupported } from "../open/file-loader.js";
-import type { FileHandle } from "../ports.js";
 import type { TornTail } from "../stats.js";
 import type { DamageList, LostRecord } from "./damage.js";
 import {

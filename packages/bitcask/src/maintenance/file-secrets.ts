@@ -5,6 +5,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import type { FileHandle } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { decodeSealedHeader } from "../encryption/sealed-file.js";
@@ -20,7 +21,6 @@ import {
   readRecordHeader,
 } from "../format/record-format.js";
 import type { DirectoryContext } from "../open/directory.js";
-import type { FileHandle } from "../ports.js";
 import type { MemberFile } from "./store-survey.js";
 import { readHead } from "./unreadable-blocks.js";
 

@@ -1,6 +1,7 @@
 /** Compares a hint with the records of its data file while these are scanned in order. */
 
 import { crc32 } from "node:zlib";
+import type { FileSystem } from "@titan/platform";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
 import type { DataFileHeader } from "../format/data-file-header.js";
 import {
@@ -19,7 +20,6 @@ import {
   type RecordHeader,
   TOMBSTONE,
 } from "../format/record-format.js";
-import type { FileSystem } from "../ports.js";
 import type { LostRecord } from "./damage.js";
 import type { FileSecrets } from "./file-secrets.js";
 import { openIfPresent } from "./unreadable-blocks.js";

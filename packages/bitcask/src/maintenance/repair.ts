@@ -8,7 +8,7 @@
  * the manifest is replaced, and only then the original names are removed.
  */
 
-import { syncNames } from "@titan/platform";
+import { type FileSystem, syncNames } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError } from "../errors.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
@@ -27,7 +27,6 @@ import { MergeOutput, type MergeOutputIdentity } from "../merge/merge-output.js"
 import { absolutePath, type DirectoryContext, dataFileId } from "../open/directory.js";
 import { lockStore } from "../open/lock-file.js";
 import { type ResolvedOptions, resolveOptions } from "../options.js";
-import type { FileSystem } from "../ports.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
 import { readFailure } from "../system/io-errors.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";

@@ -2,8 +2,7 @@
  * One bad sector fails the whole read that covers it. Here such blocks read as zeros instead, so
  * they count as damage and the rest of the file is saved.
  */
-import { posixCode } from "@titan/platform";
-import type { FileHandle, FileSystem } from "../ports.js";
+import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 
 const BLOCK_BYTES = 4096;
 

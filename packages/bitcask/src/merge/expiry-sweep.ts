@@ -2,8 +2,7 @@
  * Removes expired keys from the keydir in the background. Their memory is freed, and their records
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
-import { turnOfEventLoop } from "@titan/platform";
-import type { Clock } from "../ports.js";
+import { type Clock, turnOfEventLoop } from "@titan/platform";
 import type { StoreParts } from "../store-parts.js";
 
 /** The minimum pause between two sweeps, since each one visits every expiry. */

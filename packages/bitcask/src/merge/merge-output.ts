@@ -3,6 +3,7 @@
  * part of the store only once the manifest names it.
  */
 
+import type { FileHandle, FileSystem } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import { HintBuilder } from "../files/hint-file.js";
@@ -17,7 +18,6 @@ import {
   TOMBSTONE,
   writeRecord,
 } from "../format/record-format.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import type { MergeSpace } from "./merge-step.js";
 

@@ -3,9 +3,8 @@
  * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
  * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
  */
-import { turnOfEventLoop } from "@titan/platform";
+import { type Clock, turnOfEventLoop } from "@titan/platform";
 import type { ScanPauses } from "../files/record-scanner.js";
-import type { Clock } from "../ports.js";
 
 /** 16 KiB are about a hundred small records, a tenth of a millisecond. */
 const LEAST_SLICE_BYTES = 16 * 1024;

@@ -1,7 +1,7 @@
 /** Timers that ask for a merge when no rotation of the active file would. */
 
+import type { Clock } from "@titan/platform";
 import type { FileSet } from "../files/file-set.js";
-import type { Clock } from "../ports.js";
 import { reclaimableBytes } from "./merge-policy.js";
 
 const PAUSE_MS = 1000;

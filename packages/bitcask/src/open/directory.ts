@@ -6,7 +6,9 @@
 import {
   createSyncedFile,
   DirectoryLock,
+  type FileSystem,
   isHeldOpen,
+  type Random,
   readSmallFile,
   syncNames,
   unlinkIfPresent,
@@ -22,7 +24,6 @@ import {
   MANIFEST_NAME,
   type Manifest,
 } from "../format/manifest.js";
-import type { FileSystem, Random } from "../ports.js";
 import { writeFailure } from "../system/io-errors.js";
 import type { StoreLock } from "./lock-file.js";
 

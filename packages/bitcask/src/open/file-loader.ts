@@ -8,6 +8,7 @@
  * first bad checksum can cut acknowledged data).
  */
 
+import type { FileHandle } from "@titan/platform";
 import { BitcaskError, corruption } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { LoadedHint } from "../files/hint-file.js";
@@ -31,7 +32,6 @@ import {
   syncedBefore,
   TIME_FLOOR_BYTES,
 } from "../format/record-format.js";
-import type { FileHandle } from "../ports.js";
 import { KeySlice } from "../tables/key-probe.js";
 import type { WorkSlices } from "../work-slices.js";
 import { BatchAssembler } from "./batch-assembler.js";

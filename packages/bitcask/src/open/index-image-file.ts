@@ -6,7 +6,12 @@
  */
 
 import { crc32 } from "node:zlib";
-import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
+import {
+  type FileHandle,
+  type FileSystem,
+  turnOfEventLoop,
+  unlinkIfPresent,
+} from "@titan/platform";
 import { WHOLE_STORE, writeSealed } from "../encryption/sealed-file.js";
 import {
   encodeContents,
@@ -15,7 +20,6 @@ import {
   IMAGE_NAME,
 } from "../format/image-format.js";
 import type { KeyIndex } from "../keydir/key-index.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import type { StoreParts } from "../store-parts.js";
 import { type SavedBlock, TableWriter } from "../tables/table-image.js";
 import { type TailSize, tailBytes } from "./image-tail.js";

@@ -12,7 +12,7 @@
  * its bytes nor its absence need to survive a power cut, and it is not synced.
  */
 import { crc32 } from "node:zlib";
-import { isRangeError } from "@titan/platform";
+import { type FileSystem, isRangeError } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
 import { corruption, isBitcaskError } from "../errors.js";
@@ -29,7 +29,6 @@ import type { Manifest } from "../format/manifest.js";
 import type { Health } from "../health.js";
 import type { KeyIndex } from "../keydir/key-index.js";
 import type { ResolvedOptions } from "../options.js";
-import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
 import { bytesOf, type PieceSource, TableReader } from "../tables/table-image.js";
 import { checkPieces } from "./image-sums.js";

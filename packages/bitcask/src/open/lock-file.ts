@@ -1,8 +1,7 @@
 /** The directory of a store, held and locked for the one process that writes there. */
-import { DirectoryInUse, DirectoryLock, HeldDirectory } from "@titan/platform";
+import { DirectoryInUse, DirectoryLock, type FileSystem, HeldDirectory } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 import type { BitcaskPorts } from "../options.js";
-import type { FileSystem } from "../ports.js";
 import { writeFailure } from "../system/io-errors.js";
 
 export interface StoreLock {

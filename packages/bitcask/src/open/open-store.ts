@@ -1,6 +1,6 @@
 /** Opens a store, for writing under its lock, or for reading beside a process that writes. */
 
-import { readSmallFile, turnOfEventLoop } from "@titan/platform";
+import { type Clock, type FileSystem, readSmallFile, turnOfEventLoop } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
@@ -10,7 +10,6 @@ import { SpareSpace } from "../files/spare-space.js";
 import { decodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import { Health } from "../health.js";
 import type { ResolvedOptions } from "../options.js";
-import type { Clock, FileSystem } from "../ports.js";
 import type { OpenReport } from "../stats.js";
 import { type OpenedParts, Store } from "../store.js";
 import { isOutOfSpace, readFailure, unlessFull } from "../system/io-errors.js";

@@ -8,6 +8,7 @@
  * 4. The caller removes the leftovers of an interrupted rotation or merge.
  */
 
+import type { FileHandle, FileSystem } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { type BitcaskError, corruption, isBitcaskError } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
@@ -20,7 +21,6 @@ import type { Manifest, ManifestFile } from "../format/manifest.js";
 import { createKeyIndex } from "../keydir/create-key-index.js";
 import type { KeyIndex } from "../keydir/key-index.js";
 import type { ResolvedOptions } from "../options.js";
-import type { FileHandle, FileSystem } from "../ports.js";
 import type { IgnoredFile, OpenReport } from "../stats.js";
 import type { StoreParts } from "../store-parts.js";
 import { readFailure, writeFailure } from "../system/io-errors.js";

@@ -17,8 +17,7 @@ import { checkOnDamage, type ScanOptions } from "../options.js";
 import type { StoreParts } from "../store-parts.js";
 import { MAX_KEY_BYTES } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
-import type { RecordReader } from "./record-reader.js";
-import { isLostValue } from "./record-reader.js";
+import { isLostValue, type RecordReader } from "./record-reader.js";
 
 const NO_KEY = new Uint8Array(0);
 const END = Symbol("end of the scan");

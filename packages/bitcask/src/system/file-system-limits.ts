@@ -1,6 +1,5 @@
 /** Fallbacks for what some file systems (network shares, exFAT, FUSE) cannot do. */
-import { posixCode } from "@titan/platform";
-import type { FileSystem } from "../ports.js";
+import { type FileSystem, posixCode } from "@titan/platform";
 
 const COPY_CHUNK_BYTES = 1024 * 1024;
 

@@ -18,7 +18,7 @@
  * the expiries seen before it are too. Times that users give and get are by the wall clock, and are
  * converted by its current offset.
  */
-import type { Clock, Uptime } from "../ports.js";
+import type { Clock, Uptime } from "@titan/platform";
 import type { TimeRecord } from "./time-record.js";
 
 /** How long a new floor waits for a write to go with, before it is written alone. */

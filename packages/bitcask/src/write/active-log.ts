@@ -6,13 +6,13 @@
  * records only ever go to a file that a durable manifest names.
  */
 
+import type { FileHandle } from "@titan/platform";
 import type { BitcaskError } from "../errors.js";
 import { DataFile, dataFileName } from "../files/data-file.js";
 import type { LogParts } from "../files/log-parts.js";
 import { withFiles, withProgress } from "../files/manifest-store.js";
 import { DiskRoom } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../format/data-file-header.js";
-import type { FileHandle } from "../ports.js";
 import { isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
 import type { RecordBuffer } from "./record-buffer.js";
 

@@ -1,8 +1,7 @@
 /** The encoded writes that wait for the log, in the order of the calls, as segments of cohorts. */
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { BATCH_END, BATCH_PART, CONTROL, encodeTimeFloor } from "../format/record-format.js";
-import type { ResolvedOptions, SyncMode } from "../options.js";
-import { type RecordEncoding } from "../options.js";
+import type { RecordEncoding, ResolvedOptions, SyncMode } from "../options.js";
 import type { ActiveLog } from "./active-log.js";
 import { RecordBuffer } from "./record-buffer.js";
 import type { WriteSize } from "./waiting-calls.js";

@@ -3,7 +3,7 @@
  * two halves, one synced while the other is answered. Blocking saves the 40–60 µs of the thread
  * pool, a third of a durable write, but holds up everything else.
  */
-import type { Clock } from "../ports.js";
+import type { Clock } from "@titan/platform";
 
 /** Larger groups lose little by waiting for the thread pool. */
 const MAX_BLOCKING_WRITES = 512;

@@ -1,6 +1,6 @@
 /** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
-import { KeyvNamespaces } from "@titan/platform/keyv";
+import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
 import type { TitanClient as Api } from "../api.js";
 import { isClientError } from "../errors.js";
 import { deleteEach, partlyDone } from "../many.js";
@@ -93,7 +93,7 @@ export class KeyvTitan extends EventEmitter {
    * @throws TypeError if `value` is not a string; ClientError
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const entry = toEntry({ key: this.namespaces.storedKey(key), value, ttl });
+    const entry = toPut(this.namespaces.storedKey(key), value, ttl);
     if (entry === undefined) await this.delete(key);
     else if (this.namespaces.mayBeLegacy(key)) await this.setMany([{ key, value, ttl }]);
     else await this.client.put(entry.key, entry.value, { ttlMs: entry.ttlMs });
@@ -107,7 +107,7 @@ export class KeyvTitan extends EventEmitter {
     const expired: string[] = [];
     for (const entry of latest.values()) {
       const key = this.namespaces.storedKey(entry.key);
-      const put = toEntry({ ...entry, key });
+      const put = toPut(key, entry.value, entry.ttl);
       if (put === undefined) expired.push(key);
       else puts.push(put);
     }
@@ -201,18 +201,4 @@ async function getIfReadable(client: Api, key: string): Promise<string | undefin
     if (code === "CLIENT_DECODE_FAILED" || code === "CLIENT_PERMISSION_DENIED") return undefined;
     throw error;
   }
-}
-
-/** @returns undefined for an entry that has expired already */
-function toEntry({ key, value, ttl }: KeyvTitanEntry): PutEntry<string> | undefined {
-  if (typeof value !== "string") {
-    throw new TypeError(
-      `the adapter stores strings, not ${typeof value}; configure a Keyv serializer that returns strings`,
-    );
-  }
-  if (ttl === undefined || ttl === null || ttl === Number.POSITIVE_INFINITY) return { key, value };
-  if (typeof ttl !== "number" || Number.isNaN(ttl)) {
-    throw new TypeError(`ttl must be a number of milliseconds: ${String(ttl)}`);
-  }
-  return ttl <= 0 ? undefined : { key, value, ttlMs: Math.ceil(ttl) };
 }

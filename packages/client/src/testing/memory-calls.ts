@@ -1,7 +1,7 @@
 /** The test server's handlers of unary calls. They are synchronous, and refuse by throwing. */
 
 import { randomBytes } from "node:crypto";
-import { conditionHolds, counterSum } from "@titan/platform";
+import { conditionHolds, counterSum, fromEntry, fromRead } from "@titan/platform";
 import {
   type BatchRequest,
   type BatchResponse,
@@ -15,7 +15,7 @@ import {
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { CallOnKeys } from "../ports.js";
-import { type StoredEntry, toFound, toKeyValue } from "./key-table.js";
+import type { StoredEntry } from "./key-table.js";
 import { getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import { deleteRange, take } from "./memory-ranges.js";
@@ -51,8 +51,8 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     checkRead(read);
     checkKey(key, limits);
     const shard = store.shardOf(key);
-    const from = { shard: shard.number, shardRevision: shard.revision };
-    return toFound(store.table(number).get(key), from, store.nowMs());
+    const from = { shard: shard.number, shardRevision: shard.revision, nowMs: store.nowMs() };
+    return fromRead(store.table(number).get(key), from);
   },
   put: (state, request) =>
     writeKey(state, request, ({ number, defaultTtlMs }) => {
@@ -189,7 +189,7 @@ function compareAndSet(
   });
   const answer = { shard: shard.number, revision: 0, current: undefined };
   if (result.applied) return { ...answer, ...result };
-  const current = result.current && toKeyValue(result.current, store.nowMs());
+  const current = result.current && fromEntry(result.current.key, result.current, store.nowMs());
   return { ...answer, applied: false, current };
 }
 

@@ -1,5 +1,6 @@
 /** Takes, deletes and scans ranges. The answers are bounded as those of a node are. */
 
+import { fromEntry, type KeySpan, spanOf } from "@titan/platform";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -10,7 +11,7 @@ import type {
   TakeResponse,
 } from "@titan/proto";
 import { keyAfter, NO_BYTES } from "../keys.js";
-import { type KeySpan, type StoredEntry, spanOf, toKeyValue } from "./key-table.js";
+import type { StoredEntry } from "./key-table.js";
 import type { MemoryState } from "./memory-store.js";
 import { checkTtl, invalidField } from "./refusal.js";
 
@@ -47,7 +48,7 @@ export function take(state: MemoryState, request: TakeRequest): TakeResponse {
   // All shards change in the same turn here, so one of them can remember the whole answer.
   const { sessions } = store.shardOf(span.from);
   const taken = writeId === undefined ? run() : sessions.once(writeId, run);
-  return { entries: taken.map((entry) => toKeyValue(entry, nowMs)) };
+  return { entries: taken.map((entry) => fromEntry(entry.key, entry, nowMs)) };
 }
 
 /** The cursor is the last key that was deleted. */
@@ -83,7 +84,8 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
     const last = entries.at(-1);
     const isFull = entries.length >= most || bytes >= PAGE_BYTES;
     if (last !== undefined && isFull) return { entries, cursor: last.key };
-    const entry = toKeyValue(stored, nowMs, request.keysOnly);
+    const entry = fromEntry(stored.key, stored, nowMs);
+    if (request.keysOnly) entry.value = NO_BYTES;
     entries.push(entry);
     bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
   }

@@ -1,32 +1,21 @@
 /** Runs a transaction on the present state, and then commits one change for each key. */
-import { type Comparison, conditionHolds, jsonOperandProblem } from "@titan/platform";
-import {
-  type Compare,
-  CompareOperator,
-  type TxnOperation,
-  type TxnRequest,
-  type TxnResponse,
-} from "@titan/proto";
+import { conditionHolds, fromTxnResult, type TxnStepResult, toCondition } from "@titan/platform";
+import type { TxnOperation, TxnRequest, TxnResponse } from "@titan/proto";
 import { toLatin1 } from "../keys.js";
-import { type KeyCondition, OPERATORS } from "../messages.js";
-import { type StoredEntry, toFound } from "./key-table.js";
+import type { StoredEntry } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import type { MemoryState, MemoryStore } from "./memory-store.js";
 import { checkTogether, crossShard, invalidField, Refusal } from "./refusal.js";
 
 type Step = NonNullable<TxnOperation["operation"]>;
 type Seen = Omit<StoredEntry, "key" | "shard">;
-type StepResult =
-  | { readonly type: "put" }
-  | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: Seen | undefined };
 
 /** Bytes that an entry takes in an answer beside its value, as a node counts. */
 const RESULT_OVERHEAD_BYTES = 48;
 
 export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const { store, keyspaces, limits } = state;
-  const compares = request.compares.map(toCondition);
+  const compares = request.compares.map((compare, at) => toCondition(compare, at, invalidField));
   const then = stepsOf(request.then, "then");
   const otherwise = stepsOf(request.otherwise, "otherwise");
   const keyspace = keyspaces.get(request.keyspace);
@@ -37,7 +26,7 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   if (shards.size > 1) throw crossShard("the transaction", shards);
   const shard = [...shards][0] ?? store.shards[0];
   if (shard === undefined) throw new Error("assertion: there is a shard");
-  const { succeeded, results, revision } = shard.write(request.writeId, (revision) => {
+  const result = shard.write(request.writeId, (revision) => {
     const run = new TxnRun(store, keyspace, revision);
     const table = store.table(keyspace.number);
     const succeeded = compares.every((compare) => conditionHolds(compare, table.get(compare.key)));
@@ -46,14 +35,7 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
     run.commit();
     return { succeeded, results, revision };
   });
-  const from = { shard: shard.number, shardRevision: revision };
-  const nowMs = store.nowMs();
-  return {
-    succeeded,
-    revision,
-    shard: shard.number,
-    results: results.map((result) => toResult(result, from, nowMs)),
-  };
+  return fromTxnResult(result, shard.number, store.nowMs());
 }
 
 class TxnRun {
@@ -69,7 +51,7 @@ class TxnRun {
     this.#revision = revision;
   }
 
-  step({ $case, value: operation }: Step): StepResult {
+  step({ $case, value: operation }: Step): TxnStepResult {
     const { key } = operation;
     if ($case === "get") return { type: "get", entry: this.#seen(key) };
     if ($case === "delete") {
@@ -106,56 +88,10 @@ function stepsOf(operations: readonly TxnOperation[], field: string): readonly S
   });
 }
 
-function checkResponse(results: readonly StepResult[], limit: number): void {
+function checkResponse(results: readonly TxnStepResult[], limit: number): void {
   const gets = results.filter((result) => result.type === "get");
   const bytes = gets.map(({ entry }) => RESULT_OVERHEAD_BYTES + (entry?.value.length ?? 0));
   if (bytes.reduce((sum, size) => sum + size, 0) <= limit) return;
   const message = `the values read exceed ${limit} bytes in total`;
   throw new Refusal("RESPONSE_TOO_LARGE", message, { limit: String(limit) });
-}
-
-function toResult(
-  result: StepResult,
-  from: { readonly shard: number; readonly shardRevision: number },
-  nowMs: number,
-): TxnResponse["results"][number] {
-  const { shard, shardRevision: revision } = from;
-  switch (result.type) {
-    case "put":
-      return { result: { $case: "put", value: { revision, shard } } };
-    case "delete":
-      return { result: { $case: "delete", value: { existed: result.existed, revision, shard } } };
-    case "get":
-      return { result: { $case: "get", value: toFound(result.entry, from, nowMs) } };
-  }
-}
-
-function toCondition(compare: Compare, index: number): KeyCondition {
-  const { key, target, jsonValue } = compare;
-  const code = compare.operator || CompareOperator.EQUAL;
-  const operator = (Object.keys(OPERATORS) as Comparison[]).find(
-    (name) => OPERATORS[name] === code,
-  );
-  if (operator === undefined)
-    throw invalidField(`compares[${index}].operator`, `${code} is not a known value`);
-  if (jsonValue !== undefined) {
-    const problem = target
-      ? "cannot be combined with a target"
-      : jsonOperandProblem(jsonValue, operator);
-    if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
-    return { type: "value", key, operator, value: jsonValue, json: true };
-  }
-  if (target?.$case === "exists" && operator !== "equal") {
-    throw invalidField(`compares[${index}].operator`, "must be equal for exists");
-  }
-  switch (target?.$case) {
-    case "value":
-      return { type: "value", key, operator, value: target.value };
-    case "revision":
-      return { type: "revision", key, operator, revision: target.value };
-    case "exists":
-      return { type: "exists", key, operator, exists: target.value };
-    case undefined:
-      throw invalidField(`compares[${index}].target`, "is not set");
-  }
 }

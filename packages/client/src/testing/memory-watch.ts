@@ -4,8 +4,10 @@
  * The first progress comes before any change. Frames are made only when the reader asks, so to keep
  * a node's order, a later progress waits for the changes that were made before it.
  */
+
+import { fromEntry, isWithin, spanOf } from "@titan/platform";
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
-import { isWithin, spanOf, toKeyValue } from "./key-table.js";
+import { NO_BYTES } from "../keys.js";
 import { CLUSTER_ID } from "./memory-cluster.js";
 import type { LoggedChange, MemoryShard, MemoryState } from "./memory-store.js";
 import { invalidField } from "./refusal.js";
@@ -113,7 +115,8 @@ class Position {
       if (changes.length === 0) continue;
       frames.push({
         changes: changes.map((change) => {
-          const entry = toKeyValue(change, store.nowMs(), this.#request.keysOnly);
+          const entry = fromEntry(change.key, change, store.nowMs());
+          if (this.#request.keysOnly) entry.value = NO_BYTES;
           return { kind: change.kind, entry, shard: number };
         }),
         progress: [{ shard: number, revision }],

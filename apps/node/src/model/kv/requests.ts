@@ -1,6 +1,6 @@
 /** What a key holds, what may be asked of it, and the answers. */
 
-import type { Comparison, Condition } from "@titan/platform";
+import type { Condition, TxnStepResult } from "@titan/platform";
 
 declare const brand: unique symbol;
 
@@ -73,9 +73,6 @@ export interface Increment {
   readonly keepTtl?: boolean | undefined;
 }
 
-/** How the stored value or revision must relate to the given one. */
-export type CompareOperator = Comparison;
-
 export type Compare = { readonly key: Uint8Array } & Condition;
 
 export interface Txn {
@@ -84,11 +81,6 @@ export interface Txn {
   readonly then: readonly TxnOperation[];
   readonly otherwise: readonly TxnOperation[];
 }
-
-export type TxnStepResult =
-  | { readonly type: "put" }
-  | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: Entry | undefined };
 
 export interface TxnResult {
   readonly succeeded: boolean;

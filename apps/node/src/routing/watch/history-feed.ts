@@ -2,8 +2,9 @@
  * One reader for each shard's history, however many watches there are. A watch that has caught up
  * becomes a member and is told only of its own keys, so other changes cost it nothing.
  */
+
+import type { KeySpan } from "@titan/platform";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
-import type { KeySpan } from "../scan-range.js";
 import type { HistoryReader } from "./history-reader.js";
 import { SpanIndex } from "./span-index.js";
 

@@ -4,8 +4,8 @@
  * binary tree, with the furthest end below each node.
  */
 
+import { isWithin, type KeySpan } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { isWithin, type KeySpan } from "../scan-range.js";
 
 interface Placed<Item> {
   readonly span: KeySpan;

@@ -4,9 +4,10 @@
  * twice, whoever leads. If a slow reader needs history that is gone, it is told so.
  */
 
+import { isWithin, type KeyBounds } from "@titan/platform";
 import { endOf, type Timers, waitFor } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
-import { isWithin, type KeyBounds, toKeySpan } from "../scan-range.js";
+import { toKeySpan } from "../scan-range.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
 import { ShardFollower } from "./shard-follower.js";

@@ -1,6 +1,7 @@
 /** One version of the users and roles, indexed for checking calls. */
 
 import { createHash } from "node:crypto";
+import type { KeySpan } from "@titan/platform";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import {
   type AccessState,
@@ -12,7 +13,7 @@ import {
   type Role,
   tokenIdOf,
 } from "../../model/map/access-state.js";
-import { type KeySpan, toKeySpan } from "../../routing/scan-range.js";
+import { toKeySpan } from "../../routing/scan-range.js";
 
 /** The keys of one keyspace on which a user has each permission. */
 export type KeyRights = Readonly<Record<Grant["permission"], KeySet>>;

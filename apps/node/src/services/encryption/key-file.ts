@@ -1,7 +1,6 @@
 /** Reads `--encryption-key-file`, and tracks which keys a data directory needs. */
 
-import type { FileSystem } from "@titan/bitcask";
-import { readSmallFile, reasonOf, replaceFile } from "@titan/platform";
+import { type FileSystem, readSmallFile, reasonOf, replaceFile } from "@titan/platform";
 import { z } from "zod";
 import { decodeJson } from "../../model/json.js";
 import { NodeError } from "../../model/node-error.js";

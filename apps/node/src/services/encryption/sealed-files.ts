@@ -7,7 +7,7 @@
  * their own, by which their readers report that as damage.
  */
 import { randomBytes } from "node:crypto";
-import type { FileHandle, FileSystem } from "@titan/bitcask";
+import type { FileHandle, FileSystem } from "@titan/platform";
 import { type DataKeys, SEAL_OVERHEAD_BYTES } from "./data-keys.js";
 
 const SEALED_PATH = /(?:[\\/]history|\.snapshot|\.partial)(?:\.new)?$/;

@@ -90,13 +90,13 @@ export function createDialer(tls: NodeTls | undefined): ClusterDialer {
       call(openNodeChannel(address, tls), stopping, (client, signal) =>
         client.join(request, { signal }),
       ),
-    reaches,
+    reaches: (address) => reaches(address, CONNECT_MS),
   };
 }
 
-function reaches(address: string): Promise<boolean> {
+export function reaches(address: string, timeoutMs: number): Promise<boolean> {
   const { port } = splitAddress(address);
-  const socket = connect({ host: hostOf(address), port, timeout: CONNECT_MS });
+  const socket = connect({ host: hostOf(address), port, timeout: timeoutMs });
   return new Promise<boolean>((resolve) => {
     socket.on("connect", () => resolve(true));
     socket.on("error", () => resolve(false));

@@ -9,8 +9,7 @@
  * `cluster-map.json` is the newest known map, which says where to look for the others.
  */
 
-import type { FileSystem } from "@titan/bitcask";
-import { readSmallFile, replaceFile } from "@titan/platform";
+import { type FileSystem, readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
 import { decodeJson, withChecksum, withoutChecksum } from "../../model/json.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";

@@ -1,5 +1,6 @@
 /** Serves the calls on keys that have one request and one answer, alone or in a pipeline. */
 
+import { fromEntry, fromRead, fromTxnResult } from "@titan/platform";
 import type {
   CompareAndSetRequest,
   KeyRange,
@@ -16,9 +17,6 @@ import type { Router } from "../../routing/router.js";
 import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
-  fromEntry,
-  fromRead,
-  fromTxnResult,
   toBounds,
   toCompareAndSet,
   toReadLevel,

@@ -1,5 +1,6 @@
 /** The gRPC handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
 
+import { fromEntry } from "@titan/platform";
 import {
   ChangeKind,
   type ShardRevision,
@@ -15,7 +16,7 @@ import { traceOf } from "./call-monitor.js";
 import type { Calls, RequestOf, ResponseOf, Unary } from "./calls.js";
 import type { ContractHandlers } from "./grpc-server.js";
 import type { KvCall, KvCallTable, KvMethod, Shards } from "./kv-calls.js";
-import { fromEntry, toBounds, toPositions, toReadLevel } from "./kv-codec.js";
+import { toBounds, toPositions, toReadLevel } from "./kv-codec.js";
 
 const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
   put: ChangeKind.PUT,

@@ -1,17 +1,21 @@
 /** Encodes the fields that several commands, results and peer calls share. */
 
-import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import {
+  type ByteReader,
+  type ByteWriter,
+  type Comparison,
+  MalformedBytes,
+  type TxnStepResult,
+} from "@titan/platform";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../model/kv/keyspace.js";
 import type { KvError } from "../../model/kv/kv-error.js";
 import {
   type Compare,
-  type CompareOperator,
   type Entry,
   type Expectation,
   type Increment,
   type Revision,
   type TxnOperation,
-  type TxnStepResult,
   toRevision,
 } from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
@@ -23,7 +27,7 @@ const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
 const BY_JSON = 4;
-const OPERATORS: readonly CompareOperator[] = ["equal", "not-equal", "less", "greater"];
+const OPERATORS: readonly Comparison[] = ["equal", "not-equal", "less", "greater"];
 /** A step has at least a tag and a length. */
 const MIN_STEP_BYTES = 2;
 

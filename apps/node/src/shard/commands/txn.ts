@@ -1,16 +1,10 @@
 /** The command of a conditional transaction. */
 
-import { conditionHolds } from "@titan/platform";
+import { conditionHolds, type TxnStepResult } from "@titan/platform";
 import { toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { checkTxn } from "../../model/kv/limits.js";
-import type {
-  Entry,
-  Txn,
-  TxnOperation,
-  TxnResult,
-  TxnStepResult,
-} from "../../model/kv/requests.js";
+import type { Entry, Txn, TxnOperation, TxnResult } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import {
   expiryAfter,

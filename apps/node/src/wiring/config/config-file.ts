@@ -1,6 +1,6 @@
 /** Settings from the config file: a JSON object, with optional comments and trailing commas. */
 
-import { reasonOf } from "@titan/platform";
+import { isRecord, reasonOf } from "@titan/platform";
 import { parse, printParseErrorCode, visit } from "jsonc-parser";
 import { quote } from "../../model/settings/quote.js";
 import { SETTING_NAMES, type SettingName } from "../../model/settings/settings.js";
@@ -30,7 +30,7 @@ export function readConfigFile(file: string, readFile: ReadFile): ConfigFile {
   if (text.trim() === "") throw new ConfigError(`${subject} is empty: ${EXPECTED}`);
   const warnings = checkSyntax(text, subject);
   const content: unknown = parse(text, [], SYNTAX);
-  if (!isObject(content)) throw new ConfigError(`${subject}: ${EXPECTED}`);
+  if (!isRecord(content)) throw new ConfigError(`${subject}: ${EXPECTED}`);
   const unknown = Object.keys(content)
     .filter((key) => !isSetting(key))
     .slice(0, MAX_REPORTED)
@@ -44,17 +44,13 @@ export function readConfigFile(file: string, readFile: ReadFile): ConfigFile {
   return { values, warnings };
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 function isSetting(key: string): key is SettingName {
   return (SETTING_NAMES as readonly string[]).includes(key);
 }
 
 function adviceFor(key: string, value: unknown): string {
   const hint = didYouMean(key, SETTING_NAMES);
-  if (hint !== "" || !isObject(value)) return hint;
+  if (hint !== "" || !isRecord(value)) return hint;
   const [inner = ""] = Object.keys(value);
   const flat = didYouMean(key + inner, SETTING_NAMES) || didYouMean(inner, SETTING_NAMES);
   return `; settings are not grouped in sections${flat}`;

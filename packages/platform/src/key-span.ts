@@ -1,0 +1,42 @@
+/** Key ranges, as the server and the test server resolve them. */
+
+const NOTHING = new Uint8Array(0);
+
+/** The keys from `start` up to but not including `end` that have `prefix`. Empty means not set. */
+export interface KeyBounds {
+  readonly prefix: Uint8Array;
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+}
+
+/** Keys `from <= key`, and `key < to` unless `to` is empty. */
+export interface KeySpan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+}
+
+/** Resolves a prefix and bounds to one span, or to `undefined` if they leave no key. */
+export function spanOf(bounds: KeyBounds | undefined): KeySpan | undefined {
+  const { prefix = NOTHING, start = NOTHING, end = NOTHING } = bounds ?? {};
+  const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
+  const behind = successor(prefix);
+  const isEndFirst = end.length > 0 && Buffer.compare(end, behind) < 0;
+  const to = behind.length === 0 || isEndFirst ? end : behind;
+  return to.length > 0 && Buffer.compare(from, to) >= 0 ? undefined : { from, to };
+}
+
+export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
+  if (Buffer.compare(key, from) < 0) return false;
+  return to.length === 0 || Buffer.compare(key, to) < 0;
+}
+
+/** The least byte string above all that begin with `prefix`; empty if there is none. */
+function successor(prefix: Uint8Array): Uint8Array {
+  let length = prefix.length;
+  while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
+  if (length === 0) return NOTHING;
+  // It has to be copied, since `slice` of a Buffer is a view.
+  const next = Uint8Array.from(prefix.subarray(0, length));
+  next[length - 1] = (next[length - 1] ?? 0) + 1;
+  return next;
+}
