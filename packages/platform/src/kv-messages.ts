@@ -25,10 +25,10 @@ interface Entry extends ComparedEntry {
   readonly expiresAtMs: number | undefined;
 }
 
-export type TxnStepResult =
+export type TxnStepResult<Found = Entry> =
   | { readonly type: "put" }
   | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: Entry | undefined };
+  | { readonly type: "get"; readonly entry: Found | undefined };
 
 interface TxnResult {
   readonly succeeded: boolean;

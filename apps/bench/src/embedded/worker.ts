@@ -16,6 +16,21 @@ import type { PhaseRun } from "./phases/phase.js";
 import { readKeys, readMany, runReadFloor, runScan } from "./phases/reads.js";
 import { durablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
 
+/** The phases that have no parameters. */
+const PLAIN_PHASES = {
+  load: runLoad,
+  scan: runScan,
+  remove: runRemove,
+  open: runOpen,
+  close: runClose,
+  recovery: runRecovery,
+  space: runSpace,
+  "merge-latency": runMergeLatency,
+  "order-cost": runOrderCost,
+  "read-floor": runReadFloor,
+  "call-cost": runCallCost,
+};
+
 const CHEAPEST = {
   isDurable: false,
   callers: 1,
@@ -63,57 +78,26 @@ process.disconnect?.();
 async function importEngine(
   store: StoreName,
   checkout: string,
-): Promise<(settings: EngineSettings) => Promise<Engine>> {
+): Promise<(settings: EngineSettings) => Engine | Promise<Engine>> {
   switch (store) {
     case "titan":
     case "titan-before":
       return (await import("./engines/titan-engine.js")).importTitan(checkout);
-    case "lmdb": {
-      const { openLmdb } = await import("./engines/lmdb-engine.js");
-      return async (settings) => openLmdb(settings);
-    }
+    case "lmdb":
+      return (await import("./engines/lmdb-engine.js")).openLmdb;
     case "classic-level":
       return (await import("./engines/level-engine.js")).openLevel;
-    case "better-sqlite3": {
-      const { openSqlite } = await import("./engines/sqlite-engine.js");
-      return async (settings) => openSqlite(settings);
-    }
+    case "better-sqlite3":
+      return (await import("./engines/sqlite-engine.js")).openSqlite;
     case "rocksdb":
       return (await import("./engines/rocksdb-engine.js")).openRocksdb;
   }
 }
 
 function phaseRun(phase: Phase): PhaseRun {
-  switch (phase.kind) {
-    case "load":
-      return runLoad;
-    case "durable-put":
-      return durablePut(phase.callers);
-    case "read":
-      return readKeys(phase);
-    case "get-many":
-      return readMany(phase);
-    case "mix":
-      return mix(phase.readShare);
-    case "scan":
-      return runScan;
-    case "remove":
-      return runRemove;
-    case "open":
-      return runOpen;
-    case "close":
-      return runClose;
-    case "recovery":
-      return runRecovery;
-    case "space":
-      return runSpace;
-    case "merge-latency":
-      return runMergeLatency;
-    case "order-cost":
-      return runOrderCost;
-    case "read-floor":
-      return runReadFloor;
-    case "call-cost":
-      return runCallCost;
-  }
+  if (phase.kind === "durable-put") return durablePut(phase.callers);
+  if (phase.kind === "read") return readKeys(phase);
+  if (phase.kind === "get-many") return readMany(phase);
+  if (phase.kind === "mix") return mix(phase.readShare);
+  return PLAIN_PHASES[phase.kind];
 }

@@ -13,7 +13,7 @@ export interface NodeDisk {
   wipe(): Promise<void>;
 }
 
-class MemoryDisk implements NodeDisk {
+export class MemoryDisk implements NodeDisk {
   readonly dataDir = "/data";
   #fileSystem = new MemoryFileSystem();
   readonly #machine = new FakeMachine();
@@ -35,10 +35,6 @@ class MemoryDisk implements NodeDisk {
     this.#fileSystem = new MemoryFileSystem();
     return Promise.resolve();
   }
-}
-
-export function memoryDisk(): NodeDisk {
-  return new MemoryDisk();
 }
 
 export async function temporaryDisk(id: string): Promise<NodeDisk> {

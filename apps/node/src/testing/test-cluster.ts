@@ -7,6 +7,7 @@ import { TitanClient, type TlsOptions } from "@titan/client";
 import { AddressPool } from "@titan/platform";
 import { z } from "zod";
 import { TLS_SETTINGS, usesTls } from "../model/settings/tls-settings.js";
+import type { StaticPeer } from "../model/settings/value-types.js";
 import { systemMachineTime } from "../model/time/cluster-clock.js";
 import { ShardTable } from "../routing/shard-table.js";
 import { type NodeOptions, startNode } from "../wiring/node.js";
@@ -17,7 +18,7 @@ import {
   type RunningNodeParts,
 } from "../wiring/running-node.js";
 import { isCaughtUp, isLed, isSettled, leaderOf } from "./cluster-conditions.js";
-import { memoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
+import { MemoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
 
 /** Settings of all nodes, as of `startNode`, and those of the test cluster itself. */
 export interface TestClusterOptions
@@ -49,10 +50,7 @@ function clientTlsOf(options: TestClusterOptions): TlsOptions | undefined {
   return { certFile, keyFile, caFile, serverName: options.tlsServerName };
 }
 
-interface Member {
-  readonly id: string;
-  readonly grpcAddr: string;
-  readonly raftAddr: string;
+interface Member extends StaticPeer {
   readonly disk: NodeDisk;
   readonly clock: SettableClock;
   /** The addresses that an added node joins by. */
@@ -271,7 +269,7 @@ export class TestCluster implements AsyncDisposable {
       raftAddr,
       running: undefined,
       clock: new SettableClock(),
-      disk: storage === "memory" ? memoryDisk() : await temporaryDisk(id),
+      disk: storage === "memory" ? new MemoryDisk() : await temporaryDisk(id),
     };
     this.#members.push(member);
     return member;

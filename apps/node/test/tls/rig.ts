@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type ClientOptions, TitanClient } from "@titan/client";
 import { vi } from "vitest";
 import { type Logger, silentLogger } from "../../src/model/logger.js";
-import { memoryDisk } from "../../src/testing/node-disk.js";
+import { MemoryDisk } from "../../src/testing/node-disk.js";
 import { type NodeOptions, startNode } from "../../src/wiring/node.js";
 import { abandon, type RunningNode } from "../../src/wiring/running-node.js";
 
@@ -27,7 +27,7 @@ export class TlsRig {
   readonly #nodes: RunningNode[] = [];
   readonly #clients: TitanClient[] = [];
 
-  async node(options: NodeOptions, disk = memoryDisk()): Promise<RunningNode> {
+  async node(options: NodeOptions, disk = new MemoryDisk()): Promise<RunningNode> {
     const node = await startNode({
       grpcAddr: "127.0.0.1:0",
       shards: 1,

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { freeAddresses, TestAuthority } from "@titan/testkit";
 import { afterAll, expect, test } from "vitest";
-import { memoryDisk } from "../../src/testing/node-disk.js";
+import { MemoryDisk } from "../../src/testing/node-disk.js";
 import type { NodeOptions } from "../../src/wiring/node.js";
 import { TlsRig, until } from "./rig.js";
 
@@ -22,7 +22,7 @@ const peers = endpoints.map((grpcAddr, at) => ({
   grpcAddr,
   raftAddr: addresses[at + 3]!,
 }));
-const disks = peers.map(() => memoryDisk());
+const disks = peers.map(() => new MemoryDisk());
 const nodes = await Promise.all(peers.map((_, at) => start(at, {})));
 
 function start(at: number, settings: NodeOptions) {

@@ -254,5 +254,6 @@ function text(value: Uint8Array | undefined): string | undefined {
 /** @throws TypeError for a value that is no string or a ttl that is no number */
 function toOperation({ key, value, ttl }: KeyvBitcaskEntry): BatchOperation {
   const put = toPut(key, value, ttl);
-  return put === undefined ? { type: "delete", key } : { type: "put", ...put };
+  if (put === undefined) return { type: "delete", key };
+  return { type: "put", key, value: put.value, ttlMs: put.ttlMs };
 }

@@ -66,7 +66,7 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   increment: (state, request) =>
     writeKey(state, request, ({ number, defaultTtlMs }, entry) => {
       const { key, delta, keepTtl = false } = request;
-      const value = sumOf(entry?.value, delta);
+      const value = counterSum(entry?.value, delta, (why) => new Refusal("NOT_A_COUNTER", why));
       const ttlMs = keepTtl ? request.ttlMs || defaultTtlMs : request.ttlMs;
       const keepsExpiry = ttlMs === 0 || (keepTtl && entry !== undefined);
       const expiresAtMs = keepsExpiry ? entry?.expiresAtMs : state.store.nowMs() + ttlMs;
@@ -220,10 +220,6 @@ function meets(
     case undefined:
       throw invalidField("expected", "is not set");
   }
-}
-
-function sumOf(stored: Uint8Array | undefined, delta: number): number {
-  return counterSum(stored, delta, (message) => new Refusal("NOT_A_COUNTER", message));
 }
 
 function checkNode(nodeId: string): void {

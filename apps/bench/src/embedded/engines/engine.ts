@@ -42,17 +42,15 @@ export interface ReadValue {
 /** An open store. Keys are strings of 16 ASCII characters. */
 export interface Engine {
   /** Puts or removals in one large batch that suit the store best, as measured. */
-  readonly batchOperations: number;
+  readonly batchOperations?: number;
   /** Reads in place; `undefined` in a store that can't. */
-  readonly getSync: ((key: string) => ReadValue | undefined) | undefined;
+  readonly getSync?: (key: string) => ReadValue | undefined;
   /** Titan's awaited get. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
   /** Used where there is no `getSync`; calls back once. */
-  readonly getAsync:
-    | ((key: string, done: (value: ReadValue | undefined) => void) => void)
-    | undefined;
-  /** @returns the number of keys found */
-  getMany(keys: readonly string[]): number | Promise<number>;
+  readonly getAsync?: (key: string, done: (value: ReadValue | undefined) => void) => void;
+  /** Omitted where `getSync` of each key is faster. @returns the number of keys found */
+  getMany?(keys: readonly string[]): Promise<number>;
   /** One write of a caller of its own, durable when the store was opened so. */
   put(key: string, value: Buffer): Promise<unknown>;
   /** Writes that so many callers of one turn issued; resolves when all are visible. */
@@ -71,9 +69,6 @@ export interface Engine {
   compact(): Promise<unknown>;
   close(): Promise<unknown>;
 }
-
-/** The size of a batch, unless a store is faster with another. */
-export const BATCH_OPERATIONS = 10_000;
 
 /** Bytes for the block or page cache of peers. */
 export const PEER_CACHE_BYTES = 128 * 1024 * 1024;

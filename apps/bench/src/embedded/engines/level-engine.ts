@@ -1,12 +1,6 @@
 import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
-import {
-  BATCH_OPERATIONS,
-  type Engine,
-  type EngineSettings,
-  PEER_CACHE_BYTES,
-  type Put,
-} from "./engine.js";
+import { type Engine, type EngineSettings, PEER_CACHE_BYTES, type Put } from "./engine.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 interface ClassicLevel {
@@ -16,7 +10,6 @@ interface ClassicLevel {
 interface LevelDatabase {
   open(): Promise<void>;
   getSync(key: string): Uint8Array | undefined;
-  getMany(keys: readonly string[]): Promise<(Uint8Array | undefined)[]>;
   batch(): LevelBatch;
   iterator(options: { gte: string; limit: number }): {
     all(): Promise<[string, Uint8Array][]>;
@@ -49,15 +42,8 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
   };
   const batcher = new TurnBatcher(write);
   return {
-    batchOperations: BATCH_OPERATIONS,
+    // Its own getMany goes through the thread pool; reading in place is faster when cached.
     getSync: (key) => db.getSync(key),
-    getAsync: undefined,
-    getMany(keys) {
-      // Its own getMany goes through the thread pool; reading in place is faster when cached.
-      let found = 0;
-      for (const key of keys) if (db.getSync(key) !== undefined) found += 1;
-      return found;
-    },
     put: (key, value) => batcher.put(key, value),
     putTurn: write,
     load: write,

@@ -9,7 +9,6 @@ interface Lmdb {
 
 interface LmdbDatabase {
   getBinaryFast(key: string): ReadValue | undefined;
-  getMany(keys: readonly string[]): Promise<(ReadValue | undefined)[]>;
   put(key: string, value: Buffer): Promise<unknown>;
   putSync(key: string, value: Buffer): void;
   removeSync(key: string): void;
@@ -47,14 +46,8 @@ export function openLmdb(settings: EngineSettings): Engine {
   };
   return {
     batchOperations: TRANSACTION_OPERATIONS,
+    // Its own getMany reads ahead on a thread, which pays only for what is not in memory.
     getSync: (key) => db.getBinaryFast(key),
-    getAsync: undefined,
-    getMany(keys) {
-      // Its own getMany reads ahead on a thread, which pays only for what is not in memory.
-      let found = 0;
-      for (const key of keys) if (db.getBinaryFast(key) !== undefined) found += 1;
-      return found;
-    },
     put: isOverlapping ? putDurably : (key, value) => db.put(key, value),
     putTurn: putAll,
     load: putAll,

@@ -2,7 +2,6 @@ import { promisify } from "node:util";
 import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
 import {
-  BATCH_OPERATIONS,
   type Engine,
   type EngineSettings,
   PEER_CACHE_BYTES,
@@ -46,8 +45,6 @@ export async function openRocksdb(settings: EngineSettings): Promise<Engine> {
     );
   const batcher = new TurnBatcher(write);
   return {
-    batchOperations: BATCH_OPERATIONS,
-    getSync: undefined,
     // A missing key is an error of that interface; so would be a real failure, which the caller's
     // check of the number of values found brings to light.
     getAsync: (key, done) => db.get(key, (error, value) => done(error ? undefined : value)),

@@ -1,13 +1,7 @@
 import { join } from "node:path";
 import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
-import {
-  BATCH_OPERATIONS,
-  type Engine,
-  type EngineSettings,
-  PEER_CACHE_BYTES,
-  type Put,
-} from "./engine.js";
+import { type Engine, type EngineSettings, PEER_CACHE_BYTES, type Put } from "./engine.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 type BetterSqlite = new (file: string) => SqliteDatabase;
@@ -50,16 +44,8 @@ export function openSqlite(settings: EngineSettings): Engine {
     write(puts);
     return undefined;
   });
-  const get = (key: string) => select.get(key) as Buffer | undefined;
   return {
-    batchOperations: BATCH_OPERATIONS,
-    getSync: get,
-    getAsync: undefined,
-    getMany(keys) {
-      let found = 0;
-      for (const key of keys) if (get(key) !== undefined) found += 1;
-      return found;
-    },
+    getSync: (key) => select.get(key) as Buffer | undefined,
     put: (key, value) => batcher.put(key, value),
     putTurn: async (puts) => write(puts),
     load: async (puts) => write(puts),

@@ -1,6 +1,6 @@
 import type { Bitcask } from "@titan/bitcask";
 import { importFrom } from "../../checkout.js";
-import { BATCH_OPERATIONS, type Engine, type EngineSettings, type Put } from "./engine.js";
+import type { Engine, EngineSettings, Put } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
@@ -19,10 +19,8 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
   const batch = (puts: readonly Put[]) =>
     store.batch(puts.map(({ key, value }) => ({ type: "put", key, value })));
   return {
-    batchOperations: BATCH_OPERATIONS,
     getSync: (key) => store.getSync(key),
     get: (key) => store.get(key),
-    getAsync: undefined,
     async getMany(keys) {
       let found = 0;
       for (const value of await store.getMany(keys)) if (value !== undefined) found += 1;

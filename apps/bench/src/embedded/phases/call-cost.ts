@@ -33,7 +33,7 @@ export const runCallCost: PhaseRun = async (context) => {
     },
     "getMany of 100, per key": async (keys) => {
       for (let from = 0; from < keys.length; from += 100) {
-        await engine.getMany(keys.slice(from, from + 100));
+        await engine.getMany?.(keys.slice(from, from + 100));
       }
     },
   };

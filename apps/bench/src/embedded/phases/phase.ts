@@ -46,3 +46,9 @@ export function readLength({ getSync, getAsync }: Engine, key: string): number |
 export function assertCount(actual: number, expected: number, what: string): void {
   if (actual !== expected) throw new Error(`${what}: expected ${expected}, got ${actual}`);
 }
+
+export async function durationMs(work: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return performance.now() - startedAt;
+}

@@ -8,6 +8,7 @@ import type { Phase } from "../job.js";
 import { Zipf } from "../zipf.js";
 import {
   assertCount,
+  durationMs,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseContext,
   type PhaseRun,
@@ -15,6 +16,7 @@ import {
   WARM_UP_SHARE,
 } from "./phase.js";
 
+/** Reads between two checks of the clock. */
 const CHUNK_KEYS = 8192;
 /** Reads under way at once in a store that can only read asynchronously. */
 const ASYNC_READS = 64;
@@ -53,7 +55,8 @@ export function readMany(phase: Extract<Phase, { kind: "get-many" }>): PhaseRun 
       timed(context, picker(context, "uniform"), seconds, async (keys) => {
         for (let from = 0; from < keys.length; from += MANY_KEYS) {
           const asked = keys.slice(from, from + MANY_KEYS);
-          assertCount(await engine.getMany(asked), asked.length, "keys found");
+          const found = await (engine.getMany?.(asked) ?? countFound(engine, asked));
+          assertCount(found, asked.length, "keys found");
         }
       });
     if (phase.cache === "all") await readAll(context, engine);
@@ -62,6 +65,12 @@ export function readMany(phase: Extract<Phase, { kind: "get-many" }>): PhaseRun 
     await engine.close();
     return { opsPerSecond };
   };
+}
+
+function countFound({ getSync }: Engine, keys: readonly string[]): number {
+  let found = 0;
+  for (const key of keys) if (getSync?.(key) !== undefined) found += 1;
+  return found;
 }
 
 function picker({ job, random }: PhaseContext, keys: ReadPhase["keys"]): () => number {
@@ -91,9 +100,7 @@ async function timed(
   let count = 0;
   while (elapsedMs < seconds * 1000) {
     const keys = Array.from({ length: CHUNK_KEYS }, () => keySpace.key(pick()));
-    const startedAt = performance.now();
-    await work(keys);
-    elapsedMs += performance.now() - startedAt;
+    elapsedMs += await durationMs(() => work(keys));
     count += keys.length;
     await nextTurn();
   }
@@ -153,9 +160,7 @@ export const runScan: PhaseRun = async (context) => {
   // From the upper end fewer rows would follow; half of the keys are behind any such start.
   const start = () => `${random.below(8).toString(16)}${keySpace.key(random.next()).slice(1)}`;
   const scan = async () => assertCount(await engine.scan(start(), ROWS), ROWS, "rows");
-  const openedAt = performance.now();
-  await scan();
-  const firstMs = performance.now() - openedAt;
+  const firstMs = await durationMs(scan);
   await readAll(context, engine);
   const run = async (seconds: number): Promise<number> => {
     const startedAt = performance.now();
@@ -173,8 +178,6 @@ export const runScan: PhaseRun = async (context) => {
   return { firstMs, rowsPerSecond };
 };
 
-/** Reads between two looks at the clock. */
-const CHUNK_READS = 8192;
 /** A record of Titan has this much beside its key and value. */
 const RECORD_HEADER_BYTES = 24;
 
@@ -195,7 +198,7 @@ export const runReadFloor: PhaseRun = async (context) => {
     let elapsedMs = 0;
     let count = 0;
     while (elapsedMs < seconds * 1000) {
-      const places = Array.from({ length: CHUNK_READS }, () => {
+      const places = Array.from({ length: CHUNK_KEYS }, () => {
         const file = files[random.below(files.length)];
         if (file === undefined) throw new Error("no data files to read");
         return { descriptor: file.descriptor, at: size * random.below(Math.floor(file.slots)) };
@@ -204,8 +207,8 @@ export const runReadFloor: PhaseRun = async (context) => {
       const startedAt = performance.now();
       for (const { descriptor, at } of places) bytes += readSync(descriptor, into, 0, size, at);
       elapsedMs += performance.now() - startedAt;
-      assertCount(bytes, CHUNK_READS * size, "bytes read");
-      count += CHUNK_READS;
+      assertCount(bytes, CHUNK_KEYS * size, "bytes read");
+      count += CHUNK_KEYS;
     }
     return (count / elapsedMs) * 1000;
   };

@@ -4,8 +4,10 @@ import { allocatedBytes } from "../disk.js";
 import { type Engine, isPeer } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
 import { coprimeTo } from "../zipf.js";
-import { dataBytes, type PhaseContext, type PhaseRun } from "./phase.js";
+import { dataBytes, durationMs, type PhaseContext, type PhaseRun } from "./phase.js";
 
+/** The size of a batch, unless a store is faster with another. */
+const BATCH_OPERATIONS = 10_000;
 /** Bytes that one batch of a load has at most. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 
@@ -13,9 +15,7 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 export const runLoad: PhaseRun = async (context) => {
   const engine = await context.open();
   const elapsedMs = await loadKeys(context, engine, (number) => number);
-  const startedAt = performance.now();
-  await engine.sync();
-  const syncMs = performance.now() - startedAt;
+  const syncMs = await durationMs(() => engine.sync());
   await engine.close();
   return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000 };
 };
@@ -31,10 +31,8 @@ export async function loadKeys(
   order: (index: number) => number,
 ): Promise<number> {
   const values = createValues(job.seed, job.valueBytes);
-  const step = Math.max(
-    1,
-    Math.min(engine.batchOperations, Math.floor(BATCH_BYTES / job.valueBytes)),
-  );
+  const fitting = Math.floor(BATCH_BYTES / job.valueBytes);
+  const step = Math.max(1, Math.min(engine.batchOperations ?? BATCH_OPERATIONS, fitting));
   let elapsedMs = 0;
   for (let first = 0; first < job.keys; first += step) {
     const puts = Array.from({ length: Math.min(step, job.keys - first) }, (_, index) => {
@@ -44,9 +42,7 @@ export async function loadKeys(
         value: values[number % values.length] ?? Buffer.alloc(0),
       };
     });
-    const startedAt = performance.now();
-    await engine.load(puts);
-    elapsedMs += performance.now() - startedAt;
+    elapsedMs += await durationMs(() => engine.load(puts));
   }
   return elapsedMs;
 }
@@ -101,19 +97,15 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
   let elapsedMs = 0;
   let removed = 0;
   while (removed < job.keys && elapsedMs < job.seconds * 1000 * LIMIT_FACTOR) {
-    const count = Math.min(engine.batchOperations, job.keys - removed);
+    const count = Math.min(engine.batchOperations ?? BATCH_OPERATIONS, job.keys - removed);
     const first = removed;
     const keys = Array.from({ length: count }, (_, index) =>
       keySpace.key(((first + index) * stride) % job.keys),
     );
-    const startedAt = performance.now();
-    await engine.removeAll(keys);
-    elapsedMs += performance.now() - startedAt;
+    elapsedMs += await durationMs(() => engine.removeAll(keys));
     removed += count;
   }
-  const startedAt = performance.now();
-  await engine.sync();
-  elapsedMs += performance.now() - startedAt;
+  elapsedMs += await durationMs(() => engine.sync());
   await engine.close();
   return { opsPerSecond: (removed / elapsedMs) * 1000 };
 };

@@ -40,9 +40,9 @@ export function checkValue(value: Uint8Array, limits: KvLimits): void {
 }
 
 /** @throws KvError `FIELD_INVALID` */
-export function checkTtl(ttlMs: number): void {
+export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
   if (ttlMs > MAX_TTL_MS) {
-    throw invalidField("ttl_ms", `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
+    throw invalidField(field, `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
   }
 }
 
@@ -101,9 +101,7 @@ export function takenBytes({ key, value }: ScanEntry): number {
 export function checkTake(take: { readonly limit: number; readonly holdMs: number }): void {
   const { limit, holdMs } = take;
   if (limit > MAX_TAKE_KEYS) throw invalidField("limit", `${limit} is more than ${MAX_TAKE_KEYS}`);
-  if (holdMs > MAX_TTL_MS) {
-    throw invalidField("hold_ms", `${holdMs} is more than ${MAX_TTL_MS} (100 years)`);
-  }
+  checkTtl(holdMs, "hold_ms");
 }
 
 export function checkPut(

@@ -84,7 +84,7 @@ export interface Txn {
 
 export interface TxnResult {
   readonly succeeded: boolean;
-  readonly results: readonly TxnStepResult[];
+  readonly results: readonly TxnStepResult<Entry>[];
   /** The revision of the writes, or of the state that was read if there were none. */
   readonly revision: Revision;
 }

@@ -6,10 +6,8 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
-import { isWildcard, nextPort, splitAddress } from "./host-port.js";
+import { hostOf, isWildcard, nextPort, splitAddress } from "./host-port.js";
 import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
-
-export { splitAddress };
 
 /** Where to listen for other nodes: beside the port for clients unless told otherwise. */
 export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
@@ -32,11 +30,6 @@ export function advertisedAddress(
     return wanted.port === 0 ? `${wanted.host}:${port}` : given;
   }
   return isWildcard(bound) ? `${hostname}:${port}` : bound;
-}
-
-/** The host of `HOST:PORT`, without the brackets of IPv6. */
-export function hostOf(address: string): string {
-  return splitAddress(address).host.replace(/^\[|\]$/g, "");
 }
 
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;

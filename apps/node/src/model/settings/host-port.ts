@@ -8,6 +8,11 @@ export function splitAddress(address: string): { readonly host: string; readonly
   return { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
 }
 
+/** The host of `HOST:PORT`, without the brackets of IPv6. */
+export function hostOf(address: string): string {
+  return splitAddress(address).host.replace(/^\[|\]$/g, "");
+}
+
 export function isWildcard(address: string): boolean {
   return WILDCARD_HOSTS.has(splitAddress(address).host);
 }

@@ -26,7 +26,7 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import { encodeMap } from "../../model/map/map-schema.js";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
 import { endOf } from "../../model/waiting.js";
 import { explainDial, type NodeTls } from "../tls/node-tls.js";

@@ -5,7 +5,7 @@ import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import { randomHex } from "../../model/random-hex.js";
-import { splitAddress } from "../../model/settings/addresses.js";
+import { splitAddress } from "../../model/settings/host-port.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import {
@@ -15,7 +15,7 @@ import {
   type MembershipDeps,
   unlessStopped,
 } from "./membership.js";
-import { type Membership, type NodeDirectory, type NodeIdentity } from "./node-identity.js";
+import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
 import type { ReservedPort } from "./reserved-port.js";
 
 const TOKEN_DIGITS = 32;

@@ -6,7 +6,7 @@
 import { createServer, type Socket } from "node:net";
 import { reasonOf } from "@titan/platform";
 import { NodeError } from "../../model/node-error.js";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 
 export interface ReservedPort {
   /** `HOST:PORT` with the actual port. */

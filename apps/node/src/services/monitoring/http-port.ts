@@ -10,7 +10,7 @@ import { type AddressInfo, createServer as createListener, type Socket } from "n
 import { type Clock, reasonOf } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import type { NodeTls } from "../tls/node-tls.js";
 
 export const MAX_CONNECTIONS = 256;

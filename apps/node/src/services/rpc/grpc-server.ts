@@ -10,7 +10,7 @@ import { createServer, type ServiceImplementation } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { tellTimeLeft } from "./call-deadline.js";

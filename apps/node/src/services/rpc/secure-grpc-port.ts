@@ -11,7 +11,7 @@ import {
 } from "@grpc/grpc-js";
 import { posixCode } from "@titan/platform";
 import { type Server as NiceServer, Status } from "nice-grpc";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { richStatus } from "./rpc-error.js";

@@ -8,7 +8,7 @@ import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
 import type { TcpSecurity } from "@titan/raft/transport";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { hostOf } from "../../model/settings/addresses.js";
+import { hostOf } from "../../model/settings/host-port.js";
 import { type TlsSettings, usesTls } from "../../model/settings/tls-settings.js";
 import {
   type CertificatePorts,

@@ -172,13 +172,13 @@ export function readTtl(reader: ByteReader): Ttl {
   return { ttlMs, keepTtl: true };
 }
 
-export function writeStepResult(writer: ByteWriter, step: TxnStepResult): void {
+export function writeStepResult(writer: ByteWriter, step: TxnStepResult<Entry>): void {
   writer.u8({ put: PUT_STEP, delete: DELETE_STEP, get: GET_STEP }[step.type]);
   if (step.type === "delete") writer.flag(step.existed);
   else if (step.type === "get") writeOptionalEntry(writer, step.entry);
 }
 
-export function readStepResult(reader: ByteReader): TxnStepResult {
+export function readStepResult(reader: ByteReader): TxnStepResult<Entry> {
   const type = reader.u8();
   if (type === PUT_STEP) return { type: "put" };
   if (type === DELETE_STEP) return { type: "delete", existed: reader.flag() };

@@ -121,7 +121,7 @@ class TxnRun {
     return { succeeded, results, changes: [...this.#changes.values()] };
   }
 
-  #step(operation: TxnOperation): TxnStepResult {
+  #step(operation: TxnOperation): TxnStepResult<Entry> {
     const storeKey = this.#storeKey(operation.key);
     switch (operation.type) {
       case "get":

@@ -4,10 +4,10 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freeAddresses, reasonOf } from "@titan/platform";
 import { z } from "zod";
-import { splitAddress } from "../../model/settings/addresses.js";
+import { splitAddress } from "../../model/settings/host-port.js";
 import { quote } from "../../model/settings/quote.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type Settings } from "../../model/settings/settings.js";
-import { hostPort } from "../../model/settings/value-types.js";
+import { hostPort, type StaticPeer } from "../../model/settings/value-types.js";
 import { ConfigError, type Environment } from "../config/sources.js";
 import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
 
@@ -94,10 +94,7 @@ defaults to pretty. A node that is killed is restarted after 5 seconds. SIGINT o
 SIGTERM stops all nodes. Without a terminal, SIGHUP reloads their settings.
 `;
 
-export interface DevNode {
-  readonly id: string;
-  readonly grpcAddr: string;
-  readonly raftAddr: string;
+export interface DevNode extends StaticPeer {
   readonly args: readonly string[];
 }
 

@@ -7,7 +7,7 @@ import { SystemClock } from "@titan/bitcask";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
 import { silentLogger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { DEFAULT_GRPC_ADDR } from "../../model/settings/settings.js";
 import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
