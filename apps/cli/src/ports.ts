@@ -2,6 +2,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import type { Entry, TitanClient } from "@titan/client";
+import type { BasicClock, Random } from "@titan/platform";
 
 /** What the commands use of a client that takes and gives bytes. */
 export type ByteClient = Omit<
@@ -28,19 +29,7 @@ export type ByteEntry = Entry<Uint8Array, Uint8Array>;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Tests pass a virtual clock. */
-export interface Clock {
-  /** Milliseconds with fractions from an arbitrary origin; never goes back. For durations only. */
-  monotonicMs(): number;
-  /** Milliseconds since the Unix epoch; may jump. For times that users give and see. */
-  wallMs(): number;
-  /** Calls `callback` after `delayMs`, never synchronously. @returns a function that cancels it */
-  schedule(delayMs: number, callback: () => void): () => void;
-}
-
-/** Uniform integers in [0, bound), 1 <= bound <= 2^32. Tests pass a seeded one. */
-export interface Random {
-  nextInt(bound: number): number;
-}
+export type Clock = BasicClock;
 
 export interface ClientSettings {
   readonly endpoints: readonly string[];

@@ -1,5 +1,5 @@
 /** Random numbers that come again with the same seed, which `TITAN_SEED` sets. */
-import type { Random } from "../src/ports.js";
+import type { Random } from "@titan/platform";
 
 export interface SeededRandom extends Random {
   /** To be said when a test fails. */

@@ -1,6 +1,7 @@
 /** Which operations a benchmark does, and how often: `get=95,put=5`. */
+
+import type { Random } from "@titan/platform";
 import { UsageError } from "../errors.js";
-import type { Random } from "../ports.js";
 
 export const BENCH_OPERATIONS = ["get", "put", "delete"] as const;
 export type BenchOperation = (typeof BENCH_OPERATIONS)[number];

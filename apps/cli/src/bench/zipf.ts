@@ -5,7 +5,7 @@
  * needs no table: the hat is the integral H of x^-s, inverted; less than two draws on average are
  * needed for one result.
  */
-import type { Random } from "../ports.js";
+import type { Random } from "@titan/platform";
 
 /**
  * YCSB's exponent. Of a million keys, the hottest gets 6 % of the calls and the hottest thousand

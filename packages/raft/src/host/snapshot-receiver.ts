@@ -13,6 +13,7 @@ import type { HostEngine } from "./host-engine.js";
 import type { PartialFile } from "./snapshot/snapshot-files.js";
 import { decodeHeader, type StreamHeader } from "./snapshot/snapshot-format.js";
 import { fileData } from "./snapshot/snapshot-pointer.js";
+import { keyOf } from "./snapshot-sender.js";
 import type { ResumeMessage } from "./wire/host-message.js";
 
 const MAX_TRANSFERS = 8;
@@ -177,10 +178,6 @@ export class SnapshotReceiver {
     this.#host.markDirty(group);
     if (!group.compaction.names(file)) await this.#host.files.remove(file);
   }
-}
-
-function keyOf(group: number, from: NodeId): string {
-  return `${group}/${from}`;
 }
 
 function refusal(code: RaftHostErrorCode, message: string): RaftHostError {

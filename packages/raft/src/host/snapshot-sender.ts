@@ -210,7 +210,7 @@ export class SnapshotSender {
   }
 }
 
-function keyOf(group: number, member: NodeId): string {
+export function keyOf(group: number, member: NodeId): string {
   return `${group}/${member}`;
 }
 

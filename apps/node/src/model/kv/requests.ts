@@ -1,6 +1,6 @@
 /** What a key holds, what may be asked of it, and the answers. */
 
-import type { Condition, TxnStepResult } from "@titan/platform";
+import type { Condition, KeyBounds, TxnStepResult } from "@titan/platform";
 
 declare const brand: unique symbol;
 
@@ -90,13 +90,8 @@ export interface TxnResult {
 }
 
 /** Which keys, and how. Empty byte strings and zeros mean "not set". */
-export interface ScanRequest {
+export interface ScanRequest extends KeyBounds {
   readonly keyspace: number;
-  readonly prefix: Uint8Array;
-  /** First key, included. */
-  readonly start: Uint8Array;
-  /** End, not included. */
-  readonly end: Uint8Array;
   readonly reverse: boolean;
   /** Keys to stop after. */
   readonly limit: number;
