@@ -50,6 +50,8 @@ import type { Watch, WatchRequest } from "./watch/watch.js";
 const SESSION_ID_BYTES = 16;
 
 export class Router {
+  /** Programs reach this through `RunningNode.router`. */
+  readonly ranges: Pick<Replication, "take" | "deleteRange"> = this;
   readonly limits: KvLimits;
   readonly #features: FeatureGate;
   readonly #random: Random;
