@@ -26,7 +26,7 @@ interface LoadOptions {
 export interface LoadResult {
   readonly entries: number;
   readonly batches: number;
-  /** The number of entries that were skipped because they had expired. */
+  /** The number of entries that had expired; `entries` does not include them. */
   readonly expired: number;
 }
 
@@ -54,7 +54,6 @@ export async function load(
   const write = async (): Promise<void> => {
     if (batch.length === 0) return;
     await db?.batch(batch);
-    result.entries += batch.length;
     result.batches += 1;
     batch = [];
     batchBytes = 0;
@@ -66,14 +65,14 @@ export async function load(
       checkKey(entry);
       last = entry;
       if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) result.expired += 1;
-      else {
-        batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
-        batchBytes += key.length + value.length;
-        if (batch.length >= batchEntries || batchBytes >= BATCH_BYTES) await write();
-      }
+      else result.entries += 1;
+      // An expired entry is written too, so that an older value of its key does not survive.
+      batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
+      batchBytes += key.length + value.length;
+      if (batch.length >= batchEntries || batchBytes >= BATCH_BYTES) await write();
       if (showStatus && clock.monotonicMs() - shownAtMs >= PROGRESS_INTERVAL_MS) {
         shownAtMs = clock.monotonicMs();
-        showStatus(`${result.entries + result.expired + batch.length} entries read`);
+        showStatus(`${result.entries + result.expired} entries read`);
       }
     }
     await write();

@@ -120,6 +120,13 @@ describe("the bitcask command", () => {
     expect((await run(machine, ["dump", DIRECTORY])).output).toBe('{"key":"a","value":"b"}\n');
   });
 
+  test("an expired entry replaces an older value of its key", async () => {
+    const machine = portsOver(new MemoryDisk());
+    const input = '{"key":"a","value":"old"}\n{"key":"a","value":"new","expiresAtMs":1}\n';
+    await run(machine, ["load", DIRECTORY, "--create"], input);
+    expect(await run(machine, ["dump", DIRECTORY])).toMatchObject({ output: "", errors: "" });
+  });
+
   test("verifies and repairs, with exit codes that say what was found", async () => {
     const machine = portsOver(await sampleStore());
     const sound = await run(machine, ["verify", DIRECTORY]);
