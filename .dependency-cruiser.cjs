@@ -2,7 +2,20 @@
 
 /** Both lists begin at the bottom. */
 const LAYERS = ["model", "shard", "routing", "services", "wiring"];
-const SERVICES = ["tls", "encryption", "cluster", "join", "balancer", "integrity", "limits", "admin", "rpc", "access", "backup", "monitoring"];
+const SERVICES = [
+  "tls",
+  "encryption",
+  "cluster",
+  "join",
+  "balancer",
+  "integrity",
+  "limits",
+  "admin",
+  "rpc",
+  "access",
+  "backup",
+  "monitoring",
+];
 const SERVER = "^apps/node/src/";
 
 /** Within `root`, each folder may import only itself and those listed before it. */
