@@ -48,7 +48,7 @@ test("backs up to a new file that appears whole, never over another, and restore
   const bytes = await readFile(join(folder, "b"));
   const again = await run(["backup", "store", "b"]);
   expect(again.code).toBe(1);
-  expect(again.errors).toContain("b is there already");
+  expect(again.errors).toContain("b already exists and was not changed");
   expect((await readFile(join(folder, "b"))).equals(bytes)).toBe(true);
   expect(await run(["restore", "b", "restored"])).toMatchObject({ code: 0, errors: "" });
   expect((await run(["verify", "restored", "--json"])).code).toBe(0);
