@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 export const ROOT = join(import.meta.dirname, "..", "..", "..");
 export const NETWORK = "127.0.77.";
-export const SERVING = /"msg":"serving"|nodes serves/;
+export const SERVING = /"msg":"serving"|nodes is running/;
 /** The operator's working directory. The folders of the machines are in it. */
 export const folder = mkdtempSync(join(tmpdir(), "titan-manual-"));
 /** The node that runs on each machine. */
