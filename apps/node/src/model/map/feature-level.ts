@@ -18,6 +18,8 @@ export const FEATURE_LEVELS = {
   operations: 3,
   /** Shards know JSON comparisons and revision floors. */
   exactResults: 4,
+  /** The map has quorum keyspaces, and peers know their calls and failure detection probes. */
+  quorum: 5,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
