@@ -2,6 +2,7 @@
 import {
   ErrorReason as ErrorReasonNumbers,
   type PolicyReason as PolicyReasonNumbers,
+  type QuorumReason as QuorumReasonNumbers,
 } from "./gen/titan/v1/error.js";
 
 /** The `domain` of every ErrorInfo that Titan sends. */
@@ -12,6 +13,9 @@ export type ErrorReason = Exclude<keyof typeof ErrorReasonNumbers, "UNSPECIFIED"
 
 /** The `reason` when access control, a quota or a rate limit refused a call. */
 export type PolicyReason = Exclude<keyof typeof PolicyReasonNumbers, "UNSPECIFIED">;
+
+/** The `reason` of a failure that concerns a quorum keyspace. */
+export type QuorumReason = Exclude<keyof typeof QuorumReasonNumbers, "UNSPECIFIED">;
 
 /** Every reason that this version knows, in the contract's order. Newer servers have more. */
 export const ERROR_REASONS: readonly ErrorReason[] = Object.freeze(

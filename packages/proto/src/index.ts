@@ -5,7 +5,7 @@
 export * from "./gen/titan/v1/index.js";
 
 export { ERROR_DOMAIN, ERROR_REASONS } from "./error-reason.js";
-export type { ErrorReason, PolicyReason } from "./error-reason.js";
+export type { ErrorReason, PolicyReason, QuorumReason } from "./error-reason.js";
 export { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 export type { ProtoErrorCode } from "./proto-error.js";
 

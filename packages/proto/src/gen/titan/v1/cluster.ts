@@ -356,6 +356,20 @@ export interface Keyspace {
   name: string;
   /** Time to live of writes that name none. 0: they do not expire. */
   defaultTtlMs: number;
+  /** Set for a quorum keyspace, which only QuorumService creates. */
+  quorum?: QuorumSettings | undefined;
+}
+
+/** The settings of a quorum keyspace. N is the cluster's replication factor. */
+export interface QuorumSettings {
+  /** Replicas that must answer a read, at most N. 0: a majority. */
+  r: number;
+  /** Replicas that must make a write durable, at most N. 0: a majority. */
+  w: number;
+  /** Other nodes store hints for unreachable replicas, and count towards W. */
+  sloppy: boolean;
+  /** A node that is cut off authorizes calls by the access rules that it saved last. */
+  savedRules: boolean;
 }
 
 /** Asks for the keyspaces. */

@@ -1151,11 +1151,168 @@ export const WriteId = /* @__PURE__ */ messageType<kv.WriteId, kv.DeepPartial<kv
   readWriteId,
 );
 
+function writeQuorumOptions($w: WireWriter, $m: kv.DeepPartial<kv.QuorumOptions>): void {
+  if ($m.level != null && !($m.level === 0)) $w.int32(8, $m.level);
+  if ($m.r != null && !($m.r === 0)) $w.uint32(16, $m.r);
+  if ($m.w != null && !($m.w === 0)) $w.uint32(24, $m.w);
+  if ($m.context != null) { $w.bytes(34, $m.context); }
+  if ($m.requestId != null && !($m.requestId.length === 0)) $w.bytes(42, $m.requestId);
+  if ($m.siblings != null && !($m.siblings === false)) $w.bool(48, $m.siblings);
+}
+
+function readQuorumOptions($r: WireReader, $end: number): kv.QuorumOptions {
+  let level: kv.QuorumOptions["level"] = 0;
+  let r: kv.QuorumOptions["r"] = 0;
+  let w: kv.QuorumOptions["w"] = 0;
+  let context: kv.QuorumOptions["context"] = undefined;
+  let requestId: kv.QuorumOptions["requestId"] = EMPTY_BYTES;
+  let siblings: kv.QuorumOptions["siblings"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        level = $r.int32() as never;
+        break;
+      case 16:
+        r = $r.uint32();
+        break;
+      case 24:
+        w = $r.uint32();
+        break;
+      case 34:
+        context = $r.bytes();
+        break;
+      case 42:
+        requestId = $r.bytes();
+        break;
+      case 48:
+        siblings = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { level, r, w, context, requestId, siblings };
+}
+
+function completeQuorumOptions($m: kv.DeepPartial<kv.QuorumOptions>): kv.QuorumOptions {
+  return {
+    level: $m.level ?? 0,
+    r: $m.r ?? 0,
+    w: $m.w ?? 0,
+    context: $m.context ?? undefined,
+    requestId: $m.requestId ?? EMPTY_BYTES,
+    siblings: $m.siblings ?? false,
+  };
+}
+
+export type QuorumOptions = kv.QuorumOptions;
+export const QuorumOptions = /* @__PURE__ */ messageType<kv.QuorumOptions, kv.DeepPartial<kv.QuorumOptions>>(
+  completeQuorumOptions,
+  writeQuorumOptions,
+  readQuorumOptions,
+);
+
+function writeSibling($w: WireWriter, $m: kv.DeepPartial<kv.Sibling>): void {
+  if ($m.value != null && !($m.value.length === 0)) $w.bytes(10, $m.value);
+  if ($m.ttlMs != null) { $w.uint64(16, $m.ttlMs); }
+  if ($m.writtenAtMs != null && !($m.writtenAtMs === 0)) $w.uint64(24, $m.writtenAtMs);
+}
+
+function readSibling($r: WireReader, $end: number): kv.Sibling {
+  let value: kv.Sibling["value"] = EMPTY_BYTES;
+  let ttlMs: kv.Sibling["ttlMs"] = undefined;
+  let writtenAtMs: kv.Sibling["writtenAtMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        value = $r.bytes();
+        break;
+      case 16:
+        ttlMs = $r.safeUint64();
+        break;
+      case 24:
+        writtenAtMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { value, ttlMs, writtenAtMs };
+}
+
+function completeSibling($m: kv.DeepPartial<kv.Sibling>): kv.Sibling {
+  return {
+    value: $m.value ?? EMPTY_BYTES,
+    ttlMs: $m.ttlMs ?? undefined,
+    writtenAtMs: $m.writtenAtMs ?? 0,
+  };
+}
+
+export type Sibling = kv.Sibling;
+export const Sibling = /* @__PURE__ */ messageType<kv.Sibling, kv.DeepPartial<kv.Sibling>>(
+  completeSibling,
+  writeSibling,
+  readSibling,
+);
+
+function writeVersions($w: WireWriter, $m: kv.DeepPartial<kv.Versions>): void {
+  if ($m.count != null && !($m.count === 0)) $w.uint32(8, $m.count);
+  if ($m.siblings != null) {
+    checkCount($m.siblings);
+    for (const $element of $m.siblings) { $w.open(18); writeSibling($w, $element); $w.close(); }
+  }
+  if ($m.context != null) { $w.bytes(26, $m.context); }
+}
+
+function readVersions($r: WireReader, $end: number): kv.Versions {
+  let count: kv.Versions["count"] = 0;
+  let siblings: kv.Versions["siblings"] = [];
+  let context: kv.Versions["context"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        count = $r.uint32();
+        break;
+      case 18:
+        append(siblings, readSibling($r, $r.nestedEnd()));
+        break;
+      case 26:
+        context = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { count, siblings, context };
+}
+
+function completeVersions($m: kv.DeepPartial<kv.Versions>): kv.Versions {
+  return {
+    count: $m.count ?? 0,
+    siblings: $m.siblings?.map(completeSibling) ?? [],
+    context: $m.context ?? undefined,
+  };
+}
+
+export type Versions = kv.Versions;
+export const Versions = /* @__PURE__ */ messageType<kv.Versions, kv.DeepPartial<kv.Versions>>(
+  completeVersions,
+  writeVersions,
+  readVersions,
+);
+
 function writeKeyValue($w: WireWriter, $m: kv.DeepPartial<kv.KeyValue>): void {
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.value != null && !($m.value.length === 0)) $w.bytes(18, $m.value);
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(24, $m.revision);
   if ($m.ttlMs != null) { $w.uint64(32, $m.ttlMs); }
+  if ($m.versions != null) { $w.open(42); writeVersions($w, $m.versions); $w.close(); }
 }
 
 function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
@@ -1163,6 +1320,7 @@ function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
   let value: kv.KeyValue["value"] = EMPTY_BYTES;
   let revision: kv.KeyValue["revision"] = 0;
   let ttlMs: kv.KeyValue["ttlMs"] = undefined;
+  let versions: kv.KeyValue["versions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1178,12 +1336,15 @@ function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
       case 32:
         ttlMs = $r.safeUint64();
         break;
+      case 42:
+        versions = readVersions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, value, revision, ttlMs };
+  return { key, value, revision, ttlMs, versions };
 }
 
 function completeKeyValue($m: kv.DeepPartial<kv.KeyValue>): kv.KeyValue {
@@ -1192,6 +1353,7 @@ function completeKeyValue($m: kv.DeepPartial<kv.KeyValue>): kv.KeyValue {
     value: $m.value ?? EMPTY_BYTES,
     revision: $m.revision ?? 0,
     ttlMs: $m.ttlMs ?? undefined,
+    versions: $m.versions == null ? undefined : completeVersions($m.versions),
   };
 }
 
@@ -1253,6 +1415,7 @@ function writePutRequest($w: WireWriter, $m: kv.DeepPartial<kv.PutRequest>): voi
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(32, $m.ttlMs);
   if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
+  if ($m.quorum != null) { $w.open(50); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
@@ -1261,6 +1424,7 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
   let keyspace: kv.PutRequest["keyspace"] = "";
   let ttlMs: kv.PutRequest["ttlMs"] = 0;
   let writeId: kv.PutRequest["writeId"] = undefined;
+  let quorum: kv.PutRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1279,12 +1443,15 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
+      case 50:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, value, keyspace, ttlMs, writeId };
+  return { key, value, keyspace, ttlMs, writeId, quorum };
 }
 
 function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {
@@ -1294,6 +1461,7 @@ function completePutRequest($m: kv.DeepPartial<kv.PutRequest>): kv.PutRequest {
     keyspace: $m.keyspace ?? "",
     ttlMs: $m.ttlMs ?? 0,
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -1307,11 +1475,13 @@ export const PutRequest = /* @__PURE__ */ messageType<kv.PutRequest, kv.DeepPart
 function writePutResponse($w: WireWriter, $m: kv.DeepPartial<kv.PutResponse>): void {
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(8, $m.revision);
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
+  if ($m.versions != null) { $w.open(26); writeVersions($w, $m.versions); $w.close(); }
 }
 
 function readPutResponse($r: WireReader, $end: number): kv.PutResponse {
   let revision: kv.PutResponse["revision"] = 0;
   let shard: kv.PutResponse["shard"] = 0;
+  let versions: kv.PutResponse["versions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1321,18 +1491,22 @@ function readPutResponse($r: WireReader, $end: number): kv.PutResponse {
       case 16:
         shard = $r.uint32();
         break;
+      case 26:
+        versions = readVersions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revision, shard };
+  return { revision, shard, versions };
 }
 
 function completePutResponse($m: kv.DeepPartial<kv.PutResponse>): kv.PutResponse {
   return {
     revision: $m.revision ?? 0,
     shard: $m.shard ?? 0,
+    versions: $m.versions == null ? undefined : completeVersions($m.versions),
   };
 }
 
@@ -1347,12 +1521,14 @@ function writeGetRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetRequest>): voi
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.read != null) { $w.open(26); writeReadOptions($w, $m.read); $w.close(); }
+  if ($m.quorum != null) { $w.open(34); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
   let key: kv.GetRequest["key"] = EMPTY_BYTES;
   let keyspace: kv.GetRequest["keyspace"] = "";
   let read: kv.GetRequest["read"] = undefined;
+  let quorum: kv.GetRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1365,12 +1541,15 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
       case 26:
         read = readReadOptions($r, $r.nestedEnd());
         break;
+      case 34:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, keyspace, read };
+  return { key, keyspace, read, quorum };
 }
 
 function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
@@ -1378,6 +1557,7 @@ function completeGetRequest($m: kv.DeepPartial<kv.GetRequest>): kv.GetRequest {
     key: $m.key ?? EMPTY_BYTES,
     keyspace: $m.keyspace ?? "",
     read: $m.read == null ? undefined : completeReadOptions($m.read),
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -1395,6 +1575,7 @@ function writeGetResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetResponse>): v
   if ($m.ttlMs != null) { $w.uint64(32, $m.ttlMs); }
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(40, $m.shard);
   if ($m.shardRevision != null && !($m.shardRevision === 0)) $w.uint64(48, $m.shardRevision);
+  if ($m.versions != null) { $w.open(58); writeVersions($w, $m.versions); $w.close(); }
 }
 
 function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
@@ -1404,6 +1585,7 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
   let ttlMs: kv.GetResponse["ttlMs"] = undefined;
   let shard: kv.GetResponse["shard"] = 0;
   let shardRevision: kv.GetResponse["shardRevision"] = 0;
+  let versions: kv.GetResponse["versions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1425,12 +1607,15 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
       case 48:
         shardRevision = $r.safeUint64();
         break;
+      case 58:
+        versions = readVersions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { found, value, revision, ttlMs, shard, shardRevision };
+  return { found, value, revision, ttlMs, shard, shardRevision, versions };
 }
 
 function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse {
@@ -1441,6 +1626,7 @@ function completeGetResponse($m: kv.DeepPartial<kv.GetResponse>): kv.GetResponse
     ttlMs: $m.ttlMs ?? undefined,
     shard: $m.shard ?? 0,
     shardRevision: $m.shardRevision ?? 0,
+    versions: $m.versions == null ? undefined : completeVersions($m.versions),
   };
 }
 
@@ -1455,12 +1641,14 @@ function writeDeleteRequest($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRequest>
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.writeId != null) { $w.open(26); writeWriteId($w, $m.writeId); $w.close(); }
+  if ($m.quorum != null) { $w.open(34); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readDeleteRequest($r: WireReader, $end: number): kv.DeleteRequest {
   let key: kv.DeleteRequest["key"] = EMPTY_BYTES;
   let keyspace: kv.DeleteRequest["keyspace"] = "";
   let writeId: kv.DeleteRequest["writeId"] = undefined;
+  let quorum: kv.DeleteRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1473,12 +1661,15 @@ function readDeleteRequest($r: WireReader, $end: number): kv.DeleteRequest {
       case 26:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
+      case 34:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, keyspace, writeId };
+  return { key, keyspace, writeId, quorum };
 }
 
 function completeDeleteRequest($m: kv.DeepPartial<kv.DeleteRequest>): kv.DeleteRequest {
@@ -1486,6 +1677,7 @@ function completeDeleteRequest($m: kv.DeepPartial<kv.DeleteRequest>): kv.DeleteR
     key: $m.key ?? EMPTY_BYTES,
     keyspace: $m.keyspace ?? "",
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -1500,12 +1692,14 @@ function writeDeleteResponse($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRespons
   if ($m.existed != null && !($m.existed === false)) $w.bool(8, $m.existed);
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(16, $m.revision);
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(24, $m.shard);
+  if ($m.versions != null) { $w.open(34); writeVersions($w, $m.versions); $w.close(); }
 }
 
 function readDeleteResponse($r: WireReader, $end: number): kv.DeleteResponse {
   let existed: kv.DeleteResponse["existed"] = false;
   let revision: kv.DeleteResponse["revision"] = 0;
   let shard: kv.DeleteResponse["shard"] = 0;
+  let versions: kv.DeleteResponse["versions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1518,12 +1712,15 @@ function readDeleteResponse($r: WireReader, $end: number): kv.DeleteResponse {
       case 24:
         shard = $r.uint32();
         break;
+      case 34:
+        versions = readVersions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { existed, revision, shard };
+  return { existed, revision, shard, versions };
 }
 
 function completeDeleteResponse($m: kv.DeepPartial<kv.DeleteResponse>): kv.DeleteResponse {
@@ -1531,6 +1728,7 @@ function completeDeleteResponse($m: kv.DeepPartial<kv.DeleteResponse>): kv.Delet
     existed: $m.existed ?? false,
     revision: $m.revision ?? 0,
     shard: $m.shard ?? 0,
+    versions: $m.versions == null ? undefined : completeVersions($m.versions),
   };
 }
 
@@ -1712,6 +1910,7 @@ function writeBatchRequest($w: WireWriter, $m: kv.DeepPartial<kv.BatchRequest>):
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.writeId != null) { $w.open(26); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.allowNonAtomic != null && !($m.allowNonAtomic === false)) $w.bool(32, $m.allowNonAtomic);
+  if ($m.quorum != null) { $w.open(42); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
@@ -1719,6 +1918,7 @@ function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
   let keyspace: kv.BatchRequest["keyspace"] = "";
   let writeId: kv.BatchRequest["writeId"] = undefined;
   let allowNonAtomic: kv.BatchRequest["allowNonAtomic"] = false;
+  let quorum: kv.BatchRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1734,12 +1934,15 @@ function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
       case 32:
         allowNonAtomic = $r.bool();
         break;
+      case 42:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { operations, keyspace, writeId, allowNonAtomic };
+  return { operations, keyspace, writeId, allowNonAtomic, quorum };
 }
 
 function completeBatchRequest($m: kv.DeepPartial<kv.BatchRequest>): kv.BatchRequest {
@@ -1748,6 +1951,7 @@ function completeBatchRequest($m: kv.DeepPartial<kv.BatchRequest>): kv.BatchRequ
     keyspace: $m.keyspace ?? "",
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
     allowNonAtomic: $m.allowNonAtomic ?? false,
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -2395,6 +2599,7 @@ function writeScanRequest($w: WireWriter, $m: kv.DeepPartial<kv.ScanRequest>): v
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(50, $m.cursor);
   if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(56, $m.pageSize);
   if ($m.read != null) { $w.open(66); writeReadOptions($w, $m.read); $w.close(); }
+  if ($m.quorum != null) { $w.open(74); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
@@ -2406,6 +2611,7 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
   let cursor: kv.ScanRequest["cursor"] = EMPTY_BYTES;
   let pageSize: kv.ScanRequest["pageSize"] = 0;
   let read: kv.ScanRequest["read"] = undefined;
+  let quorum: kv.ScanRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2433,12 +2639,15 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
       case 66:
         read = readReadOptions($r, $r.nestedEnd());
         break;
+      case 74:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, keyspace, reverse, limit, keysOnly, cursor, pageSize, read };
+  return { range, keyspace, reverse, limit, keysOnly, cursor, pageSize, read, quorum };
 }
 
 function completeScanRequest($m: kv.DeepPartial<kv.ScanRequest>): kv.ScanRequest {
@@ -2451,6 +2660,7 @@ function completeScanRequest($m: kv.DeepPartial<kv.ScanRequest>): kv.ScanRequest
     cursor: $m.cursor ?? EMPTY_BYTES,
     pageSize: $m.pageSize ?? 0,
     read: $m.read == null ? undefined : completeReadOptions($m.read),
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -3044,12 +3254,14 @@ function writeDeleteRangeRequest($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRan
   if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(26, $m.cursor);
+  if ($m.quorum != null) { $w.open(34); writeQuorumOptions($w, $m.quorum); $w.close(); }
 }
 
 function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeRequest {
   let range: kv.DeleteRangeRequest["range"] = undefined;
   let keyspace: kv.DeleteRangeRequest["keyspace"] = "";
   let cursor: kv.DeleteRangeRequest["cursor"] = EMPTY_BYTES;
+  let quorum: kv.DeleteRangeRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3062,12 +3274,15 @@ function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeReq
       case 26:
         cursor = $r.bytes();
         break;
+      case 34:
+        quorum = readQuorumOptions($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, keyspace, cursor };
+  return { range, keyspace, cursor, quorum };
 }
 
 function completeDeleteRangeRequest($m: kv.DeepPartial<kv.DeleteRangeRequest>): kv.DeleteRangeRequest {
@@ -3075,6 +3290,7 @@ function completeDeleteRangeRequest($m: kv.DeepPartial<kv.DeleteRangeRequest>): 
     range: $m.range == null ? undefined : completeKeyRange($m.range),
     keyspace: $m.keyspace ?? "",
     cursor: $m.cursor ?? EMPTY_BYTES,
+    quorum: $m.quorum == null ? undefined : completeQuorumOptions($m.quorum),
   };
 }
 
@@ -4930,11 +5146,13 @@ export const JoinResponse = /* @__PURE__ */ messageType<cluster.JoinResponse, cl
 function writeKeyspace($w: WireWriter, $m: cluster.DeepPartial<cluster.Keyspace>): void {
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(16, $m.defaultTtlMs);
+  if ($m.quorum != null) { $w.open(26); writeQuorumSettings($w, $m.quorum); $w.close(); }
 }
 
 function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
   let name: cluster.Keyspace["name"] = "";
   let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
+  let quorum: cluster.Keyspace["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4944,18 +5162,22 @@ function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
       case 16:
         defaultTtlMs = $r.safeUint64();
         break;
+      case 26:
+        quorum = readQuorumSettings($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { name, defaultTtlMs };
+  return { name, defaultTtlMs, quorum };
 }
 
 function completeKeyspace($m: cluster.DeepPartial<cluster.Keyspace>): cluster.Keyspace {
   return {
     name: $m.name ?? "",
     defaultTtlMs: $m.defaultTtlMs ?? 0,
+    quorum: $m.quorum == null ? undefined : completeQuorumSettings($m.quorum),
   };
 }
 
@@ -4964,6 +5186,57 @@ export const Keyspace = /* @__PURE__ */ messageType<cluster.Keyspace, cluster.De
   completeKeyspace,
   writeKeyspace,
   readKeyspace,
+);
+
+function writeQuorumSettings($w: WireWriter, $m: cluster.DeepPartial<cluster.QuorumSettings>): void {
+  if ($m.r != null && !($m.r === 0)) $w.uint32(8, $m.r);
+  if ($m.w != null && !($m.w === 0)) $w.uint32(16, $m.w);
+  if ($m.sloppy != null && !($m.sloppy === false)) $w.bool(24, $m.sloppy);
+  if ($m.savedRules != null && !($m.savedRules === false)) $w.bool(32, $m.savedRules);
+}
+
+function readQuorumSettings($r: WireReader, $end: number): cluster.QuorumSettings {
+  let r: cluster.QuorumSettings["r"] = 0;
+  let w: cluster.QuorumSettings["w"] = 0;
+  let sloppy: cluster.QuorumSettings["sloppy"] = false;
+  let savedRules: cluster.QuorumSettings["savedRules"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        r = $r.uint32();
+        break;
+      case 16:
+        w = $r.uint32();
+        break;
+      case 24:
+        sloppy = $r.bool();
+        break;
+      case 32:
+        savedRules = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { r, w, sloppy, savedRules };
+}
+
+function completeQuorumSettings($m: cluster.DeepPartial<cluster.QuorumSettings>): cluster.QuorumSettings {
+  return {
+    r: $m.r ?? 0,
+    w: $m.w ?? 0,
+    sloppy: $m.sloppy ?? false,
+    savedRules: $m.savedRules ?? false,
+  };
+}
+
+export type QuorumSettings = cluster.QuorumSettings;
+export const QuorumSettings = /* @__PURE__ */ messageType<cluster.QuorumSettings, cluster.DeepPartial<cluster.QuorumSettings>>(
+  completeQuorumSettings,
+  writeQuorumSettings,
+  readQuorumSettings,
 );
 
 function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): void {

@@ -158,3 +158,33 @@ export namespace PolicyReason {
   export type QUOTA_EXCEEDED = typeof PolicyReason.QUOTA_EXCEEDED;
   export type RATE_LIMITED = typeof PolicyReason.RATE_LIMITED;
 }
+
+/**
+ * Failures that concern quorum keyspaces. These names travel as those of ErrorReason do, without their
+ * QUORUM_REASON_ prefix.
+ */
+export const QuorumReason = {
+  /** UNSPECIFIED - Never sent. */
+  UNSPECIFIED: 0,
+  /** NEEDS_CONSENSUS - FAILED_PRECONDITION. The call needs a Raft keyspace. */
+  NEEDS_CONSENSUS: 1,
+  /** NOT_QUORUM_KEYSPACE - FAILED_PRECONDITION. The call has quorum options, but its keyspace is a Raft keyspace. */
+  NOT_QUORUM_KEYSPACE: 2,
+  /** QUORUM_UNAVAILABLE - UNAVAILABLE, with RetryInfo. Fewer than R or W replicas answered. */
+  QUORUM_UNAVAILABLE: 3,
+  /** CONTEXT_INVALID - INVALID_ARGUMENT. The context is damaged, or belongs to another key, keyspace or cluster. */
+  CONTEXT_INVALID: 4,
+  /** TOO_MANY_SIBLINGS - FAILED_PRECONDITION. The write would add a sibling beyond the limit: read the key and write with its context. */
+  TOO_MANY_SIBLINGS: 5,
+} as const;
+
+export type QuorumReason = typeof QuorumReason[keyof typeof QuorumReason];
+
+export namespace QuorumReason {
+  export type UNSPECIFIED = typeof QuorumReason.UNSPECIFIED;
+  export type NEEDS_CONSENSUS = typeof QuorumReason.NEEDS_CONSENSUS;
+  export type NOT_QUORUM_KEYSPACE = typeof QuorumReason.NOT_QUORUM_KEYSPACE;
+  export type QUORUM_UNAVAILABLE = typeof QuorumReason.QUORUM_UNAVAILABLE;
+  export type CONTEXT_INVALID = typeof QuorumReason.CONTEXT_INVALID;
+  export type TOO_MANY_SIBLINGS = typeof QuorumReason.TOO_MANY_SIBLINGS;
+}

@@ -4,6 +4,7 @@ export * from "./codec.js";
 export { CALLS, METHODS, type Methods, SERVICES } from "./calls.js";
 export type { DeepPartial } from "./kv.js";
 export { Consistency } from "./kv.js";
+export { QuorumLevel } from "./kv.js";
 export { CompareOperator } from "./kv.js";
 export { ChangeKind } from "./kv.js";
 export { NodeState } from "./cluster.js";

@@ -39,6 +39,27 @@ export namespace Consistency {
   export type STALE = typeof Consistency.STALE;
 }
 
+/** How many of a key's N replicas must answer, in a quorum keyspace. */
+export const QuorumLevel = {
+  /** UNSPECIFIED - The keyspace's R and W. */
+  UNSPECIFIED: 0,
+  /** ONE - One replica. */
+  ONE: 1,
+  /** QUORUM - A majority. */
+  QUORUM: 2,
+  /** ALL - All N. */
+  ALL: 3,
+} as const;
+
+export type QuorumLevel = typeof QuorumLevel[keyof typeof QuorumLevel];
+
+export namespace QuorumLevel {
+  export type UNSPECIFIED = typeof QuorumLevel.UNSPECIFIED;
+  export type ONE = typeof QuorumLevel.ONE;
+  export type QUORUM = typeof QuorumLevel.QUORUM;
+  export type ALL = typeof QuorumLevel.ALL;
+}
+
 /** How a Compare relates what is stored to what it names. */
 export const CompareOperator = {
   /** UNSPECIFIED - Same as equal. */
@@ -112,6 +133,55 @@ export interface WriteId {
   acknowledgedBelow: number;
 }
 
+/**
+ * Options of a call on a quorum keyspace (quorum.proto). A Raft keyspace refuses them with
+ * QUORUM_REASON_NOT_QUORUM_KEYSPACE.
+ */
+export interface QuorumOptions {
+  /** Sets both R and W. */
+  level: QuorumLevel;
+  /** Replicas that must answer a read, including the read before a write without a context. 0: by `level`. */
+  r: number;
+  /** Replicas that must make a write durable. 0: by `level`. */
+  w: number;
+  /**
+   * Put and Delete: replace exactly the siblings that came with this context. Empty: replace none.
+   * Absent: replace those that R replicas hold now.
+   */
+  context?:
+    | Uint8Array
+    | undefined;
+  /** Put: 16 random bytes that a retry repeats, so that reads show its copies as one sibling. May be empty. */
+  requestId: Uint8Array;
+  /** Get and Scan: return all siblings and a context, instead of `value`. Put and Delete: return a context. */
+  siblings: boolean;
+}
+
+/** One of the concurrently written values of a key. */
+export interface Sibling {
+  /** The value. */
+  value: Uint8Array;
+  /** Time left to live; absent when the value does not expire. */
+  ttlMs?:
+    | number
+    | undefined;
+  /** When it was written, in milliseconds since the Unix epoch, by the clock of the node that took the write. */
+  writtenAtMs: number;
+}
+
+/** The causal state of a key in a quorum keyspace. */
+export interface Versions {
+  /** The number of siblings. After a write, as the replica that took it sees them. */
+  count: number;
+  /** The siblings, newest first, if a read asked for them. */
+  siblings: Sibling[];
+  /**
+   * Opaque, and valid only for this key. Set if it was asked for, except after a write that left siblings
+   * of other writes: read those first.
+   */
+  context?: Uint8Array | undefined;
+}
+
 /** A key with what is stored under it. */
 export interface KeyValue {
   /** The key. */
@@ -121,7 +191,11 @@ export interface KeyValue {
   /** Revision of the last change of this key. */
   revision: number;
   /** Time left to live when the answer was made; absent when the key does not expire. */
-  ttlMs?: number | undefined;
+  ttlMs?:
+    | number
+    | undefined;
+  /** Set in quorum keyspaces, where revisions are 0. */
+  versions?: Versions | undefined;
 }
 
 /** Keys between two bounds in byte order, or with a common prefix. No field set: every key. */
@@ -145,7 +219,11 @@ export interface PutRequest {
   /** Time to live from the moment the write is applied. 0: the keyspace's default, if any. */
   ttlMs: number;
   /** Makes a retry safe. Absent: a retry may apply twice. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** Response to a PutRequest. */
@@ -154,6 +232,8 @@ export interface PutResponse {
   revision: number;
   /** Shard that holds the key. */
   shard: number;
+  /** Set in quorum keyspaces, where revisions are 0. */
+  versions?: Versions | undefined;
 }
 
 /** Reads one value. */
@@ -163,7 +243,11 @@ export interface GetRequest {
   /** Keyspace; empty means "default". */
   keyspace: string;
   /** How fresh the answer must be. Absent: linearizable. */
-  read: ReadOptions | undefined;
+  read:
+    | ReadOptions
+    | undefined;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** Response to a GetRequest. */
@@ -182,6 +266,8 @@ export interface GetResponse {
   shard: number;
   /** Revision of the shard up to which the answer is current. */
   shardRevision: number;
+  /** Set in quorum keyspaces, where revisions are 0. */
+  versions?: Versions | undefined;
 }
 
 /** Removes one key. */
@@ -191,7 +277,11 @@ export interface DeleteRequest {
   /** Keyspace; empty means "default". */
   keyspace: string;
   /** Makes a retry safe. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** Response to a DeleteRequest. */
@@ -202,6 +292,8 @@ export interface DeleteResponse {
   revision: number;
   /** Shard that holds the key. */
   shard: number;
+  /** Set in quorum keyspaces, where revisions are 0. */
+  versions?: Versions | undefined;
 }
 
 /** A put inside a batch or transaction. */
@@ -254,6 +346,8 @@ export interface BatchRequest {
    * a batch is refused with ERROR_REASON_CROSS_SHARD.
    */
   allowNonAtomic: boolean;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** Response to a BatchRequest. */
@@ -450,7 +544,11 @@ export interface ScanRequest {
   /** Keys per page at most. 0: the server's choice. Pages are also bounded in bytes. */
   pageSize: number;
   /** How fresh the answer must be. Absent: linearizable. Each page of each shard is consistent in itself. */
-  read: ReadOptions | undefined;
+  read:
+    | ReadOptions
+    | undefined;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** One page of a scan. */
@@ -604,6 +702,8 @@ export interface DeleteRangeRequest {
   keyspace: string;
   /** The cursor of the previous response; empty in the first step. */
   cursor: Uint8Array;
+  /** Only for quorum keyspaces. */
+  quorum?: QuorumOptions | undefined;
 }
 
 /** Response to a DeleteRangeRequest. */
@@ -615,7 +715,7 @@ export interface DeleteRangeResponse {
 }
 
 export interface KvServiceImplementation<CallContextExt = {}> {
-  /** Stores one value. Durable and linearizable once answered. */
+  /** Stores one value. Durable once answered, and linearizable except in a quorum keyspace. */
   put(request: PutRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PutResponse>>;
   /** Reads one value. A missing key is an answer, not an error. */
   get(request: GetRequest, context: CallContext & CallContextExt): Promise<DeepPartial<GetResponse>>;
@@ -655,7 +755,7 @@ export interface KvServiceImplementation<CallContextExt = {}> {
 }
 
 export interface KvServiceClient<CallOptionsExt = {}> {
-  /** Stores one value. Durable and linearizable once answered. */
+  /** Stores one value. Durable once answered, and linearizable except in a quorum keyspace. */
   put(request: DeepPartial<PutRequest>, options?: CallOptions & CallOptionsExt): Promise<PutResponse>;
   /** Reads one value. A missing key is an answer, not an error. */
   get(request: DeepPartial<GetRequest>, options?: CallOptions & CallOptionsExt): Promise<GetResponse>;
