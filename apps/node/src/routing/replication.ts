@@ -2,7 +2,7 @@
 
 import type { KeyBounds } from "@titan/platform";
 import type { Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
-import type { MapKeyspace } from "../model/map/cluster-map.js";
+import type { MapKeyspace, QuorumLevel } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { AnswerTo } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
@@ -17,6 +17,8 @@ export interface ReadLevel {
   readonly maxStalenessMs: number;
   /** Revisions that the answer has to include, by shard. */
   readonly atLeast: ReadonlyMap<number, number>;
+  /** Overrides the read quorum of a quorum keyspace. */
+  readonly r?: QuorumLevel | undefined;
 }
 
 export const LINEARIZABLE: ReadLevel = {
@@ -25,7 +27,13 @@ export const LINEARIZABLE: ReadLevel = {
   atLeast: new Map(),
 };
 
-export interface WriteCall {
+/** Overrides the settings of a quorum keyspace for one call. */
+export interface QuorumLevels {
+  readonly r?: QuorumLevel | undefined;
+  readonly w?: QuorumLevel | undefined;
+}
+
+export interface WriteCall extends QuorumLevels {
   readonly keyspace: MapKeyspace;
   readonly writeId: WriteId | undefined;
   readonly limits: RequestScope;

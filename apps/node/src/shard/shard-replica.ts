@@ -121,6 +121,8 @@ export interface ShardReplica {
 /** A key with what it holds, as seen in one shard at `nowMs` of the shard's clock. */
 export interface ReadEntry {
   readonly entry: Entry | undefined;
+  /** In a quorum keyspace, the number of concurrent values. `entry` is the newest. */
+  readonly siblings?: number;
   readonly nowMs: number;
   /** The shard's revision up to which the answer is current. */
   readonly shardRevision: Revision;

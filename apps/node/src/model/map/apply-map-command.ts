@@ -82,6 +82,10 @@ function change(
       return setNodeState(map, command);
     case "create-keyspace":
       return createKeyspace(map, command);
+    case "create-quorum-keyspace":
+      return createQuorumKeyspace(map, command);
+    case "fence-quorum":
+      return fenced(changed(map, {}));
     case "set-quota":
       return setQuota(map, command);
     case "drop-keyspace":
@@ -222,6 +226,21 @@ function createKeyspace(
   return changed(map, { keyspaces, nextKeyspaceNumber: number + 1 }, number);
 }
 
+function createQuorumKeyspace(
+  before: ClusterMap,
+  { quorum, secret, ...command }: PartOf<MapCommand, "create-quorum-keyspace">,
+): MapChange {
+  const { map, number } = createKeyspace(before, command);
+  const keyspaces = map.keyspaces.map((one) => (one.number === number ? { ...one, quorum } : one));
+  const quorumSecret = map.quorumSecret ?? secret;
+  return { map: { ...map, keyspaces, quorumSecret, quorumFence: map.epoch }, number };
+}
+
+/** Makes nodes refuse the quorum operations that began before this change. */
+function fenced({ map, number }: MapChange): MapChange {
+  return { map: map.quorumFence === undefined ? map : { ...map, quorumFence: map.epoch }, number };
+}
+
 function dropKeyspace(map: ClusterMap, name: string): MapChange {
   if (name === DEFAULT_KEYSPACE) {
     const message = `name: the keyspace ${DEFAULT_KEYSPACE} cannot be dropped`;
@@ -266,7 +285,7 @@ function beginMove(map: ClusterMap, number: number, move: ShardMove): MapChange 
   if (add === undefined && shard.replicas.length === 1) {
     throw refuse("CLUSTER_STATE", `shard ${number} has one replica only`);
   }
-  return withShard(map, { ...shard, move: { add, remove } });
+  return fenced(withShard(map, { ...shard, move: { add, remove } }));
 }
 
 function finishMove(
@@ -286,7 +305,7 @@ function finishMove(
       `nodes ${replicas.join(", ")} cannot be what keeps shard ${number}`,
     );
   }
-  return withShard(map, { ...shard, replicas, move: undefined });
+  return fenced(withShard(map, { ...shard, replicas, move: undefined }));
 }
 
 function setReplicaOrder(map: ClusterMap, number: number, replicas: readonly number[]): MapChange {

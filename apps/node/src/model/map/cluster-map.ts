@@ -49,6 +49,20 @@ export interface MapKeyspace {
   readonly number: number;
   readonly defaultTtlMs: number;
   readonly quota?: Quota | undefined;
+  /** Absent for a keyspace that is replicated by Raft. */
+  readonly quorum?: QuorumSettings | undefined;
+}
+
+/** How many of a key's replicas must respond: a count, a majority, or all. */
+export type QuorumLevel = number | "quorum" | "all";
+
+export interface QuorumSettings {
+  readonly r: QuorumLevel;
+  readonly w: QuorumLevel;
+  /** Whether other nodes count toward a quorum in place of unreachable replicas. */
+  readonly sloppy: boolean;
+  /** Whether a node that cannot confirm its access rules may use the saved ones. */
+  readonly savedRules?: boolean | undefined;
 }
 
 /** Limits of a keyspace; 0 means none. */
@@ -80,6 +94,10 @@ export interface ClusterMap {
   readonly isBalancerPaused: boolean;
   /** The level that every node knows; see `feature-level.ts`. Absent means 0. */
   readonly featureLevel?: number | undefined;
+  /** Quorum operations of earlier epochs are refused. Absent until the first quorum keyspace. */
+  readonly quorumFence?: number | undefined;
+  /** Authenticates the contexts that clients receive. */
+  readonly quorumSecret?: string | undefined;
 }
 
 export const META_GROUP = 1;

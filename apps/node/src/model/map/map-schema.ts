@@ -44,11 +44,20 @@ const shardSchema = z
 const limit = z.int().min(0);
 const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
 
+const quorumLevel = z.union([count, z.enum(["quorum", "all"])]);
+const quorumSchema = z.looseObject({
+  r: quorumLevel,
+  w: quorumLevel,
+  sloppy: z.boolean(),
+  savedRules: z.boolean().optional(),
+});
+
 const keyspaceSchema = z.looseObject({
   name: text,
   number: count,
   defaultTtlMs: z.int().min(0),
   quota: quotaSchema.loose().optional(),
+  quorum: quorumSchema.optional(),
 });
 
 const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
@@ -65,6 +74,8 @@ const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
   access: accessSchema.optional(),
   isBalancerPaused: z.boolean(),
   featureLevel: count.optional(),
+  quorumFence: count.optional(),
+  quorumSecret: text.optional(),
 });
 
 /** Unknown fields pass at run time but not in the type, so that misspelt ones do not compile. */
@@ -96,6 +107,14 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("update-node", { node: count, ...nodeFacts }),
   command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
   command("create-keyspace", { name: text, defaultTtlMs: z.int().min(0) }),
+  // `secret` is used only if the map has none yet.
+  command("create-quorum-keyspace", {
+    name: text,
+    defaultTtlMs: z.int().min(0),
+    quorum: quorumSchema,
+    secret: text,
+  }),
+  command("fence-quorum", { ifEpoch: count.optional() }),
   setQuotaSchema,
   command("drop-keyspace", { name: text }),
   // All shards have removed the keyspace's keys.

@@ -25,6 +25,12 @@ export const PEER_METHODS = {
   pinShard: 40,
   renewPins: 41,
   readPin: 42,
+  quorumMap: 60,
+  quorumRead: 61,
+  quorumStore: 62,
+  quorumWrite: 63,
+  quorumList: 64,
+  quorumRepair: 69,
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

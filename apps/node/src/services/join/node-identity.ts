@@ -70,6 +70,10 @@ export class NodeDirectory {
     return this.#fileSystem.join(this.path, ...SNAPSHOT_DIRECTORIES);
   }
 
+  get quorumPath(): string {
+    return this.#fileSystem.join(this.path, "quorum");
+  }
+
   get shardsPath(): string {
     return this.#fileSystem.join(this.path, "shards");
   }
