@@ -286,6 +286,9 @@ importers:
       '@titan/ring':
         specifier: workspace:^
         version: link:../../packages/ring
+      '@titan/versions':
+        specifier: workspace:^
+        version: link:../../packages/versions
       jsonc-parser:
         specifier: 'catalog:'
         version: 3.3.1
@@ -461,6 +464,9 @@ importers:
       '@titan/ring':
         specifier: workspace:^
         version: link:../ring
+      '@titan/versions':
+        specifier: workspace:^
+        version: link:../versions
       nice-grpc:
         specifier: 'catalog:'
         version: 2.1.18
@@ -624,6 +630,24 @@ importers:
       '@titan/platform':
         specifier: workspace:^
         version: link:../platform
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
+      tsup:
+        specifier: 'catalog:'
+        version: 8.5.1(jiti@2.7.0)(postcss@8.5.33)(typescript@5.9.3)(yaml@2.9.1)
+      typescript:
+        specifier: 'catalog:'
+        version: 5.9.3
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+
+  packages/versions:
+    devDependencies:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

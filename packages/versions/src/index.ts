@@ -1,0 +1,28 @@
+export { VersionFormatError } from "./byte-reader.js";
+export { decodeContext, decodeVersioned, encodeContext, encodeVersioned } from "./encoding.js";
+export { LWW } from "./merges/lww.js";
+export { ORMap } from "./merges/or-map.js";
+export { ORSet } from "./merges/or-set.js";
+export type { ChangeOptions, Merge } from "./merges/tag.js";
+export {
+  type Actor,
+  compareContexts,
+  compareDots,
+  covers,
+  type Dot,
+  EMPTY_CONTEXT,
+  mergeContexts,
+  nextDot,
+  type Order,
+  type VersionVector,
+} from "./version-vector.js";
+export {
+  compare,
+  discard,
+  EMPTY,
+  merge,
+  remove,
+  type Sibling,
+  type Versioned,
+  write,
+} from "./versioned.js";

@@ -1,0 +1,23 @@
+import { type ChangeOptions, createTag } from "./tag.js";
+
+/** A last-writer-wins register. Of two concurrent values, the one with the earlier time is lost. */
+export interface LWW<V> {
+  readonly value: V;
+  readonly tag: string;
+}
+
+function tagOf(register: LWW<unknown>): string {
+  if (typeof register?.tag === "string") return register.tag;
+  throw new TypeError("the value was not created by LWW.set()");
+}
+
+/** Functions on registers. They never modify their arguments. */
+export const LWW = {
+  /** Returns a register that wins over `previous`, even if this clock is behind its writer's. */
+  set: <V>(previous: LWW<V> | undefined, value: V, options?: ChangeOptions): LWW<V> => ({
+    value,
+    tag: createTag(previous === undefined ? undefined : tagOf(previous), options),
+  }),
+
+  merge: <V>(a: LWW<V>, b: LWW<V>): LWW<V> => (tagOf(a) >= tagOf(b) ? a : b),
+} as const;

@@ -1,0 +1,67 @@
+import {
+  mergeObserved,
+  type Observed,
+  pruneObserved,
+  removeItems,
+  replaceItems,
+  stateOf,
+} from "./observed.js";
+import type { ChangeOptions, Merge } from "./tag.js";
+
+/**
+ * An observed-remove map with string keys. An assignment wins over a concurrent removal. Concurrent
+ * assignments to one key are all kept until the next one, and are resolved when read.
+ */
+export type ORMap<V> = Observed<readonly [key: string, value: V]>;
+
+function hasKey(key: string): (entry: readonly [string, unknown]) => boolean {
+  if (typeof key !== "string") throw new TypeError(`a key must be a string, not ${typeof key}`);
+  return ([other]) => other === key;
+}
+
+function valuesOf<V>(map: ORMap<V> | undefined, key: string): V[] {
+  const matches = hasKey(key);
+  return stateOf(map).items.flatMap(([, entry]) => (matches(entry) ? [entry[1]] : []));
+}
+
+function latest<V>(_earlier: V, later: V): V {
+  return later;
+}
+
+/** Functions on maps. They never modify their arguments, and treat `undefined` as empty. */
+export const ORMap = {
+  empty: <V>(): ORMap<V> => stateOf<readonly [string, V]>(undefined),
+
+  set: <V>(map: ORMap<V> | undefined, key: string, value: V, options?: ChangeOptions): ORMap<V> => {
+    if (value === undefined) throw new TypeError("a value cannot be undefined; use ORMap.remove()");
+    return replaceItems(map, hasKey(key), [key, value], options);
+  },
+
+  /** Cancels the assignments to `key` that `map` contains. */
+  remove: <V>(map: ORMap<V> | undefined, key: string, options?: ChangeOptions): ORMap<V> =>
+    removeItems(map, hasKey(key), options),
+
+  has: <V>(map: ORMap<V> | undefined, key: string): boolean => valuesOf(map, key).length > 0,
+
+  /** The value of `key`. `merge` combines concurrent values; by default the latest is returned. */
+  get: <V>(map: ORMap<V> | undefined, key: string, merge: Merge<V> = latest): V | undefined => {
+    const values = valuesOf(map, key);
+    return values.length === 0 ? undefined : values.reduce((a, b) => merge(a, b));
+  },
+
+  /** All keys with the value that `get` returns, sorted by key. */
+  entries: <V>(map: ORMap<V> | undefined, merge: Merge<V> = latest): [string, V][] => {
+    const entries = new Map<string, V>();
+    for (const [, [key, value]] of stateOf(map).items) {
+      const earlier = entries.get(key);
+      entries.set(key, earlier === undefined ? value : merge(earlier, value));
+    }
+    return [...entries].sort(([a], [b]) => (a < b ? -1 : 1));
+  },
+
+  merge: <V>(a: ORMap<V>, b: ORMap<V>): ORMap<V> => mergeObserved(a, b),
+
+  /** Forgets old removals and replacements. A copy that missed one of them restores that value. */
+  prune: <V>(map: ORMap<V> | undefined, removedBeforeMs: number): ORMap<V> =>
+    pruneObserved(map, removedBeforeMs),
+} as const;

@@ -1,0 +1,46 @@
+import { canonicalJson } from "./canonical-json.js";
+import {
+  mergeObserved,
+  type Observed,
+  pruneObserved,
+  removeItems,
+  replaceItems,
+  stateOf,
+} from "./observed.js";
+import type { ChangeOptions } from "./tag.js";
+
+/** An observed-remove set of JSON values. An addition wins over a concurrent removal. */
+export type ORSet<T> = Observed<T>;
+
+function equalTo(element: unknown): (other: unknown) => boolean {
+  const text = canonicalJson(element);
+  return (other) => canonicalJson(other) === text;
+}
+
+/** Functions on sets. They never modify their arguments, and treat `undefined` as empty. */
+export const ORSet = {
+  empty: <T>(): ORSet<T> => stateOf<T>(undefined),
+
+  add: <T>(set: ORSet<T> | undefined, element: T, options?: ChangeOptions): ORSet<T> =>
+    replaceItems(set, equalTo(element), element, options),
+
+  /** Cancels the additions of `element` that `set` contains. */
+  remove: <T>(set: ORSet<T> | undefined, element: T, options?: ChangeOptions): ORSet<T> =>
+    removeItems(set, equalTo(element), options),
+
+  has: <T>(set: ORSet<T> | undefined, element: T): boolean => {
+    const matches = equalTo(element);
+    return stateOf(set).items.some(([, item]) => matches(item));
+  },
+
+  /** The distinct elements, in order of addition. */
+  values: <T>(set: ORSet<T> | undefined): T[] => [
+    ...new Map(stateOf(set).items.map(([, item]) => [canonicalJson(item), item])).values(),
+  ],
+
+  merge: <T>(a: ORSet<T>, b: ORSet<T>): ORSet<T> => mergeObserved(a, b),
+
+  /** Forgets old removals. Merging with a copy that missed one of them restores that element. */
+  prune: <T>(set: ORSet<T> | undefined, removedBeforeMs: number): ORSet<T> =>
+    pruneObserved(set, removedBeforeMs),
+} as const;
