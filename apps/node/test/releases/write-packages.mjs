@@ -11,7 +11,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync } from "node:zlib";
 
-const LIBRARIES = ["bitcask", "client", "proto", "raft", "ring"];
+const LIBRARIES = ["bitcask", "client", "proto", "raft", "ring", "versions"];
 const NEEDED = /^(package\.json|(bin|dist)\/.*\.js)$/;
 
 const [checkout, target] = process.argv.slice(2);
