@@ -80,6 +80,8 @@ function change(
       return updateNode(map, requireNode(map, command.node), command);
     case "set-node-state":
       return setNodeState(map, command);
+    case "force-leave":
+      return forceLeave(map, command.node);
     case "create-keyspace":
       return createKeyspace(map, command);
     case "create-quorum-keyspace":
@@ -200,7 +202,15 @@ function setNodeState(
   if (state === "left" && holdsReplicas(map, number)) {
     throw refuse("CLUSTER_STATE", `node ${node.id} still keeps replicas of shards`);
   }
-  return withNode(map, { ...node, state });
+  const { isForced: _, ...unforced } = node;
+  return withNode(map, { ...unforced, state });
+}
+
+function forceLeave(map: ClusterMap, number: number): MapChange {
+  const { state, isForced } = requireNode(map, number);
+  if (state === "left" || isForced === true) return done(map);
+  const draining = setNodeState(map, { node: number, state: "draining" }).map;
+  return withNode(map, { ...requireNode(draining, number), isForced: true });
 }
 
 function createKeyspace(

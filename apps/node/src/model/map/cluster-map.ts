@@ -20,6 +20,8 @@ export interface MapNode {
   readonly zone: string;
   readonly weight: number;
   readonly state: NodeState;
+  /** An operator has let it leave without handing over its quorum data. */
+  readonly isForced?: boolean | undefined;
   /** Drawn by the node. It tells a repeated join from that of another node with the same id. */
   readonly joinToken: string;
 }

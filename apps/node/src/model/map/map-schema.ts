@@ -27,6 +27,7 @@ const nodeSchema = z.looseObject({
   id: text,
   ...nodeFacts,
   state: nodeState,
+  isForced: z.boolean().optional(),
   joinToken: text,
 });
 
@@ -106,6 +107,8 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   }),
   command("update-node", { node: count, ...nodeFacts }),
   command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
+  // From feature level 5: drains a node and waives the handover of its quorum data.
+  command("force-leave", { node: count }),
   command("create-keyspace", { name: text, defaultTtlMs: z.int().min(0) }),
   // `secret` is used only if the map has none yet.
   command("create-quorum-keyspace", {
