@@ -16,7 +16,12 @@ import type { Self } from "../model/map/genesis.js";
 import { MapSource, type MapView } from "../model/map/map-source.js";
 import { isDiskError } from "../model/node-error.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
-import { askTimeoutOf, linkTimeoutsOf, raftTicksOf } from "../model/settings/timing-settings.js";
+import {
+  askTimeoutOf,
+  linkTimeoutsOf,
+  probeTimingOf,
+  raftTicksOf,
+} from "../model/settings/timing-settings.js";
 import { ClusterClock } from "../model/time/cluster-clock.js";
 import { WallClocks } from "../model/time/wall-clocks.js";
 import { PeerNetwork } from "../routing/peer/peer-network.js";
@@ -26,6 +31,7 @@ import { ClusterPort, describeBalancer } from "../services/balancer/cluster-bala
 import { serveReplicaChanges } from "../services/balancer/replica-change.js";
 import { DroppedKeyspaces } from "../services/cluster/dropped-keyspaces.js";
 import { campaignEarly, leadWhenPreferred } from "../services/cluster/first-leader.js";
+import { FailureDetector } from "../services/cluster/gossip/failure-detector.js";
 import { KeyMemory, usualKeyMemory } from "../services/cluster/key-memory.js";
 import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
 import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
@@ -131,7 +137,9 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const search = { self: setup.self, number: self, seeds };
   const finder = new PeerFinder({ ...search, map, addresses, dialer, clock, logger });
   const wallClocks = new WallClocks(logger);
-  const shared = { self, map, calls, clock, clusterClock, wallClocks };
+  const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
+  const detector = new FailureDetector(probing, probeTimingOf(settings));
+  const shared = { self, map, calls, clock, clusterClock, wallClocks, detector };
   const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...shared,
@@ -285,6 +293,7 @@ async function startWork(
   const deps = { ...parts, meta, logger };
   const members = new MetaReconciler({ ...deps, group, machine });
   replicas.start(presentShards(log, map.current));
+  parts.detector.start();
   reports.start();
   quotas.start();
   const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
@@ -311,7 +320,18 @@ async function startWork(
   repair.start();
   const dropped = new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout });
   dropped.start();
-  const workers = [finder, announcer, reports, members, balancer, auditor, repair, dropped, quotas];
+  const workers = [
+    parts.detector,
+    finder,
+    announcer,
+    reports,
+    members,
+    balancer,
+    auditor,
+    repair,
+    dropped,
+    quotas,
+  ];
   return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
 }
 

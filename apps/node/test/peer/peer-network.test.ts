@@ -97,6 +97,14 @@ test("a trace is sent only once all nodes can read it, and one that does not tra
   expect(text(await first.peers.call(2, "read", body, limits))).toBe("2<1:x");
 });
 
+test("a silent peer counts as unreachable, can still be called, and recovers by responding", async () => {
+  const { first } = await startNodes(2);
+  first.peers.markSilent(2);
+  expect(first.peers.isReachable(2)).toBe(false);
+  await first.peers.call(2, "read", Buffer.from("x"), LIMITS);
+  expect(first.peers.isReachable(2)).toBe(true);
+});
+
 test("a node calls itself without a way", async () => {
   const { first } = await startNodes(2);
   expect(text(await first.peers.call(1, "read", Buffer.from("x"), LIMITS))).toBe("1<1:x");

@@ -22,12 +22,24 @@ export const TIMING_SETTINGS = {
     "TIME",
     "Followers start an election after one to two times this period without contact from the leader. Set it to about ten round trips, and at least five heartbeat intervals. Other timeouts between nodes scale with it.",
   ),
+  probeInterval: setting(
+    duration(100, 60_000).optional(),
+    "TIME",
+    "Interval at which the failure detector probes one other node. Set it to at least five round trips. [default: 1s, or half of --election-timeout if that is longer]",
+  ),
+  suspicionTimeout: setting(
+    duration(100, 3_600_000).optional(),
+    "TIME",
+    "Time for which a node stays suspect before it is reported dead. [default: five probe intervals]",
+  ),
 };
 
 interface Timing {
   readonly heartbeatInterval: number;
   readonly electionTimeout: number;
   readonly requestTimeout: number;
+  readonly probeInterval?: number | undefined;
+  readonly suspicionTimeout?: number | undefined;
 }
 
 export function timingConflict(settings: Timing): string | undefined {
@@ -44,7 +56,19 @@ export function timingConflict(settings: Timing): string | undefined {
       `--election-timeout (${electionTimeout}ms), or requests would time out during an election`
     );
   }
+  const { probeIntervalMs, suspicionTimeoutMs } = probeTimingOf(settings);
+  if (suspicionTimeoutMs < probeIntervalMs) {
+    return (
+      `--suspicion-timeout (${suspicionTimeoutMs}ms) must be at least ` +
+      `--probe-interval (${probeIntervalMs}ms), or a suspect node would have no time to respond`
+    );
+  }
   return undefined;
+}
+
+export function probeTimingOf({ probeInterval, suspicionTimeout, electionTimeout }: Timing) {
+  const probeIntervalMs = probeInterval ?? askTimeoutOf(electionTimeout);
+  return { probeIntervalMs, suspicionTimeoutMs: suspicionTimeout ?? 5 * probeIntervalMs };
 }
 
 /** How long a peer may take to answer a simple question. */

@@ -20,6 +20,7 @@ export const PEER_METHODS = {
   checksum: 10,
   audit: 11,
   logLevels: 12,
+  gossip: 13,
   usage: 30,
   syncMap: 20,
   pinShard: 40,
@@ -58,7 +59,7 @@ export interface PeerCalls {
    *   `OVERLOADED` when too much waits for this peer
    */
   call(to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
-  /** Whether a call could be sent now. */
+  /** Whether the peer is connected and answers probes. `call` needs only the connection. */
   isReachable(to: number): boolean;
 }
 

@@ -17,6 +17,8 @@ export class PeerLink {
   readonly #calls = new ChurnMap<number, OutgoingCall>();
   #sequence = 0;
   #isUp = false;
+  #isSilent = false;
+  #lastHeardMs = -Infinity;
   /** The peer's current stream. A later one replaces it. */
   #incoming: IncomingCalls | undefined;
   /** The peer is stopping and takes no more calls. */
@@ -33,6 +35,18 @@ export class PeerLink {
   }
 
   get isReachable(): boolean {
+    return !this.#isSilent && this.#isConnected;
+  }
+
+  get lastHeardMs(): number {
+    return this.#lastHeardMs;
+  }
+
+  markSilent(): void {
+    this.#isSilent = true;
+  }
+
+  get #isConnected(): boolean {
     return this.#isUp && !this.#isPeerStopping && !this.#queue.isPausing;
   }
 
@@ -74,8 +88,10 @@ export class PeerLink {
   onState(state: "up" | "down"): void {
     this.#isUp = state === "up";
     this.#isPeerStopping = false;
-    if (this.#isUp) this.#queue.hurry();
-    else this.#cut("the connection was lost");
+    if (this.#isUp) {
+      this.#onHeard();
+      this.#queue.hurry();
+    } else this.#cut("the connection was lost");
   }
 
   /**
@@ -83,7 +99,7 @@ export class PeerLink {
    * none has an unknown outcome, or the connection is lost. Never rejects, and may take for ever.
    */
   async drain(): Promise<void> {
-    if (!this.isReachable) return;
+    if (!this.#isConnected) return;
     await new Promise<void>((resolve) => {
       this.#onLastCall = resolve;
       this.#signal(RECORD.stop, 0, resolve);
@@ -105,6 +121,7 @@ export class PeerLink {
     try {
       for await (const chunk of chunks) {
         if (this.#incoming !== incoming) throw new Error("replaced by a newer stream");
+        this.#onHeard();
         reader.push(chunk);
       }
     } catch (error) {
@@ -133,9 +150,14 @@ export class PeerLink {
     this.#incoming = undefined;
   }
 
+  #onHeard(): void {
+    this.#isSilent = false;
+    this.#lastHeardMs = this.#deps.clock.monotonicMs();
+  }
+
   #refusal(body: Uint8Array): KvError | undefined {
     const { limits } = this.#deps;
-    if (!this.isReachable) {
+    if (!this.#isConnected) {
       const message = `node ${this.#deps.peer} cannot be reached`;
       return new KvError({ code: "PEER_UNREACHABLE", message });
     }

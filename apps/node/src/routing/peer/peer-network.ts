@@ -108,6 +108,16 @@ export class PeerNetwork implements PeerCalls {
     return to === this.#deps.nodeNumber || this.#links.get(to)?.isReachable === true;
   }
 
+  /** When a peer last connected, called or responded, by the monotonic clock; or -Infinity. */
+  lastHeardMs(peer: number): number {
+    return this.#links.get(peer)?.lastHeardMs ?? -Infinity;
+  }
+
+  /** Makes a peer count as unreachable until it is next heard from. */
+  markSilent(peer: number): void {
+    this.#links.get(peer)?.markSilent();
+  }
+
   /** Takes the streams with our header out of a transport, and passes everything else through. */
   #wrap(inner: Transport): Transport {
     return {

@@ -6,6 +6,7 @@ import { presentNodes } from "../../model/map/cluster-map.js";
 import type { ClusterClock } from "../../model/time/cluster-clock.js";
 import type { WallClocks } from "../../model/time/wall-clocks.js";
 import type { Balancer } from "../balancer/balancer.js";
+import type { FailureDetector } from "../cluster/gossip/failure-detector.js";
 import type { KeyMemory } from "../cluster/key-memory.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
@@ -15,6 +16,7 @@ import type { Quotas } from "../limits/quotas.js";
 export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
+  readonly detector: FailureDetector;
   readonly keyMemory: KeyMemory;
   readonly quotas: Quotas;
   readonly addresses: PeerAddresses;

@@ -63,6 +63,7 @@ test.each([
       self: 1,
       clock,
       onSilence,
+      detector: { silences: () => new Map() },
       map: { current: { epoch: 1, nodes: [1, 2, 3].map((number) => ({ number })) } },
       clusterClock: {
         isAgreed: true,

@@ -11,6 +11,7 @@ import { sharedController } from "../../model/waiting.js";
 import { writesNothing } from "../../shard/commands/command-codec.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { DataKeys } from "../encryption/data-keys.js";
+import type { FailureDetector } from "./gossip/failure-detector.js";
 import {
   encodeReport,
   type NodeReport,
@@ -23,6 +24,7 @@ import type { WorkerDeps } from "./worker-deps.js";
 export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
+  readonly detector: Pick<FailureDetector, "silences">;
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
@@ -62,8 +64,6 @@ export class NodeReports {
   #rounds = 0;
   /** Rounds in a row in which no peer answered, or only some and with a newer map. */
   #silentRounds = 0;
-  /** When each silent peer first failed to answer, by the monotonic clock. */
-  readonly #silentSinceMs = new Map<number, number>();
   /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
@@ -148,7 +148,6 @@ export class NodeReports {
       const { wallMs, time } = report;
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
-      this.#silentSinceMs.delete(peer);
       if (report.isMemoryFull === true) this.#fullPeers.add(peer);
       else this.#fullPeers.delete(peer);
       if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
@@ -159,8 +158,6 @@ export class NodeReports {
     } catch {
       this.#fullPeers.delete(peer);
       this.#lowDiskPeers.delete(peer);
-      // Whatever the failure was, the peer counts as unreachable.
-      if (!this.#silentSinceMs.has(peer)) this.#silentSinceMs.set(peer, clock.monotonicMs());
       return undefined;
     }
   }
@@ -178,7 +175,7 @@ export class NodeReports {
       isDiskLow: this.#deps.isDiskLow?.(),
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
-      silent: new Map(kind === "all" ? this.#silent() : []),
+      silent: kind === "all" ? this.#deps.detector.silences() : new Map(),
       shards: kind === "all" ? shards() : [],
     };
   }
@@ -195,14 +192,6 @@ export class NodeReports {
       ];
     });
     return { ...found, troubles: [...found.troubles, ...missingKeys] };
-  }
-
-  *#silent(): Generator<readonly [node: number, ms: number]> {
-    const nowMs = this.#deps.clock.monotonicMs();
-    for (const peer of this.#others()) {
-      const sinceMs = this.#silentSinceMs.get(peer);
-      if (sinceMs !== undefined) yield [peer, Math.max(0, Math.floor(nowMs - sinceMs))];
-    }
   }
 
   #others(): readonly number[] {
@@ -228,7 +217,7 @@ export class NodeReports {
     this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
     // One silent round may only mean that the connections are being made anew.
-    const isLong = [...this.#silent()].some(([, ms]) => ms >= LONG_SILENCE_MS);
+    const isLong = [...this.#deps.detector.silences().values()].some((ms) => ms >= LONG_SILENCE_MS);
     if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
     this.#rounds += 1;
     if (signal.aborted) return;

@@ -5,6 +5,7 @@ import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
+import { HEALTH_STATES } from "../cluster/gossip/swim.js";
 import { Sampler } from "./sampler.js";
 
 /** @returns a function that samples all of them */
@@ -14,6 +15,7 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
   const stores = new Sampler<Stores>(registry);
   const quotas = new Sampler<readonly QuotaUse[]>(registry);
   declareMembers(whole);
+  declareDetector(whole);
   declareWork(whole);
   declareShards(shards);
   declareStores(stores);
@@ -45,8 +47,11 @@ function declareMembers(add: Sampler<Cluster>): void {
     "1 if this node knows a leader of the meta group.",
     ({ meta }) => meta.leader !== undefined,
   );
-  add.by("peer", "titan_peer_up", "1 if this node is connected to the peer.", (cluster) =>
-    peers(cluster).map(({ id, number }) => [id, cluster.calls.isReachable(number)]),
+  add.by(
+    "peer",
+    "titan_peer_up",
+    "1 if this node is connected to the peer and it responds.",
+    (cluster) => peers(cluster).map(({ id, number }) => [id, cluster.calls.isReachable(number)]),
   );
   add.by(
     "peer",
@@ -63,6 +68,30 @@ function declareMembers(add: Sampler<Cluster>): void {
     ["served", calls.stats.callsServed],
     ["refused", calls.stats.callsRefused],
   ]);
+}
+
+function declareDetector(add: Sampler<Cluster>): void {
+  add.by(
+    "health",
+    "titan_members",
+    "Nodes that are alive, suspect or dead.",
+    ({ map, detector }) => {
+      const all = map.current.nodes.map(({ number }) => detector.statusOf(number)?.health);
+      return HEALTH_STATES.map((health) => [health, all.filter((one) => one === health).length]);
+    },
+  );
+  add.by(
+    "event",
+    "titan_gossip_events_total",
+    "Probes, refuted suspicions and stalls of this node's failure detector.",
+    ({ detector: { stats } }) => [
+      ["probe", stats.probes],
+      ["indirect_probe", stats.indirectProbes],
+      ["failed_probe", stats.failedProbes],
+      ["refutation", stats.refutations],
+      ["stall", stats.stalls],
+    ],
+  );
 }
 
 function declareWork(add: Sampler<Cluster>): void {

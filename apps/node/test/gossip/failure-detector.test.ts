@@ -1,0 +1,101 @@
+import { setImmediate as settle } from "node:timers/promises";
+import { ManualClock } from "@titan/bitcask/testing";
+import { SeededRandom } from "@titan/raft/testing";
+import { expect, test } from "vitest";
+import { silentLogger } from "../../src/model/logger.js";
+import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import { MapSource } from "../../src/model/map/map-source.js";
+import { probeTimingOf, timingConflict } from "../../src/model/settings/timing-settings.js";
+import type { PeerHandler } from "../../src/routing/peer/peer-calls.js";
+import { FailureDetector } from "../../src/services/cluster/gossip/failure-detector.js";
+import { OPTIONS, SEED } from "./swim-network.js";
+
+function mapAt(featureLevel: number): ClusterMap {
+  const nodes = [1, 2, 3].map((number) => ({ number, state: "active" }));
+  return { epoch: featureLevel, featureLevel, nodes } as unknown as ClusterMap;
+}
+
+/** Three detectors. The link between the first two can be broken. */
+function clusterAt(featureLevel: number) {
+  const clock = new ManualClock();
+  const handlers = new Map<number, PeerHandler>();
+  const methods = new Set<string>();
+  const link = { isBroken: true, hasOtherTraffic: false };
+  const start = (self: number) => {
+    const map = new MapSource(mapAt(featureLevel));
+    const silent = new Set<number>();
+    const calls: ConstructorParameters<typeof FailureDetector>[0]["calls"] = {
+      serve: (_method, handler) => void handlers.set(self, handler),
+      call: async (to, method, body, scope) => {
+        methods.add(method);
+        const handler = handlers.get(to);
+        if (handler === undefined || (link.isBroken && self + to === 3)) throw new Error("lost");
+        return method === "gossip" ? handler(self, body, scope) : new Uint8Array(0);
+      },
+      lastHeardMs: () => (link.hasOtherTraffic ? clock.monotonicMs() : -Infinity),
+      markSilent: (node) => void silent.add(node),
+    };
+    const deps = { self, map, calls, clock, random: new SeededRandom(SEED, self) };
+    const detector = new FailureDetector({ ...deps, logger: silentLogger }, OPTIONS);
+    detector.start();
+    return { detector, map, silent };
+  };
+  const run = async (seconds: number) => {
+    for (let tick = 0; tick < 2 * seconds; tick += 1) {
+      clock.advance(500);
+      await settle();
+    }
+  };
+  for (const node of [2, 3]) start(node);
+  return { ...start(1), handlers, methods, link, run };
+}
+
+test("below feature level 5, failures and returns are detected without a new call", async () => {
+  const { detector, link, methods, run } = clusterAt(4);
+  await run(10);
+  expect([2, 3].map((node) => detector.statusOf(node)?.health)).toEqual(["dead", "alive"]);
+  expect([...detector.silences().keys()]).toEqual([2]);
+  link.isBroken = false;
+  await run(4);
+  expect(detector.statusOf(2)?.health).toBe("alive");
+  expect(detector.silences().size).toBe(0);
+  expect([...methods]).toEqual(["nodeStatus"]);
+});
+
+test("after an upgrade, a peer behind a broken link is alive, and routing avoids it", async () => {
+  const { detector, map, silent, run } = clusterAt(4);
+  await run(10);
+  silent.clear();
+  map.offer(mapAt(5));
+  await run(5);
+  expect(detector.statusOf(2)).toMatchObject({ health: "alive", incarnation: 1 });
+  expect([...silent]).toEqual([2]);
+});
+
+test("other traffic from a peer stands in for its acks", async () => {
+  const { detector, link, silent, run } = clusterAt(4);
+  link.hasOtherTraffic = true;
+  await run(10);
+  expect(detector.statusOf(2)).toEqual({ health: "alive", incarnation: 0, lastSeenAgoMs: 0 });
+  expect([...silent]).toEqual([]);
+});
+
+test.each(["", "{}", '{"type":"ping","subject":{"node":-1},"news":[]}'])(
+  "the malformed message '%s' is refused",
+  async (text) => {
+    const response = clusterAt(5).handlers.get(1)?.(2, Buffer.from(text), { timeoutMs: 1 });
+    await expect(response).rejects.toMatchObject({ code: "FIELD_INVALID" });
+  },
+);
+
+test("the settings scale with the election timeout, and are checked against each other", () => {
+  const timing = { heartbeatInterval: 100, electionTimeout: 500, requestTimeout: 60_000 };
+  expect(probeTimingOf(timing)).toEqual(OPTIONS);
+  expect(probeTimingOf({ ...timing, electionTimeout: 8_000 })).toEqual({
+    probeIntervalMs: 4_000,
+    suspicionTimeoutMs: 20_000,
+  });
+  expect(timingConflict({ ...timing, suspicionTimeout: 500 })).toContain(
+    "--probe-interval (1000ms)",
+  );
+});
