@@ -90,6 +90,16 @@ test("cas, increment and time to live reach the server", async () => {
   expect(entry.ttlMs).toBeLessThanOrEqual(3_600_000);
 });
 
+test("pairs span shards, locate names a key's node, and status shows the load", async () => {
+  expect((await titan(["batch", "p1", "1", "p2", "2", "p3", "3"])).code).toBe(0);
+  expect((await titan(["locate", "p1"])).stdout.toString()).toContain(
+    `${server.endpoint}  -     leader`,
+  );
+  expect((await titan(["status"])).stdout.toString()).toMatch(
+    /writes +[\d.]+\/s.* p99 [\d.,]+ ms; \d+ in total\ncache .*\nmemory +[\d.]+ MiB resident/,
+  );
+});
+
 test("a batch of many keys, scanned into a reader that stops early", async () => {
   const lines = Array.from({ length: 1_000 }, (_, index) =>
     JSON.stringify({ type: "put", key: `many:${index}`, value: "x".repeat(500) }),

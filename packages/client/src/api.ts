@@ -4,6 +4,7 @@ import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { AccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";
+import type { KeyLocation } from "./admin/key-location.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type { DecodeOptions } from "./errors.js";
@@ -225,6 +226,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** Asks any node for its status, or the one at `endpoint`, which must be one of the client's. */
   status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
+
+  /** Finds the shard and the nodes that store a key. The key does not have to exist. */
+  locate(key: Key, options?: CallOptions): Promise<KeyLocation>;
 
   /**
    * The same connections with other values or another keyspace. Closing a view does nothing.

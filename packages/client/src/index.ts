@@ -24,11 +24,13 @@ export type {
 } from "./admin/access-admin.js";
 export type { ClusterAdmin, CreateKeyspaceOptions, KeyspaceInfo } from "./admin/cluster-admin.js";
 export type {
+  CallActivity,
   ClusterNodeStatus,
   ClusterStatus,
   NodeStatus,
   ShardStatus,
 } from "./admin/cluster-status.js";
+export type { KeyLocation } from "./admin/key-location.js";
 export type {
   LogAdmin,
   LogLevelsOptions,

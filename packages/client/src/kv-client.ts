@@ -15,6 +15,7 @@ import type { KeyValue, PutRequest } from "@titan/proto";
 import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
+import { type KeyLocation, locateKey } from "./admin/key-location.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
@@ -303,6 +304,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const encode = (value: V): Uint8Array => this.codec.value(value);
     const calls = this.view({ values: "bytes", keys: "bytes" });
     return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });
+  }
+
+  locate(key: Key, options?: api.CallOptions): Promise<KeyLocation> {
+    return locateKey(this.shared.caller, key, options);
   }
 
   async status(endpoint?: string, options?: api.CallOptions): Promise<NodeStatus> {

@@ -19,6 +19,7 @@ import {
   registerPut,
 } from "./keys.js";
 import { registerKeyspaces, registerQuotas } from "./keyspaces.js";
+import { registerLocate } from "./locate.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
@@ -47,6 +48,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerLogLevel,
   registerBench,
   registerCluster,
+  registerLocate,
   registerAccess,
   registerKeyspaces,
   registerCerts,

@@ -2,12 +2,15 @@
 
 import { Buffer } from "node:buffer";
 import type { BatchOperation } from "@titan/client";
+import { Option } from "commander";
+import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { linesOf } from "../input/lines.js";
 import { parseBatchLine, parseTxn } from "../input/operations.js";
 import { readChunks, readText } from "../input/read.js";
 import { counted } from "../output/format.js";
+import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { printMissing } from "./keys.js";
 
@@ -15,24 +18,51 @@ import { printMissing } from "./keys.js";
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
+interface BatchFlags {
+  readonly atomic?: true;
+  readonly nonAtomic?: true;
+}
+
 export function registerBatch(program: CliCommand): void {
-  const usage = program.isShell ? "<file>" : "[file] [options]";
+  const usage = program.isShell ? "<file|pairs>" : "[file|pairs] [options]";
+  const atomicHelp = "refuse pairs whose keys are on several shards";
   program
-    .define("batch", usage, "apply puts and deletes atomically")
+    .define("batch", usage, "apply several puts and deletes")
     .description(
       "Applies puts and deletes from a file atomically. In a cluster their keys must be on " +
-        "one shard, as those with the same {hash tag} are.",
+        "one shard, as those with the same {hash tag} are. Given two or more arguments, it stores " +
+        "them as key-value pairs on any shards; each shard's part is applied separately.",
     )
     .fileArgument()
+    .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
     .option("--non-atomic", "allow keys on several shards; each shard's part is applied separately")
+    .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"))
     .addHelpText("after", BATCH_HELP)
-    .run(async (context, file: string | undefined, flags: { nonAtomic?: true }) => {
+    .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {
       const { client, call, print } = context;
-      const operations = await readOperations(file ?? "-", context);
-      await client.batch(operations, { ...call, allowNonAtomic: flags.nonAtomic });
+      const hasPairs = first !== undefined && rest.length > 0;
+      const operations = hasPairs
+        ? putsOf([first, ...rest], context)
+        : await readOperations(first ?? "-", context);
+      const allowNonAtomic = hasPairs ? !flags.atomic : flags.nonAtomic;
+      await client.batch(operations, { ...call, allowNonAtomic });
       const json = { applied: true, operations: operations.length };
       await print.done(`Applied ${counted(operations.length, "operation")}`, json);
     });
+}
+
+function putsOf(words: readonly string[], context: CommandContext): BatchOperation<Uint8Array>[] {
+  // `titan batch *.ndjson` must not store one file name under another.
+  if (words.every((word) => /\.(?:ndjson|jsonl?)$/i.test(word))) {
+    throw new UsageError("batch reads one file; to store these names as data, use put");
+  }
+  return words.flatMap((word, at) => {
+    if (at % 2 === 1) return [];
+    const key = toKey(word, context);
+    const value = words[at + 1];
+    if (value === undefined) throw new UsageError(`key ${context.print.quoted(key)} has no value`);
+    return { type: "put", key, value: decodeArgument(value, context.encodings.value, "value") };
+  });
 }
 
 const BATCH_HELP = `

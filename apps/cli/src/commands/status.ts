@@ -1,6 +1,6 @@
 /** `status` asks every endpoint about itself, once or again and again. */
 
-import type { ClusterStatus, NodeStatus } from "@titan/client";
+import type { CallActivity, ClusterStatus, NodeStatus } from "@titan/client";
 import type { StatusAnswer } from "../doctor/finding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
@@ -30,6 +30,8 @@ export function registerStatus(program: CliCommand): void {
 }
 
 const HELP = `
+Rates, failures and latencies cover the last minute, and exclude scans and watches.
+
 With --watch a terminal is updated in place, and a pipe or file receives one report after another. --json
 prints one line per endpoint, with the time. An unreachable endpoint does not stop the command; Ctrl-C
 does, with exit code 130.
@@ -119,7 +121,7 @@ function answerJson(answer: StatusAnswer): object {
 }
 
 function statusText(status: NodeStatus, { dim }: Colors): string {
-  const { store, limits, cluster } = status;
+  const { store, limits, cluster, activity } = status;
   const most = limits === undefined ? "" : `, at most ${formatCount(limits.concurrentRequests)}`;
   const rows: Row[] = [
     ["node", `${status.nodeId} at ${status.endpoint}`],
@@ -127,6 +129,7 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
     ["up for", formatDuration(status.uptimeMs)],
     ["requests", `${formatCount(status.requestsInFlight)} in flight${most}`],
   ];
+  if (activity !== undefined) rows.push(...activityRows(activity));
   if (store !== undefined) rows.push(...storeRows(store));
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
   if (limits !== undefined) {
@@ -139,6 +142,28 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
 }
 
 type Row = [name: string, value: string];
+
+function activityRows(activity: NonNullable<NodeStatus["activity"]>): Row[] {
+  const { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes } = activity;
+  const lookups = cacheHits + cacheMisses;
+  const hits = lookups === 0 ? "no lookups" : `${((100 * cacheHits) / lookups).toFixed(1)}% hits`;
+  const rows: Row[] = [
+    ["reads", callsText(reads)],
+    ["writes", callsText(writes)],
+    ["cache", `${hits}, ${formatSize(cacheBytes)}`],
+  ];
+  if (residentBytes > 0) rows.push(["memory", `${formatSize(residentBytes)} resident`]);
+  return rows;
+}
+
+function callsText({ total, perSecond, failed, meanMs, p50Ms, p99Ms }: CallActivity): string {
+  const all = `${formatCount(total)} in total`;
+  if (perSecond === 0) return `none in the last minute; ${all}`;
+  const short = (value: number): string => formatCount(Number(value.toPrecision(3)));
+  const failures = failed > 0 ? `, ${formatCount(failed)} failed` : "";
+  const latency = `mean ${short(meanMs)} ms, p50 ${short(p50Ms)} ms, p99 ${short(p99Ms)} ms`;
+  return `${short(perSecond)}/s${failures}; ${latency}; ${all}`;
+}
 
 function storeRows(store: NonNullable<NodeStatus["store"]>): Row[] {
   const rows: Row[] = [

@@ -24,6 +24,7 @@ const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   expire: KEY,
   persist: KEY,
   lock: KEY,
+  locate: KEY,
   bench: KEY,
   backup: KEY,
   restore: KEY,
@@ -65,6 +66,7 @@ function unusedGlobals(program: Command, command: Command): string[] {
   const action = `${command.name()} ${command.args[0]}`;
   const name = action in DATA_OPTIONS ? action : command.name();
   const isUnused = (option: string): boolean => {
+    if (name === "batch" && command.args.length > 1) return false;
     if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;
     if (name === "watch") return option === "timeout";
     if (option === "json") return name === "completion";

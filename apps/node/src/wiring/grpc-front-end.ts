@@ -30,7 +30,7 @@ import { createMonitoringService } from "../services/monitoring/log-level-servic
 import { Admission } from "../services/rpc/admission.js";
 import type { CallMonitor } from "../services/rpc/call-monitor.js";
 import { Calls } from "../services/rpc/calls.js";
-import { toClusterStatus, toStoreStatus } from "../services/rpc/cluster-codec.js";
+import { toCacheActivity, toClusterStatus, toStoreStatus } from "../services/rpc/cluster-codec.js";
 import { createClusterService } from "../services/rpc/cluster-service.js";
 import { type ContractHandlers, type GrpcServer, listenGrpc } from "../services/rpc/grpc-server.js";
 import { HealthState } from "../services/rpc/health-service.js";
@@ -38,6 +38,7 @@ import { KvCalls, type Shards } from "../services/rpc/kv-calls.js";
 import { kvHandlers } from "../services/rpc/kv-service.js";
 import { createPipelineService, type PipelinedShards } from "../services/rpc/pipeline-service.js";
 import { createQuotaService } from "../services/rpc/quota-service.js";
+import { RecentCalls } from "../services/rpc/recent-calls.js";
 import { SERVED_NAMES } from "../services/rpc/reflection-service.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
@@ -70,6 +71,7 @@ export class GrpcFrontEnd {
   readonly #adminAdmission = new Admission(CLUSTER_LIMITS);
   readonly #stopping = sharedController();
   readonly #startedMs: number;
+  readonly #recent: Record<"read" | "write", RecentCalls>;
   #listening: { readonly server: GrpcServer; readonly self: Self } | undefined;
   #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
   #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
@@ -78,7 +80,9 @@ export class GrpcFrontEnd {
     this.#settings = settings;
     this.#deps = deps;
     this.#admission = admissionOf(settings, deps.ports);
-    this.#startedMs = deps.ports.clock.monotonicMs();
+    const { clock } = deps.ports;
+    this.#startedMs = clock.monotonicMs();
+    this.#recent = { read: new RecentCalls(clock), write: new RecentCalls(clock) };
     deps.failure.guard(this.health, [this.#admission, this.#adminAdmission]);
   }
 
@@ -176,6 +180,12 @@ export class GrpcFrontEnd {
         diskFreeBytes: Math.min(diskFree, Number.MAX_SAFE_INTEGER),
         maxKeyMemoryBytes: settings.maxKeyMemory ?? usualKeyMemory(),
       },
+      activity: {
+        reads: this.#recent.read.summary(),
+        writes: this.#recent.write.summary(),
+        ...toCacheActivity(cluster),
+        residentBytes: ports.residentBytes?.() ?? 0,
+      },
       cluster: cluster && (await toClusterStatus(cluster)),
     };
   }
@@ -189,7 +199,7 @@ export class GrpcFrontEnd {
       // This node's disk reports its own failures; the error may be that of another node.
       onStoreFailed: () => undefined,
     });
-    const calls = new Calls(this.#admission, errors, access.callerOf, monitor);
+    const calls = new Calls(this.#admission, errors, access.callerOf, monitor, this.#recent);
     const adminCalls = new Calls(this.#adminAdmission, errors, access.callerOf, monitor);
     const opened = () => started(this.#open);
     const kvCalls = new KvCalls(opened);

@@ -67,6 +67,7 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
       ...nodePorts(),
       // The machine's uptime says nothing about a clock that was injected.
       ...(ports?.clock !== undefined && { machineTime: undefined }),
+      ...(ports?.processes !== undefined && { residentBytes: undefined }),
       ...ports,
     },
     // A logger from outside has a level of its own, so it gets everything unless told otherwise.

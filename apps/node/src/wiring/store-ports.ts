@@ -11,6 +11,8 @@ import { type MachineTime, systemMachineTime } from "../model/time/cluster-clock
 export interface StorePorts extends BitcaskPorts {
   /** It must be of the same machine as `clock`. */
   readonly machineTime?: MachineTime | undefined;
+  /** The resident memory of the process. */
+  readonly residentBytes?: (() => number) | undefined;
 }
 
 export function nodePorts(): StorePorts {
@@ -20,5 +22,6 @@ export function nodePorts(): StorePorts {
     random: new SystemRandom(),
     processes: new NodeProcessTable(),
     machineTime: systemMachineTime(),
+    residentBytes: () => process.memoryUsage.rss(),
   };
 }

@@ -1,5 +1,6 @@
 /** What `status()` returns, and how it is made from the contract's message. */
 import {
+  type CallActivity as CallMessage,
   type GetStatusResponse,
   type NodeStatus as NodeMessage,
   NodeState,
@@ -48,6 +49,28 @@ export interface NodeStatus {
     | undefined;
   /** The cluster as the node sees it; `undefined` until it belongs to one. */
   readonly cluster: ClusterStatus | undefined;
+  /** The node's load and memory use. Earlier releases leave it out. */
+  readonly activity?: {
+    /** Scans and watches are not included. */
+    readonly reads: CallActivity;
+    readonly writes: CallActivity;
+    readonly cacheHits: number;
+    readonly cacheMisses: number;
+    readonly cacheBytes: number;
+    /** The resident memory of the process; 0 if it is unknown. */
+    readonly residentBytes: number;
+  };
+}
+
+/** The calls that clients sent to a node. All fields but `total` cover the last minute. */
+export interface CallActivity {
+  /** Calls since the node started. */
+  readonly total: number;
+  readonly perSecond: number;
+  readonly failed: number;
+  readonly meanMs: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
 }
 
 /** A cluster, as one of its nodes sees it. Nodes are named by their ids. */
@@ -127,7 +150,7 @@ export interface ShardStatus {
 
 export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
   const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
-  const { accessMode: mode, exposed = false, verifiesPeers = false } = answer;
+  const { accessMode: mode, exposed = false, verifiesPeers = false, activity } = answer;
   return {
     endpoint,
     nodeId,
@@ -138,6 +161,21 @@ export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeSta
     limits: limits === undefined ? undefined : { ...limits },
     store: store === undefined ? undefined : { ...store },
     cluster: cluster === undefined ? undefined : clusterStatus(cluster),
+    ...(activity?.reads &&
+      activity.writes && {
+        activity: { ...activity, reads: callsOf(activity.reads), writes: callsOf(activity.writes) },
+      }),
+  };
+}
+
+function callsOf(message: CallMessage): CallActivity {
+  return {
+    total: message.total,
+    perSecond: message.calls / Math.max(1, message.windowMs / 1000),
+    failed: message.failed,
+    meanMs: message.meanMicros / 1000,
+    p50Ms: message.medianMicros / 1000,
+    p99Ms: message.p99Micros / 1000,
   };
 }
 

@@ -11,6 +11,7 @@ import { type Admission, clientOf } from "./admission.js";
 import { timeLeft } from "./call-deadline.js";
 import { beginCall, type CallMonitor, withTrace } from "./call-monitor.js";
 import type { KvCall } from "./kv-calls.js";
+import type { RecentCalls } from "./recent-calls.js";
 import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
 
 /** A method of the contract, such as `"compareAndSet"`. */
@@ -150,17 +151,20 @@ export class Calls {
   readonly #errors: RpcErrors;
   readonly #callerOf: (context: RequestContext) => Caller;
   readonly #monitor: CallMonitor | undefined;
+  readonly #recent: Record<"read" | "write", RecentCalls> | undefined;
 
   constructor(
     admission: Admission,
     errors: RpcErrors,
     callerOf = unrestrictedCaller,
     monitor?: CallMonitor,
+    recent?: Record<"read" | "write", RecentCalls>,
   ) {
     this.#admission = admission;
     this.#errors = errors;
     this.#callerOf = callerOf;
     this.#monitor = monitor;
+    this.#recent = recent;
   }
 
   /** A read that is answered almost at once, and so does not count as work under way. */
@@ -280,6 +284,8 @@ export class Calls {
     given: Given,
   ): Promise<PipelinedResult<Response>> {
     const call = beginCall(this.#monitor, method, caller, request, given);
+    const recent = work.kind === "read" ? this.#recent?.read : this.#recent?.write;
+    const startMs = recent?.nowMs() ?? 0;
     try {
       checkForm(request);
       const verdict = caller.authorize(method, request);
@@ -291,12 +297,14 @@ export class Calls {
       try {
         const answer = await work.serve(request, withTrace(given, call), caller);
         call?.end();
+        recent?.record(startMs, false);
         return { type: "answer", answer };
       } finally {
         if (bytes !== undefined) this.#admission.leave(bytes, client);
       }
     } catch (error) {
       call?.end(error);
+      recent?.record(startMs, true);
       return { type: "failure", failure: this.#errors.describe(error, work.kind) };
     }
   }

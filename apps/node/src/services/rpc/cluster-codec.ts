@@ -60,6 +60,13 @@ export function toStoreStatus(cluster: Cluster | undefined) {
   return { ...store, keyMemoryBytes: cluster?.keyMemory.usedBytes ?? 0 };
 }
 
+export function toCacheActivity(cluster: Cluster | undefined) {
+  const stores = cluster?.replicas.replicas().map((replica) => replica.storeStats()) ?? [];
+  const sum = (name: "hits" | "misses" | "bytes"): number =>
+    stores.reduce((total, stats) => total + (stats?.cache[name] ?? 0), 0);
+  return { cacheHits: sum("hits"), cacheMisses: sum("misses"), cacheBytes: sum("bytes") };
+}
+
 /** Asks all nodes for their reports. */
 export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> {
   const reports = await cluster.reports.all();

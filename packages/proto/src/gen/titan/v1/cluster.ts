@@ -103,7 +103,49 @@ export interface GetStatusResponse {
     | boolean
     | undefined;
   /** Whether every client must present a verified certificate. */
-  requiresClientCertificates?: boolean | undefined;
+  requiresClientCertificates?:
+    | boolean
+    | undefined;
+  /** The node's load and memory use. */
+  activity?: NodeActivity | undefined;
+}
+
+/** The load and memory use of a node. */
+export interface NodeActivity {
+  /** Reads that clients sent to this node, except scans and watches. */
+  reads:
+    | CallActivity
+    | undefined;
+  /** Writes that clients sent to this node. A batch counts once. */
+  writes:
+    | CallActivity
+    | undefined;
+  /** Reads from the value cache since the stores were opened. */
+  cacheHits: number;
+  /** Reads that missed the value cache. */
+  cacheMisses: number;
+  /** Bytes in the value cache. */
+  cacheBytes: number;
+  /** Resident memory of the process in bytes. 0: unknown. */
+  residentBytes: number;
+}
+
+/** The rate and latency of one kind of call. */
+export interface CallActivity {
+  /** Calls since the node started. */
+  total: number;
+  /** The recent period that the other fields cover: at most a minute. */
+  windowMs: number;
+  /** Calls that ended in the period. */
+  calls: number;
+  /** Those that ended with an error. */
+  failed: number;
+  /** Their mean duration in microseconds. */
+  meanMicros: number;
+  /** Their median duration, rounded up by at most 19%. */
+  medianMicros: number;
+  /** The 99th percentile, rounded likewise. */
+  p99Micros: number;
 }
 
 /** A cluster, as one of its nodes sees it. */

@@ -4007,6 +4007,7 @@ function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
   if ($m.encrypted != null) { $w.bool(88, $m.encrypted); }
   if ($m.requiresClientCertificates != null) { $w.bool(96, $m.requiresClientCertificates); }
+  if ($m.activity != null) { $w.open(106); writeNodeActivity($w, $m.activity); $w.close(); }
 }
 
 function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
@@ -4022,6 +4023,7 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
   let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
   let encrypted: cluster.GetStatusResponse["encrypted"] = undefined;
   let requiresClientCertificates: cluster.GetStatusResponse["requiresClientCertificates"] = undefined;
+  let activity: cluster.GetStatusResponse["activity"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4061,12 +4063,15 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
       case 96:
         requiresClientCertificates = $r.bool();
         break;
+      case 106:
+        activity = readNodeActivity($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates };
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates, activity };
 }
 
 function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
@@ -4083,6 +4088,7 @@ function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResp
     verifiesPeers: $m.verifiesPeers ?? undefined,
     encrypted: $m.encrypted ?? undefined,
     requiresClientCertificates: $m.requiresClientCertificates ?? undefined,
+    activity: $m.activity == null ? undefined : completeNodeActivity($m.activity),
   };
 }
 
@@ -4091,6 +4097,138 @@ export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusRe
   completeGetStatusResponse,
   writeGetStatusResponse,
   readGetStatusResponse,
+);
+
+function writeNodeActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeActivity>): void {
+  if ($m.reads != null) { $w.open(10); writeCallActivity($w, $m.reads); $w.close(); }
+  if ($m.writes != null) { $w.open(18); writeCallActivity($w, $m.writes); $w.close(); }
+  if ($m.cacheHits != null && !($m.cacheHits === 0)) $w.uint64(24, $m.cacheHits);
+  if ($m.cacheMisses != null && !($m.cacheMisses === 0)) $w.uint64(32, $m.cacheMisses);
+  if ($m.cacheBytes != null && !($m.cacheBytes === 0)) $w.uint64(40, $m.cacheBytes);
+  if ($m.residentBytes != null && !($m.residentBytes === 0)) $w.uint64(48, $m.residentBytes);
+}
+
+function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
+  let reads: cluster.NodeActivity["reads"] = undefined;
+  let writes: cluster.NodeActivity["writes"] = undefined;
+  let cacheHits: cluster.NodeActivity["cacheHits"] = 0;
+  let cacheMisses: cluster.NodeActivity["cacheMisses"] = 0;
+  let cacheBytes: cluster.NodeActivity["cacheBytes"] = 0;
+  let residentBytes: cluster.NodeActivity["residentBytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        reads = readCallActivity($r, $r.nestedEnd());
+        break;
+      case 18:
+        writes = readCallActivity($r, $r.nestedEnd());
+        break;
+      case 24:
+        cacheHits = $r.safeUint64();
+        break;
+      case 32:
+        cacheMisses = $r.safeUint64();
+        break;
+      case 40:
+        cacheBytes = $r.safeUint64();
+        break;
+      case 48:
+        residentBytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes };
+}
+
+function completeNodeActivity($m: cluster.DeepPartial<cluster.NodeActivity>): cluster.NodeActivity {
+  return {
+    reads: $m.reads == null ? undefined : completeCallActivity($m.reads),
+    writes: $m.writes == null ? undefined : completeCallActivity($m.writes),
+    cacheHits: $m.cacheHits ?? 0,
+    cacheMisses: $m.cacheMisses ?? 0,
+    cacheBytes: $m.cacheBytes ?? 0,
+    residentBytes: $m.residentBytes ?? 0,
+  };
+}
+
+export type NodeActivity = cluster.NodeActivity;
+export const NodeActivity = /* @__PURE__ */ messageType<cluster.NodeActivity, cluster.DeepPartial<cluster.NodeActivity>>(
+  completeNodeActivity,
+  writeNodeActivity,
+  readNodeActivity,
+);
+
+function writeCallActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.CallActivity>): void {
+  if ($m.total != null && !($m.total === 0)) $w.uint64(8, $m.total);
+  if ($m.windowMs != null && !($m.windowMs === 0)) $w.uint64(16, $m.windowMs);
+  if ($m.calls != null && !($m.calls === 0)) $w.uint64(24, $m.calls);
+  if ($m.failed != null && !($m.failed === 0)) $w.uint64(32, $m.failed);
+  if ($m.meanMicros != null && !($m.meanMicros === 0)) $w.uint64(40, $m.meanMicros);
+  if ($m.medianMicros != null && !($m.medianMicros === 0)) $w.uint64(48, $m.medianMicros);
+  if ($m.p99Micros != null && !($m.p99Micros === 0)) $w.uint64(56, $m.p99Micros);
+}
+
+function readCallActivity($r: WireReader, $end: number): cluster.CallActivity {
+  let total: cluster.CallActivity["total"] = 0;
+  let windowMs: cluster.CallActivity["windowMs"] = 0;
+  let calls: cluster.CallActivity["calls"] = 0;
+  let failed: cluster.CallActivity["failed"] = 0;
+  let meanMicros: cluster.CallActivity["meanMicros"] = 0;
+  let medianMicros: cluster.CallActivity["medianMicros"] = 0;
+  let p99Micros: cluster.CallActivity["p99Micros"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        total = $r.safeUint64();
+        break;
+      case 16:
+        windowMs = $r.safeUint64();
+        break;
+      case 24:
+        calls = $r.safeUint64();
+        break;
+      case 32:
+        failed = $r.safeUint64();
+        break;
+      case 40:
+        meanMicros = $r.safeUint64();
+        break;
+      case 48:
+        medianMicros = $r.safeUint64();
+        break;
+      case 56:
+        p99Micros = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { total, windowMs, calls, failed, meanMicros, medianMicros, p99Micros };
+}
+
+function completeCallActivity($m: cluster.DeepPartial<cluster.CallActivity>): cluster.CallActivity {
+  return {
+    total: $m.total ?? 0,
+    windowMs: $m.windowMs ?? 0,
+    calls: $m.calls ?? 0,
+    failed: $m.failed ?? 0,
+    meanMicros: $m.meanMicros ?? 0,
+    medianMicros: $m.medianMicros ?? 0,
+    p99Micros: $m.p99Micros ?? 0,
+  };
+}
+
+export type CallActivity = cluster.CallActivity;
+export const CallActivity = /* @__PURE__ */ messageType<cluster.CallActivity, cluster.DeepPartial<cluster.CallActivity>>(
+  completeCallActivity,
+  writeCallActivity,
+  readCallActivity,
 );
 
 function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterStatus>): void {
