@@ -338,6 +338,7 @@ const OPERATIONS = {
     const shard = dice.nextInt(cluster.scenario.settings.shards);
     const { id } = dice.pick(cluster.nodes);
     tell(`shard ${shard} to ${id}`);
+    cluster.transfers.add(`${shard} ${id}`);
     const operator = new SimClient(cluster, "operator");
     operator.run(async () => {
       await operator.call("transfer", (sdk) => sdk.admin.transferLeader(shard, id));

@@ -58,9 +58,27 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
     if (isKept && internalsOf(node, group)?.loss) yield `${node.id} has lost shard ${shard}`;
   }
   yield* groupProblems(`shard ${shard}`, group, holders, wanted);
-  if (holders[0]?.raft?.group(group)?.leader !== replicas[0]) {
+  const leader = holders.find(({ raft }) => raft?.group(group)?.role === "leader");
+  if (scenario.settings.leaderPlacement === "even" || nodes.some((node) => !node.isUpgraded)) {
+    if (leader?.raft?.nodeId === replicas[0]) return;
     yield `shard ${shard} is not led by the node that the map prefers`;
+  } else if (leader !== undefined && !cluster.transfers.has(`${shard} ${leader.id}`)) {
+    const rival = holders.find((node) => node !== leader && shardsLed(node) >= shardsLed(leader));
+    // Of two nodes that lead equally many, only one gives way.
+    if (rival && (shardsLed(rival) > shardsLed(leader) || numberOf(rival) < numberOf(leader))) {
+      yield `shard ${shard} is led by ${leader.id} instead of ${rival.id}`;
+    }
   }
+}
+
+function numberOf({ raft }: SimNode): number {
+  return raft?.nodeId ?? 0;
+}
+
+export function shardsLed({ raft }: SimNode): number {
+  return (
+    raft?.groups().filter(({ id, role }) => id !== META_GROUP && role === "leader").length ?? 0
+  );
 }
 
 function* groupProblems(

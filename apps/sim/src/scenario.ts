@@ -92,6 +92,7 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
       scanPageKeys: dice.pick([3, 1_000]),
       maxConcurrentRequests: dice.pick([8, 1_024]),
       ...(isLong && LONG_SETTINGS),
+      ...(!isUpgrade && seed % 3 === 0 && { leaderPlacement: "even" as const }),
     },
     ticks: isLong ? LONG_TICKS : {},
     cacheBytes: dice.pick([0, 0, 65_536]),

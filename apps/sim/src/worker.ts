@@ -2,6 +2,7 @@
 import type { Violation } from "@titan/testkit/world";
 import { loadRelease, type Release } from "./cluster/release.js";
 import { renderNote } from "./history.js";
+import { isLeaderRun, runLeaders } from "./leader-run.js";
 import { runScenario } from "./run-seed.js";
 import { type Selection, scenarioOf } from "./scenario.js";
 
@@ -27,7 +28,8 @@ async function run(job: Job): Promise<Report> {
   const scenario = scenarioOf(job.seed, job);
   if (scenario.isUpgrade) first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
-  const { world, counts } = await runScenario(scenario, {
+  const script = isLeaderRun(job.seed) ? runLeaders : runScenario;
+  const { world, counts } = await script(scenario, {
     checkout,
     first: () => first as Release,
   });

@@ -178,11 +178,21 @@ function storeRows(store: NonNullable<NodeStatus["store"]>): Row[] {
   return rows;
 }
 
+function leadersText({ nodes, leaderPlacement }: ClusterStatus): string {
+  const counts = nodes
+    .filter(({ leads }) => leads > 0)
+    .map(({ nodeId, leads, cpuPercent }) => {
+      return `${leads} on ${nodeId}${cpuPercent === undefined ? "" : ` (CPU ${cpuPercent}%)`}`;
+    });
+  return [leaderPlacement === "load" ? "placed by load" : "placed evenly", ...counts].join(", ");
+}
+
 function clusterRows(cluster: ClusterStatus): Row[] {
   const { nodes, balancer, divergent } = cluster;
   const rows: Row[] = [["cluster", `${cluster.clusterId}, epoch ${cluster.epoch}`]];
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
+  if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
   rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");

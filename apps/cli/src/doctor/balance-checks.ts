@@ -1,11 +1,13 @@
-/** Checks that the balancer runs and that leaders are spread evenly. */
+/** Checks that the balancer runs and that leaders are placed as configured. */
 import type { ClusterStatus } from "@titan/client";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, listed, ok, warning } from "./finding.js";
 
 /**
  * A node's count of leaders may differ from its share by this fraction plus one without a warning.
  */
 const UNEVEN_SHARE = 0.5;
+/** The CPU use at which the balancer tries to spread leaders. */
+const SATURATED_PERCENT = 85;
 
 export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly Finding[] {
   if (balancer.paused) {
@@ -30,11 +32,24 @@ export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly
   ];
 }
 
+function checkLeaderLoad({ nodes, balancer }: ClusterStatus, shown: string): Finding {
+  const meaning = `Leaders are placed by load: ${shown}.`;
+  const busy = nodes.filter(
+    ({ leads, cpuPercent = 0 }) => leads > 1 && cpuPercent >= SATURATED_PERCENT,
+  );
+  if (busy.length === 0) return ok("even-leaders", meaning);
+  const saturated = `${meaning} The CPU of ${listed(busy.map(({ nodeId }) => nodeId))} is saturated.`;
+  return balancer.paused
+    ? warning("even-leaders", saturated, "To spread them, run `titan balancer resume`.")
+    : ok("even-leaders", saturated, "If this persists, add nodes or raise their CPU limit.");
+}
+
 /**
- * Leaders do the work of writes and linearizable reads. Each node should have as many as its weight
- * says.
+ * Leaders do the work of writes and linearizable reads. With even placement, each node should have
+ * as many as its weight says.
  */
-export function checkEvenness({ nodes, shards, balancer }: ClusterStatus): readonly Finding[] {
+export function checkEvenness(cluster: ClusterStatus): readonly Finding[] {
+  const { nodes, shards, balancer } = cluster;
   const able = nodes.filter(({ reachable, state }) => reachable && state === "active");
   if (able.length < 2) return [];
   const weights = able.reduce((sum, { weight }) => sum + weight, 0);
@@ -43,6 +58,7 @@ export function checkEvenness({ nodes, shards, balancer }: ClusterStatus): reado
     return { nodeId, count, share: (shards.length * weight) / weights };
   });
   const shown = leads.map(({ nodeId, count }) => `${nodeId} ${count}`).join(", ");
+  if (cluster.leaderPlacement === "load") return [checkLeaderLoad(cluster, shown)];
   const isUneven = leads.some(
     ({ count, share }) => Math.abs(count - share) > share * UNEVEN_SHARE + 1,
   );

@@ -17,6 +17,7 @@ import {
   checkLoad,
 } from "./endpoint-checks.js";
 import type { Check, Finding, Severity, StatusAnswer, View } from "./finding.js";
+import { checkMachines } from "./machine-checks.js";
 import {
   checkClocks,
   checkLeaving,
@@ -101,6 +102,7 @@ function checkCluster(all: readonly View[]): readonly Finding[] {
     ...checkClocks(cluster),
     ...checkLeaders(cluster),
     ...checkReplicas(cluster),
+    ...checkMachines(cluster),
     ...checkLag(cluster),
     ...checkDivergence(cluster),
     ...checkBalancer(cluster),

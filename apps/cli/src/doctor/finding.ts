@@ -22,6 +22,7 @@ export type Check =
   | "troubles"
   | "shard-leaders"
   | "replicas"
+  | "machines"
   | "lag"
   | "divergence"
   | "balancer"

@@ -42,6 +42,8 @@ interface ShardReplicaInit
     Omit<ProposerInit, "ports"> {
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
   readonly founders?: readonly number[];
+  /** See `GroupInit.successors`. */
+  readonly successors?: () => readonly number[];
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
   readonly options?: ShardOptions;
@@ -64,6 +66,7 @@ export async function openShardReplica(
     group = await host.openGroup({
       group: groupOfShard(init.shard),
       stateMachine: machine,
+      successors: init.successors,
       ...(founders && { founders: { voters: founders } }),
       options: { compaction: CHECKPOINTS, ...init.group },
     });
@@ -97,6 +100,8 @@ export class OpenShardReplica implements ShardReplica {
   readonly #upkeep: ShardUpkeeper;
   /** Damage detected by a read. */
   #damage: KvError | undefined;
+  /** Counts the writes, keys read and scan pages that were requested of this replica. */
+  requests = 0;
 
   constructor(host: RaftHost, init: ShardReplicaInit, machine: ShardMachine, group: RaftGroup) {
     this.shard = init.shard;
@@ -158,6 +163,7 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    this.requests += 1;
     return this.#proposer.propose(command, limits);
   }
 
@@ -167,6 +173,7 @@ export class OpenShardReplica implements ShardReplica {
     freshness: Freshness,
     limits: RequestScope,
   ): Promise<readonly ReadEntry[]> {
+    this.requests += keys.length;
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
@@ -185,6 +192,7 @@ export class OpenShardReplica implements ShardReplica {
     freshness: Freshness,
     limits: RequestScope,
   ): Promise<ShardPage> {
+    this.requests += 1;
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))

@@ -65,8 +65,8 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
   const deps: NodeDeps = {
     ports: {
       ...nodePorts(),
-      // The machine's uptime says nothing about a clock that was injected.
-      ...(ports?.clock !== undefined && { machineTime: undefined }),
+      // The machine's uptime and CPU time say nothing about a clock that was injected.
+      ...(ports?.clock !== undefined && { machineTime: undefined, cpuUsage: undefined }),
       ...(ports?.processes !== undefined && { residentBytes: undefined }),
       ...ports,
     },

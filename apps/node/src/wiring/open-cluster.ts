@@ -13,6 +13,7 @@ import {
 } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import type { Self } from "../model/map/genesis.js";
+import { campaignOrder } from "../model/map/leader-order.js";
 import { MapSource, type MapView } from "../model/map/map-source.js";
 import { isDiskError } from "../model/node-error.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
@@ -33,6 +34,7 @@ import { DroppedKeyspaces } from "../services/cluster/dropped-keyspaces.js";
 import { campaignEarly, leadWhenPreferred } from "../services/cluster/first-leader.js";
 import { FailureDetector } from "../services/cluster/gossip/failure-detector.js";
 import { KeyMemory, usualKeyMemory } from "../services/cluster/key-memory.js";
+import { LeaderReporter } from "../services/cluster/leader-report.js";
 import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
 import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
 import { troublesOf } from "../services/cluster/node-report.js";
@@ -139,7 +141,8 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const wallClocks = new WallClocks(logger);
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
   const detector = new FailureDetector(probing, probeTimingOf(settings));
-  const shared = { self, map, calls, clock, clusterClock, wallClocks, detector };
+  const placement = settings.leaderPlacement;
+  const shared = { self, placement, map, calls, clock, clusterClock, wallClocks, detector };
   const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...shared,
@@ -163,8 +166,10 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), maxKeyMemory);
   const askMs = askTimeoutOf(settings.electionTimeout);
   const quotas: Quotas = new Quotas({ ...shared, replicas, askMs });
+  const leaders = new LeaderReporter({ ...shared, replicas, cpuUsage: data.ports.cpuUsage });
   const reports: NodeReports = new NodeReports({
     ...shared,
+    leaders,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow: () => late.host?.status().isShortOfSpace ?? false,
@@ -174,7 +179,7 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
     onLeft,
     onSilence: () => finder.look(),
   });
-  return { ...shared, addresses, finder, replicas, reports, keyMemory, quotas };
+  return { ...shared, addresses, finder, replicas, reports, leaders, keyMemory, quotas };
 }
 
 function replicaInit(
@@ -189,6 +194,7 @@ function replicaInit(
     ports,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     droppedKeyspaces: () => map.current.droppedKeyspaces,
+    successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
     isAlone: () =>
       map.current.shards[shard]?.replicas.every((node) => node === member.number) ?? true,
     syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),

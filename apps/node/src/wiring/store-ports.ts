@@ -6,11 +6,14 @@ import {
   SystemClock,
   SystemRandom,
 } from "@titan/bitcask";
+import { type CpuUsage, systemCpuUsage } from "../model/cpu-usage.js";
 import { type MachineTime, systemMachineTime } from "../model/time/cluster-clock.js";
 
 export interface StorePorts extends BitcaskPorts {
   /** It must be of the same machine as `clock`. */
   readonly machineTime?: MachineTime | undefined;
+  /** Without it, the node reports no CPU use. */
+  readonly cpuUsage?: (() => CpuUsage) | undefined;
   /** The resident memory of the process. */
   readonly residentBytes?: (() => number) | undefined;
 }
@@ -22,6 +25,7 @@ export function nodePorts(): StorePorts {
     random: new SystemRandom(),
     processes: new NodeProcessTable(),
     machineTime: systemMachineTime(),
+    cpuUsage: systemCpuUsage,
     residentBytes: () => process.memoryUsage.rss(),
   };
 }

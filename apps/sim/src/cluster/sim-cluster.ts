@@ -26,6 +26,8 @@ export class SimCluster {
   readonly clients: SimClient[] = [];
   /** How often each thing happened, to show what the seeds have covered. */
   readonly counts: Record<string, number> = {};
+  /** The manual leadership transfers, each as shard and node id. */
+  readonly transfers = new Set<string>();
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
   /** Whether any node has changed its address. */

@@ -88,6 +88,8 @@ export interface ClusterStatus {
     /** What the balancer does or waits for, as prose. Empty if its node did not answer. */
     readonly activity: string;
   };
+  /** `"load"` or `"even"`; see `--leader-placement`. Older servers omit it, and place evenly. */
+  readonly leaderPlacement?: string;
   /** How far the cluster's time is ahead of the answering node's clock. */
   readonly clockCorrectionMs: number;
   /** All nodes that have not left, in the order of joining. */
@@ -116,6 +118,8 @@ export interface ClusterNodeStatus {
   readonly clockOffsetMs: number;
   /** How many shards the node leads. */
   readonly leads: number;
+  /** Recent CPU use, as a percentage of what the node's main thread or CPU limit allows. */
+  readonly cpuPercent?: number;
   /** How many of the node's replicas are running. */
   readonly replicas: number;
   /** The node's release. Empty if it did not answer. */
@@ -190,6 +194,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     replicationFactor: message.replicationFactor,
     metaLeader: optionalNameOf(message.metaLeader),
     balancer: { paused: message.balancerPaused, activity: message.balancer },
+    ...(message.leaderPlacement !== undefined && { leaderPlacement: message.leaderPlacement }),
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),
     shards: message.shards.map((shard) => shardOf(shard, nameOf, optionalNameOf)),
@@ -200,7 +205,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
   };
 }
 
-function nodeOf({ node, troubles, ...seen }: NodeMessage): ClusterNodeStatus {
+function nodeOf({ node, troubles, cpuPercent, ...seen }: NodeMessage): ClusterNodeStatus {
   return {
     nodeId: node?.nodeId ?? "",
     grpcAddr: node?.grpcAddr ?? "",
@@ -209,6 +214,7 @@ function nodeOf({ node, troubles, ...seen }: NodeMessage): ClusterNodeStatus {
     weight: (node?.weightPercent ?? 0) / 100,
     state: node?.state === NodeState.DRAINING ? "draining" : "active",
     ...seen,
+    ...(cpuPercent !== undefined && { cpuPercent }),
     troubles: troubles.map(({ meaning }) => meaning),
   };
 }

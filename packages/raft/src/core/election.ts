@@ -5,6 +5,7 @@ import { type LogPosition, toTerm } from "./ids.js";
 import type { VoteRequest } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import { voterIds } from "./quorum.js";
+import { successorRank } from "./succession.js";
 
 export type CampaignKind = "pre-vote" | "election" | "transfer";
 
@@ -76,6 +77,13 @@ export function answerVote(node: NodeState, request: VoteRequest): void {
     node.electionElapsed = 0;
     node.vote = request.from;
   }
+  if (isPreVote && shouldStepIn(node, request)) startElection(node, "pre-vote");
+}
+
+/** The next successor need not wait for a candidate whose log is behind its own. */
+function shouldStepIn(node: NodeState, request: VoteRequest): boolean {
+  if (node.role !== "follower" || !node.isEligible || request.term <= node.term) return false;
+  return successorRank(node, request.from) === 0 && !node.log.isUpToDate(request.last);
 }
 
 /** The commit position to share in an election, if any. */

@@ -47,6 +47,7 @@ export class NodeState {
   readonly #random: Random;
   readonly #observer: CoreObserver | undefined;
   readonly lease: LeaderLease | undefined;
+  readonly successors: RaftCoreDeps["successors"];
 
   term: Term;
   vote: NodeId | undefined;
@@ -98,6 +99,7 @@ export class NodeState {
     this.#random = deps.random;
     this.#observer = deps.observer;
     this.lease = deps.lease;
+    this.successors = deps.successors;
     this.log = new RaftLog(deps.storage, options.maxApplyingBytes);
     this.term = stored.term;
     this.vote = stored.vote;

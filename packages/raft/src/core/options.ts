@@ -14,6 +14,8 @@ export interface RaftCoreDeps {
   readonly random: Random;
   /** Spares a leader's reads the round that confirms it. @default none: every read has its round */
   readonly lease?: LeaderLease;
+  /** The order in which members campaign when their leader is lost. @default a random one */
+  readonly successors?: () => readonly number[];
   /** Told of each step of the protocol as it happens, for traces and metrics. */
   readonly observer?: CoreObserver;
 }

@@ -152,6 +152,11 @@ export class RaftCore {
     if (code !== undefined) throw this.#refusal(code);
   }
 
+  /** As `RaftCoreDeps.successors` gives them; empty without it. */
+  get successors(): readonly number[] {
+    return this.#node.successors?.() ?? [];
+  }
+
   /** Campaigns now, whatever the timeout says. Nothing happens when this node may not. */
   campaign(): void {
     if (!this.#node.isEligible) return;

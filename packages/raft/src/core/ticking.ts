@@ -5,6 +5,7 @@ import { checkQuorum } from "./leader.js";
 import type { NodeState } from "./node-state.js";
 import { maybeLeaveJoint } from "./proposals.js";
 import { broadcastHeartbeat } from "./replication.js";
+import { campaignTimeout } from "./succession.js";
 
 export function tick(node: NodeState): void {
   if (node.role === "leader") tickLeader(node);
@@ -40,7 +41,7 @@ function tickOthers(node: NodeState): void {
   node.electionElapsed += 1;
   // The only voter has nobody to leave the election to, but still respects Infinity.
   const isAlone = node.isOnlyVoter && node.reluctanceTicks < Number.POSITIVE_INFINITY;
-  const timeout = node.electionTimeout + (isAlone ? 0 : node.reluctanceTicks);
+  const timeout = campaignTimeout(node) + (isAlone ? 0 : node.reluctanceTicks);
   if (node.isPromotable && node.electionElapsed >= timeout) {
     node.electionElapsed = 0;
     startElection(node, node.options.preVote ? "pre-vote" : "election");

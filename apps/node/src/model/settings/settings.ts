@@ -85,7 +85,7 @@ const CLUSTER_SETTINGS = {
   zone: setting(
     zoneName().default(""),
     "NAME",
-    "Failure domain of this node, such as a rack. Replicas are spread across zones.",
+    "Failure domain of this node, such as a rack, or a machine that runs several nodes. Replicas are spread across zones.",
   ),
   weight: setting(
     number(0.01, 1000).default(1),
@@ -118,6 +118,11 @@ const CLUSTER_SETTINGS = {
     "Interval between consistency checks. Each check compares the replicas of one shard that this node leads. 0s disables the checks.",
   ),
   ...TIMING_SETTINGS,
+  leaderPlacement: setting(
+    choice("load", "even").default("load"),
+    "MODE",
+    "Where shards are led: load (on as few nodes as the load allows) or even (on all nodes, by weight). If any node is set to even, the whole cluster is.",
+  ),
   leaderLease: setting(
     yesOrNo().default(false),
     "",

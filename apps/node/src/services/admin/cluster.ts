@@ -8,6 +8,7 @@ import type { WallClocks } from "../../model/time/wall-clocks.js";
 import type { Balancer } from "../balancer/balancer.js";
 import type { FailureDetector } from "../cluster/gossip/failure-detector.js";
 import type { KeyMemory } from "../cluster/key-memory.js";
+import type { LeaderReporter } from "../cluster/leader-report.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
 import type { PeerAddresses } from "../join/peer-addresses.js";
@@ -21,6 +22,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly quotas: Quotas;
   readonly addresses: PeerAddresses;
   readonly balancer: Balancer;
+  readonly leaders: LeaderReporter;
   readonly auditor: Auditor;
   readonly host: RaftHost;
 }

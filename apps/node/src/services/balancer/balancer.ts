@@ -7,6 +7,7 @@
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
 import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { LeaderPolicy } from "./leader-policy.js";
 import { planNext } from "./plan.js";
 
 export interface BalancerPort extends Timers {
@@ -58,6 +59,7 @@ export class Balancer {
   /** When a shard's leader was last told to hand over. Invariant: at most one entry per shard. */
   readonly #transfers = new Map<number, number>();
   #plan: Plan | undefined;
+  #leaders: LeaderPolicy | undefined;
   /** The map has changed since the last look began. */
   #isOutdated = false;
   #steps = 0;
@@ -114,11 +116,12 @@ export class Balancer {
       this.#earlySteps = 0;
       this.#failure = undefined;
       this.#transfers.clear();
+      this.#leaders = undefined;
       return idleMs;
     }
     const facts = await this.#port.look();
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
-    const plan = planNext({ ...facts, settling: this.#settling() }, this.#options);
+    const plan = this.#decide({ ...facts, settling: this.#settling() });
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
     if (plan.type === "even") return idleMs;
@@ -141,6 +144,15 @@ export class Balancer {
     this.#steps += 1;
     this.#port.onStep?.(step, undefined);
     return stepMs;
+  }
+
+  /** Leaders come first, since a saturated node cannot wait for replicas to be copied. */
+  #decide(facts: ClusterFacts): Plan {
+    const nowMs = this.#port.monotonicMs();
+    const followsLoad = facts.placement === "load" && !facts.map.isBalancerPaused;
+    this.#leaders = followsLoad ? (this.#leaders ?? new LeaderPolicy(facts, nowMs)) : undefined;
+    const step = this.#leaders?.next(facts, nowMs);
+    return step === undefined ? planNext(facts, this.#options) : { type: "step", step };
   }
 
   #settling(): ReadonlySet<number> {

@@ -11,11 +11,12 @@ import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { BalancerPort, BalancerStatus } from "./balancer.js";
-import type { ClusterFacts, ShardFacts, Step } from "./facts.js";
+import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
 import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
 const LIMITS: RequestScope = { timeoutMs: 5_000 };
+const MAX_TRANSFERS_IN_FLIGHT = 64;
 
 export class ClusterPort implements BalancerPort {
   readonly #deps: WorkerDeps;
@@ -68,6 +69,8 @@ export class ClusterPort implements BalancerPort {
       reachable,
       silentMs,
       unfit,
+      placement: reports.leaderPlacement,
+      leaderReports: new Map([...byNode].map(([node, { leaders }]) => [node, leaders])),
       commonLevel: commonLevel(map.current, byNode),
       metaVoters: this.#deps.meta.voters,
     };
@@ -114,6 +117,8 @@ export class ClusterPort implements BalancerPort {
           ...(step.add !== undefined && { addVoter: step.add }),
           ...(step.remove !== undefined && { remove: step.remove }),
         });
+      case "transfer-leaders":
+        return this.#transferAll(step.transfers);
       case "transfer-leader":
         return this.#transfer(step.shard, step.to);
     }
@@ -124,6 +129,17 @@ export class ClusterPort implements BalancerPort {
     const leader = this.#leaderOf(change.shard);
     if (leader === self) await changeReplicas(replicas, change, LIMITS);
     else await calls.call(leader, "changeReplicas", encodeJson(change), LIMITS);
+  }
+
+  /** Attempts all transfers, and then throws the first failure. */
+  async #transferAll(transfers: readonly Transfer[]): Promise<void> {
+    const errors: unknown[] = [];
+    const attempt = ({ shard, to }: Transfer) =>
+      this.#transfer(shard, to).catch((error: unknown) => errors.push(error));
+    for (let at = 0; at < transfers.length; at += MAX_TRANSFERS_IN_FLIGHT) {
+      await Promise.all(transfers.slice(at, at + MAX_TRANSFERS_IN_FLIGHT).map(attempt));
+    }
+    if (errors.length > 0) throw errors[0];
   }
 
   async #transfer(shard: number, to: number): Promise<void> {
@@ -156,6 +172,7 @@ export function describeBalancer({ isInCharge, plan, failure }: BalancerStatus):
 }
 
 function describeStep(step: Step): string {
+  if (step.type === "transfer-leaders") return `transfer leaders: ${step.reason}`;
   const { type, ...what } = step;
   const details = Object.entries(what)
     .filter(([, value]) => value !== undefined)

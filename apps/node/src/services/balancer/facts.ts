@@ -1,5 +1,7 @@
 /** What the balancer decides on, and what it may decide. */
 import type { ClusterMap } from "../../model/map/cluster-map.js";
+import type { LeaderPlacement } from "../../model/map/leader-order.js";
+import type { LeaderReport } from "../cluster/leader-report.js";
 
 /** A shard's group, as its leader sees it. */
 export interface ShardFacts {
@@ -27,8 +29,19 @@ export interface ClusterFacts {
   readonly commonLevel: number | undefined;
   /** The nodes that should not lead, because their disks are full or slow. @default none */
   readonly unfit?: ReadonlySet<number>;
+  /** @default "even" */
+  readonly placement?: LeaderPlacement;
+  /** By node. Older releases send none. */
+  readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
   /** The shards whose leader was changed so recently that they are left alone. */
   readonly settling: ReadonlySet<number>;
+}
+
+/** A change of a shard's leader. */
+export interface Transfer {
+  readonly shard: number;
+  readonly from: number;
+  readonly to: number;
 }
 
 /** One action of the balancer. Each is idempotent. */
@@ -53,6 +66,11 @@ export type Step =
       readonly shard: number;
       readonly add: number | undefined;
       readonly remove: number | undefined;
+    }
+  | {
+      readonly type: "transfer-leaders";
+      readonly reason: string;
+      readonly transfers: readonly Transfer[];
     }
   | { readonly type: "transfer-leader"; readonly shard: number; readonly to: number };
 

@@ -2,19 +2,19 @@
  * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
  * level; finish the move under way; replace nodes that are gone for too long; move replicas (off
  * leaving nodes, then to shards that lack some, then to even the load); let empty leaving nodes go;
- * even out the leaders.
+ * even out the leaders, unless `LeaderPolicy` places them.
  */
 
 import { planReplicaMoves } from "@titan/ring";
 import { type ClusterMap, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import { placeReplicas } from "../../model/map/genesis.js";
+import { zoneOf } from "../../model/map/zones.js";
 import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
+import { canTakeOver } from "./leader-transfers.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
 
 const EVEN: Plan = { type: "even" };
-/** How many entries the next leader may be behind; that many are in flight at any moment. */
-const TRANSFER_LAG = 1000;
 
 /** At most one shard is moved at a time. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
@@ -66,9 +66,21 @@ function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Mov
   return (
     planReplicaMoves(asPlacement(map.shards.map(({ replicas }) => replicas)), asPlacement(target))
       .map(({ shard, to, from }) => ({ shard, add: toNumber(to), remove: toNumber(from) }))
+      .map((move) => withinZone(move, target, map))
       // A replica is not moved to a node that does not answer.
       .filter(({ add }) => add === undefined || reachable.has(add))
   );
+}
+
+/** A new replica replaces the one that leaves its zone, or the zone would have two for a while. */
+function withinZone(move: Move, target: Target, map: ClusterMap): Move {
+  const { shard, add, remove } = move;
+  if (add === undefined) return move;
+  const leaving = (map.shards[shard]?.replicas ?? []).filter(
+    (node) => !target[shard]?.includes(node) && zoneOf(map, node) === zoneOf(map, add),
+  );
+  const isPaired = remove === undefined || leaving.includes(remove);
+  return isPaired ? move : { shard, add, remove: leaving[0] ?? remove };
 }
 
 /** Other moves wait for the current one, so none begins that could not finish now. */
@@ -124,17 +136,12 @@ function nextPreference(map: ClusterMap, target: Target): Plan | undefined {
 }
 
 /** Hands a shard to the node that should lead it, once that node is well and has the whole log. */
-function nextTransfer({ map, shards, reachable, settling, unfit }: ClusterFacts): Plan | undefined {
-  for (const { shard, replicas } of map.shards) {
+function nextTransfer(facts: ClusterFacts): Plan | undefined {
+  if (facts.placement === "load") return undefined;
+  for (const { shard, replicas } of facts.map.shards) {
     const [to] = replicas;
-    const group = shards.get(shard);
-    if (to === undefined || group === undefined || group.leader === to || settling.has(shard))
-      continue;
-    if (group.votersOutgoing.length > 0 || !group.voters.includes(to) || !reachable.has(to))
-      continue;
-    if (unfit?.has(to) === true) continue;
-    if ((group.lag.get(to) ?? Infinity) > TRANSFER_LAG) continue;
-    return step({ type: "transfer-leader", shard, to });
+    if (to !== undefined && canTakeOver(facts, shard, to))
+      return step({ type: "transfer-leader", shard, to });
   }
   return undefined;
 }

@@ -5,6 +5,7 @@
  */
 import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
+import { campaignOrder, type LeaderPlacement } from "../../model/map/leader-order.js";
 import type { MapView } from "../../model/map/map-source.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
@@ -19,12 +20,11 @@ interface FirstLeaderDeps {
   readonly clock: Pick<Clock, "schedule">;
 }
 
-/** A shard prefers the first of its replicas in the map. */
 export function leadWhenPreferred(
   replica: OpenShardReplica,
-  deps: FirstLeaderDeps & { readonly map: MapView },
+  deps: FirstLeaderDeps & { readonly map: MapView; readonly placement: LeaderPlacement },
 ): void {
-  const voters = () => deps.map.current.shards[replica.shard]?.replicas ?? [];
+  const voters = () => campaignOrder(deps.map.current, replica.shard, deps.placement);
   campaignEarly(replica.group, () => (replica.hasState ? voters() : []), deps);
 }
 

@@ -12,6 +12,7 @@ import {
   toNodeId,
 } from "@titan/raft";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import { zoneOf } from "../../model/map/zones.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { MetaMachine } from "./meta-group.js";
 import type { WorkerDeps } from "./worker-deps.js";
@@ -104,7 +105,7 @@ interface MetaMembers {
 }
 
 /**
- * The next change towards the first few active nodes as voters and all others as learners, if one
+ * The next change towards a few active nodes as voters and all others as learners, if one
  * is due. Learners are added first, then votes change hands, then nodes that have left go.
  */
 export function nextMetaChange(
@@ -123,10 +124,10 @@ export function nextMetaChange(
   // Voters stay. Where some must go, those that do not answer go first.
   const rank = (number: number): number => (voters.has(number) ? Number(!caughtUp.has(number)) : 2);
   const wanted = new Set(
-    ready
-      .toSorted((a, b) => rank(a) - rank(b))
-      // While some nodes are not ready, an odd number of the ready ones vote.
-      .slice(0, Math.min(metaVoterCount(active.length), metaVoterCount(ready.length))),
+    chooseVoters(
+      map,
+      ready.toSorted((a, b) => rank(a) - rank(b)),
+    ),
   );
   const votes = voteChanges(voters, wanted, present);
   // A change to voters without a live majority could neither finish nor be taken back.
@@ -135,6 +136,21 @@ export function nextMetaChange(
 
   const gone = [...learners].find((number) => !present.includes(number));
   return gone === undefined ? undefined : [{ operation: "remove", node: toNodeId(gone) }];
+}
+
+/** An odd number of the candidates, from each zone in turn and otherwise in the given order. */
+function chooseVoters(map: ClusterMap, candidates: readonly number[]): readonly number[] {
+  const zones = candidates.map((number) => zoneOf(map, number));
+  const chosen = candidates
+    .map((number, at) => ({
+      number,
+      turn: zones.slice(0, at).filter((zone) => zone === zones[at]).length,
+    }))
+    .sort((a, b) => a.turn - b.turn)
+    .slice(0, metaVoterCount(candidates.length));
+  // Three voters in three zones survive the loss of a zone; five with three in one zone do not.
+  const isLopsided = chosen[2]?.turn === 0 && chosen[4]?.turn === 2 && map.replicationFactor <= 3;
+  return (isLopsided ? chosen.slice(0, 3) : chosen).map(({ number }) => number);
 }
 
 function voteChanges(

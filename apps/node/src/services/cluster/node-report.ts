@@ -6,6 +6,7 @@ import { z } from "zod";
 import { encodeJson } from "../../model/json.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { KeyMemory } from "./key-memory.js";
+import { leaderReportSchema } from "./leader-report.js";
 import type { ReplicaReconciler } from "./replica-reconciler.js";
 
 /** A `clock` report leaves out what takes work: findings, silent nodes and shards. */
@@ -60,6 +61,7 @@ export const reportSchema = z.object({
   isDiskLow: z.boolean().optional(),
   /** The id of the key that it encrypts its data with, if it does. */
   keyId: count.optional(),
+  leaders: leaderReportSchema.optional(),
   /** The nodes that do not answer it, with the milliseconds since it noticed. */
   silent: countsByNode.prefault([]),
   shards: z

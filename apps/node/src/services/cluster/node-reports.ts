@@ -4,6 +4,7 @@ import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import type { LeaderPlacement } from "../../model/map/leader-order.js";
 import type { ClusterClock } from "../../model/time/cluster-clock.js";
 import type { WallClocks } from "../../model/time/wall-clocks.js";
 import { VERSION } from "../../model/version.js";
@@ -12,6 +13,7 @@ import { writesNothing } from "../../shard/commands/command-codec.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import type { FailureDetector } from "./gossip/failure-detector.js";
+import type { LeaderReporter } from "./leader-report.js";
 import {
   encodeReport,
   type NodeReport,
@@ -28,6 +30,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
+  readonly leaders?: LeaderReporter;
   readonly keys?: DataKeys | undefined;
   /** How long a peer may take to answer. @default 1_000 */
   readonly askMs?: number;
@@ -67,6 +70,8 @@ export class NodeReports {
   /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
+  /** As of each peer's last full report. */
+  readonly #placements = new Map<number, LeaderPlacement>();
   readonly #keyIds = new Map<number, number | undefined>();
   /** Set while peers are about to be asked for their memory. */
   #cancelAsking: (() => void) | undefined;
@@ -78,6 +83,12 @@ export class NodeReports {
       const { kind } = decodeCall(reportRequestSchema, body, "malformed report request");
       return encodeReport(this.#own(kind, from));
     });
+  }
+
+  /** Any node that is set to `even`, or whose release has no such setting, decides for all. */
+  get leaderPlacement(): LeaderPlacement {
+    if (this.#others().some((peer) => this.#placements.get(peer) === "even")) return "even";
+    return this.#deps.leaders?.placement ?? "even";
   }
 
   start(): void {
@@ -153,6 +164,7 @@ export class NodeReports {
       if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
       else this.#lowDiskPeers.delete(peer);
       this.#keyIds.set(peer, report.keyId);
+      if (kind === "all") this.#placements.set(peer, report.leaders?.placement ?? "even");
       if (report.hasAskerLeft) onLeft();
       return report;
     } catch {
@@ -176,6 +188,7 @@ export class NodeReports {
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
       silent: kind === "all" ? this.#deps.detector.silences() : new Map(),
+      leaders: kind === "all" ? this.#deps.leaders?.report() : undefined,
       shards: kind === "all" ? shards() : [],
     };
   }

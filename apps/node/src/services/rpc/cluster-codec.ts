@@ -77,6 +77,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
     epoch,
     replicationFactor,
     balancerPaused: isBalancerPaused,
+    leaderPlacement: cluster.reports.leaderPlacement,
     nodeNumber: cluster.self,
     metaLeader: cluster.meta.leader ?? 0,
     clockCorrectionMs: Math.round(cluster.clusterClock.correctionMs),
@@ -92,6 +93,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         clockOffsetMs: Math.round(cluster.wallClocks.offsetOf(node.number) ?? 0),
         leads: report?.shards.filter(({ role }) => role === "leader").length ?? 0,
         replicas: report?.shards.length ?? 0,
+        cpuPercent: report?.leaders && Math.round(100 * report.leaders.utilization),
         version: report?.version ?? "",
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };

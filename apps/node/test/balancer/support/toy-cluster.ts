@@ -114,6 +114,9 @@ export class ToyCluster {
       }
       case "change-voters":
         return this.#changeVoters(step);
+      case "transfer-leaders":
+        for (const { shard, to } of step.transfers) this.#shard(shard).leader = to;
+        return undefined;
       case "transfer-leader":
         this.#shard(step.shard).leader = step.to;
         return undefined;

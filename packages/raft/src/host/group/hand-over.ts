@@ -20,24 +20,35 @@ function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
   );
 }
 
+/** A member that is further behind than this many entries loses its place among the successors. */
+const MAX_SUCCESSOR_LAG = 1_000;
+
 /**
- * The voter that is best prepared to lead: a recently active one, then the one with the most log.
+ * The voter that is best prepared to lead: a recently active one, then the first of the group's
+ * successors, then the one with the most log.
  */
-function bestSuccessor(
-  { id, config, members }: NodeStatus,
-  except?: ReadonlySet<NodeId>,
-): NodeId | undefined {
+function bestSuccessor(core: RaftCore, except?: ReadonlySet<NodeId>): NodeId | undefined {
+  const { id, config, members, lastIndex } = core.status();
+  const order = core.successors;
+  const rank = (member: (typeof members)[number]): number => {
+    const isReady = member.state === "replicate" && lastIndex - member.match <= MAX_SUCCESSOR_LAG;
+    return isReady && order.includes(member.id) ? order.indexOf(member.id) : order.length;
+  };
   const voters = new Set(config.voters);
   return members
     .filter((member) => member.id !== id && voters.has(member.id) && !except?.has(member.id))
     .sort(
-      (a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match || a.id - b.id,
+      (a, b) =>
+        Number(b.recentActive) - Number(a.recentActive) ||
+        rank(a) - rank(b) ||
+        b.match - a.match ||
+        a.id - b.id,
     )[0]?.id;
 }
 
 /** Asks the best successor to take over. @returns whether there is one */
 function handOver(core: RaftCore): boolean {
-  const successor = bestSuccessor(core.status());
+  const successor = bestSuccessor(core);
   if (successor !== undefined) ask(core, successor);
   return successor !== undefined;
 }
@@ -103,7 +114,7 @@ export class StepDown {
       if (this.#successor !== undefined) ask(core, this.#successor);
       return;
     }
-    this.#successor = bestSuccessor(core.status(), this.#asked);
+    this.#successor = bestSuccessor(core, this.#asked);
     this.#ticksLeft = this.#electionTicks;
     if (this.#successor !== undefined) {
       this.#asked.add(this.#successor);

@@ -1,7 +1,14 @@
 /** Opens a group from its log and its state machine. */
 
 import type { Entry } from "../../core/entry.js";
-import { INDEX_ZERO, type LogIndex, laterIndex, type Term, toLogIndex } from "../../core/ids.js";
+import {
+  INDEX_ZERO,
+  type LogIndex,
+  laterIndex,
+  type Term,
+  toLogIndex,
+  toNodeId,
+} from "../../core/ids.js";
 import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import { RaftCore } from "../../core/raft-core.js";
 import type { HardState, LogStorage, Snapshot } from "../../core/storage.js";
@@ -32,13 +39,19 @@ export interface GroupInit {
    * the member and add a new one with another node id.
    */
   readonly founders?: Founders;
+  /**
+   * The members in the order in which they should take over from a leader that fails or resigns,
+   * the same on all hosts. Groups with the same order move to the same host, at the same time.
+   * @default a random member after a failure, and otherwise the one with the most log
+   */
+  readonly successors?: (() => readonly number[]) | undefined;
   readonly options?: GroupOptions;
 }
 
 /** @throws as `RaftHost.openGroup` */
 export async function openGroup(host: GroupHost, init: GroupInit): Promise<HostedGroup> {
   const { log, files, nodeId } = host;
-  const { group, stateMachine: machine } = init;
+  const { group, stateMachine: machine, successors } = init;
   const { compaction, limits: given } = resolveGroupOptions(init.options ?? {}, log.maxBatchBytes);
   const limits = { ...given, maxEntryBytes: given.maxEntryBytes + ENVELOPE_BYTES };
   if (!Number.isSafeInteger(group) || group < 1)
@@ -57,12 +70,14 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   const skipThrough = await onMachine(() => openState({ machine, sessions, host }, storage, fail));
   const { electionTicks, heartbeatTicks } = host.options;
   const lease = leaseOf(host, !isFounded);
+  const isUp = (id: number): boolean => id === nodeId || host.upPeers.has(toNodeId(id));
   const core = new RaftCore(
     {
       id: nodeId,
       storage: new GroupStorage(storage, toLogIndex(skipThrough)),
       random: host.ports.random,
       ...(lease === undefined ? {} : { lease }),
+      ...(successors && { successors: () => successors().filter(isUp) }),
       observer: (event) => {
         const opened = event.type === "snapshot-needed" ? host.groups.get(group) : undefined;
         if (opened !== undefined) opened.isSnapshotWanted = true;

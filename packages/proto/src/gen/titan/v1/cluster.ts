@@ -172,6 +172,8 @@ export interface ClusterStatus {
   balancer: string;
   /** Replicas that were found to differ from the majority of their shard, and not replaced since. */
   divergent: DivergentReplica[];
+  /** How leaders are placed: "load" or "even". Unset by older servers, which place them evenly. */
+  leaderPlacement?: string | undefined;
 }
 
 /** A replica that differs from the majority of its shard. */
@@ -200,6 +202,8 @@ export interface NodeStatus {
   version: string;
   /** Its problems, such as a full disk or a damaged replica. */
   troubles: Trouble[];
+  /** Its recent CPU use, as a percentage of what its main thread or its CPU limit allows. */
+  cpuPercent?: number | undefined;
 }
 
 /** A problem that impairs a node. */

@@ -4252,6 +4252,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
     checkCount($m.divergent);
     for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
   }
+  if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -4266,6 +4267,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let replicationFactor: cluster.ClusterStatus["replicationFactor"] = 0;
   let balancer: cluster.ClusterStatus["balancer"] = "";
   let divergent: cluster.ClusterStatus["divergent"] = [];
+  let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4302,12 +4304,15 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 90:
         append(divergent, readDivergentReplica($r, $r.nestedEnd()));
         break;
+      case 122:
+        leaderPlacement = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -4323,6 +4328,7 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     replicationFactor: $m.replicationFactor ?? 0,
     balancer: $m.balancer ?? "",
     divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
+    leaderPlacement: $m.leaderPlacement ?? undefined,
   };
 }
 
@@ -4383,6 +4389,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
     checkCount($m.troubles);
     for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
   }
+  if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -4393,6 +4400,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let replicas: cluster.NodeStatus["replicas"] = 0;
   let version: cluster.NodeStatus["version"] = "";
   let troubles: cluster.NodeStatus["troubles"] = [];
+  let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4417,12 +4425,15 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 58:
         append(troubles, readTrouble($r, $r.nestedEnd()));
         break;
+      case 120:
+        cpuPercent = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, cpuPercent };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -4434,6 +4445,7 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     replicas: $m.replicas ?? 0,
     version: $m.version ?? "",
     troubles: $m.troubles?.map(completeTrouble) ?? [],
+    cpuPercent: $m.cpuPercent ?? undefined,
   };
 }
 
