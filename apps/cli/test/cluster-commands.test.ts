@@ -85,6 +85,22 @@ describe("looking", () => {
     );
   });
 
+  test("members shows each node's health and last contact", async () => {
+    const nodes = [
+      { ...node("n1"), health: "alive", lastSeenAgoMs: 0 },
+      { ...node("n2"), reachable: false, health: "dead", lastSeenAgoMs: 62_000 },
+      { ...node("n3"), reachable: false, health: "suspect" },
+    ] as const;
+    const { stdout } = await titan(["members"], { client: clientOf({ ...CLUSTER, nodes }) });
+    expect(stdout.split("\n").map((line) => line.slice(stdout.indexOf("STATE")))).toEqual([
+      "STATE          HEALTH   LAST SEEN",
+      "active         alive    just now",
+      "not reachable  dead     1m 2s ago",
+      "not reachable  suspect  unknown",
+      "",
+    ]);
+  });
+
   test("shards is a table", async () => {
     const { stdout } = await titan(["shards"], { client: clientOf() });
     expect(stdout).toBe(

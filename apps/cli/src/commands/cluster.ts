@@ -1,15 +1,18 @@
 /** Commands that show and change which nodes a cluster has, and which of them hold its shards. */
 
-import type { ClusterStatus, ShardStatus } from "@titan/client";
+import type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "@titan/client";
 import { UsageError } from "../errors.js";
-import { counted, formatCount, formatSize, table } from "../output/format.js";
+import { counted, formatCount, formatDuration, formatSize, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 
 export function registerCluster(program: CliCommand): void {
   program
     .define("members", "", "list the nodes of the cluster")
-    .description("Lists the nodes of the cluster, as seen by the node that responds.")
+    .description(
+      "Lists the nodes of the cluster as seen by the node that responds: whether each is alive, " +
+        "suspect or dead, and when it was last seen. Needs no leader or majority.",
+    )
     .run(members);
   program
     .define("shards", "", "list the shards with their leaders and replicas")
@@ -77,16 +80,29 @@ async function members(context: CommandContext): Ending {
     "LEADS",
     "CLOCK",
     "STATE",
+    ...(nodes.some(({ health }) => health !== undefined) ? ["HEALTH", "LAST SEEN"] : []),
   ];
   const rows = nodes.map((node) => {
     const { replicas, leads, clockOffsetMs } = node;
     const known = [node.nodeId, node.grpcAddr, node.raftAddr, node.zone || "-", `${node.weight}`];
-    if (!node.reachable) return [...known, "?", "?", "?", print.colors.red("not reachable")];
+    const health = healthCells(node, print.colors);
+    if (!node.reachable)
+      return [...known, "?", "?", "?", print.colors.red("not reachable"), ...health];
     const clock = `${clockOffsetMs > 0 ? "+" : ""}${clockOffsetMs} ms`;
     const state = node.state === "draining" ? "leaving" : "active";
-    return [...known, `${replicas}`, `${leads}`, clock, state];
+    return [...known, `${replicas}`, `${leads}`, clock, state, ...health];
   });
   await print.answer({ nodes }, (colors) => table(head, rows, colors));
+}
+
+function healthCells(
+  { health, lastSeenAgoMs: agoMs }: ClusterNodeStatus,
+  colors: Colors,
+): string[] {
+  if (health === undefined) return [];
+  const verdict = health === "alive" ? health : colors.red(health);
+  if (agoMs === undefined) return [verdict, "unknown"];
+  return [verdict, agoMs < 2_000 ? "just now" : `${formatDuration(agoMs)} ago`];
 }
 
 async function shards(context: CommandContext): Ending {

@@ -114,6 +114,12 @@ export interface ClusterNodeStatus {
   readonly state: "active" | "draining";
   /** Whether this node has just answered the node that reports. */
   readonly reachable: boolean;
+  /** The verdict of the reporting node's failure detector. Older releases leave it out. */
+  readonly health?: "alive" | "suspect" | "dead" | undefined;
+  /** It grows each time that this node refutes a suspicion. */
+  readonly incarnation?: number | undefined;
+  /** The time since the last contact; `undefined` if the reporting node has had none. */
+  readonly lastSeenAgoMs?: number | undefined;
   /** How far this node's clock is ahead of that of the node that reports. */
   readonly clockOffsetMs: number;
   /** How many shards the node leads. */
@@ -205,7 +211,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
   };
 }
 
-function nodeOf({ node, troubles, cpuPercent, ...seen }: NodeMessage): ClusterNodeStatus {
+function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): ClusterNodeStatus {
   return {
     nodeId: node?.nodeId ?? "",
     grpcAddr: node?.grpcAddr ?? "",
@@ -214,6 +220,7 @@ function nodeOf({ node, troubles, cpuPercent, ...seen }: NodeMessage): ClusterNo
     weight: (node?.weightPercent ?? 0) / 100,
     state: node?.state === NodeState.DRAINING ? "draining" : "active",
     ...seen,
+    ...((health === "alive" || health === "suspect" || health === "dead") && { health }),
     ...(cpuPercent !== undefined && { cpuPercent }),
     troubles: troubles.map(({ meaning }) => meaning),
   };

@@ -90,6 +90,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
       return {
         node: toNode(node),
         reachable: report !== undefined,
+        ...cluster.detector.statusOf(node.number),
         clockOffsetMs: Math.round(cluster.wallClocks.offsetOf(node.number) ?? 0),
         leads: report?.shards.filter(({ role }) => role === "leader").length ?? 0,
         replicas: report?.shards.length ?? 0,

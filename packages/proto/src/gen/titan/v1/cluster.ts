@@ -202,6 +202,18 @@ export interface NodeStatus {
   version: string;
   /** Its problems, such as a full disk or a damaged replica. */
   troubles: Trouble[];
+  /** "alive", "suspect" or "dead", by the responding node's failure detector. Older releases omit it. */
+  health?:
+    | string
+    | undefined;
+  /** It grows each time that the node refutes a suspicion. */
+  incarnation?:
+    | number
+    | undefined;
+  /** Milliseconds since the last contact. Absent: none since the responding node started. */
+  lastSeenAgoMs?:
+    | number
+    | undefined;
   /** Its recent CPU use, as a percentage of what its main thread or its CPU limit allows. */
   cpuPercent?: number | undefined;
 }

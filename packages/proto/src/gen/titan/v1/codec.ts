@@ -4389,6 +4389,9 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
     checkCount($m.troubles);
     for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
   }
+  if ($m.health != null) { $w.string(66, $m.health); }
+  if ($m.incarnation != null) { $w.uint64(72, $m.incarnation); }
+  if ($m.lastSeenAgoMs != null) { $w.uint64(80, $m.lastSeenAgoMs); }
   if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
 }
 
@@ -4400,6 +4403,9 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let replicas: cluster.NodeStatus["replicas"] = 0;
   let version: cluster.NodeStatus["version"] = "";
   let troubles: cluster.NodeStatus["troubles"] = [];
+  let health: cluster.NodeStatus["health"] = undefined;
+  let incarnation: cluster.NodeStatus["incarnation"] = undefined;
+  let lastSeenAgoMs: cluster.NodeStatus["lastSeenAgoMs"] = undefined;
   let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
@@ -4425,6 +4431,15 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 58:
         append(troubles, readTrouble($r, $r.nestedEnd()));
         break;
+      case 66:
+        health = $r.stringVerify();
+        break;
+      case 72:
+        incarnation = $r.safeUint64();
+        break;
+      case 80:
+        lastSeenAgoMs = $r.safeUint64();
+        break;
       case 120:
         cpuPercent = $r.uint32();
         break;
@@ -4433,7 +4448,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, cpuPercent };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -4445,6 +4460,9 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     replicas: $m.replicas ?? 0,
     version: $m.version ?? "",
     troubles: $m.troubles?.map(completeTrouble) ?? [],
+    health: $m.health ?? undefined,
+    incarnation: $m.incarnation ?? undefined,
+    lastSeenAgoMs: $m.lastSeenAgoMs ?? undefined,
     cpuPercent: $m.cpuPercent ?? undefined,
   };
 }
