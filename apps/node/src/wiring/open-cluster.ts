@@ -88,9 +88,12 @@ const META_STOPPED = "a disk error stopped the group that stores the cluster map
 const MESSAGE_DELAYS = {
   /** How much later a follower that nobody reads from or watches may apply a write. */
   commitNoticeDelayMs: 50,
+  commitNoticeEntries: 16,
   /** How much longer a read takes when the follower that was quickest so far stalls. */
   readProbeDelayMs: 10,
 };
+/** How much later a follower outside the fastest majority may receive a write. */
+const MINORITY_APPEND_DELAY_MS = 20;
 
 /** The parts that are made after others which already refer to them. */
 type Late = { -readonly [Name in "host" | "meta" | "balancer" | "auditor"]?: Cluster[Name] };
@@ -265,6 +268,7 @@ async function startHost(
       },
       {
         ...raftTicksOf(settings),
+        minorityAppendDelayMs: MINORITY_APPEND_DELAY_MS,
         leaderLease: settings.leaderLease,
         minFreeBytes: settings.minFreeBytes,
         observer: hostObserver(loggerOf(logger, "raft"), told, monitoring?.raft),

@@ -16,11 +16,12 @@ import { RaftHostError } from "./errors.js";
 import type { GroupHost } from "./group/group-host.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import { ByteBudget } from "./group/proposals.js";
-import { PeerRanking } from "./group/read-probes.js";
 import { ignore, LogWriter } from "./log-writer.js";
+import { MinorityPacer } from "./minority-pacer.js";
 import type { DropReason, HostObserver } from "./observer.js";
 import type { ResolvedHostOptions } from "./options.js";
 import { FlushTimer, Outbox } from "./outbox.js";
+import { PeerRanking } from "./peer-ranking.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import type { RaftHostDeps } from "./raft-host.js";
 import type { SnapshotFiles } from "./snapshot/snapshot-files.js";
@@ -55,6 +56,7 @@ export class HostEngine implements GroupHost {
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;
   readonly probeTimer: FlushTimer;
+  readonly minority: MinorityPacer;
   readonly writer: LogWriter;
   readonly health = new DiskHealth(this);
   readonly sender: SnapshotSender;
@@ -84,6 +86,10 @@ export class HostEngine implements GroupHost {
     this.outbox = new Outbox(transport, options.maxFrameBytes, this.observer);
     this.noticeTimer = new FlushTimer(clock, this.outbox);
     this.probeTimer = new FlushTimer(clock, this.outbox);
+    this.minority = new MinorityPacer(
+      new FlushTimer(clock, this.outbox),
+      options.minorityAppendDelayMs,
+    );
     this.sender = new SnapshotSender(this);
     this.writer = new LogWriter({
       log,
@@ -121,6 +127,7 @@ export class HostEngine implements GroupHost {
   delete(group: HostedGroup): void {
     this.noticeTimer.flush();
     this.probeTimer.flush();
+    this.minority.flush();
     if (this.groups.get(group.id) === group) this.groups.delete(group.id);
     this.#dirty.delete(group);
     this.writer.drop(group.id);
@@ -147,6 +154,8 @@ export class HostEngine implements GroupHost {
     }
     this.upPeers.delete(peer);
     this.ranking.forget(peer);
+    this.minority.ranking.forget(peer);
+    this.minority.flush();
     for (const group of this.groups.values()) {
       const { role, leader } = group.core;
       if (role === "leader") group.reportUnreachable(peer);
@@ -160,6 +169,7 @@ export class HostEngine implements GroupHost {
     this.#isRunning = false;
     this.noticeTimer.flush();
     this.probeTimer.flush();
+    this.minority.flush();
     this.#ticker.stop();
     this.health.stop();
     for (const group of this.groups.values()) {
@@ -203,6 +213,7 @@ export class HostEngine implements GroupHost {
     // A set that is kept would burden the collector; `ChurnMap` says why.
     this.#dirty = new Set();
     this.#isInTurn = false;
+    this.minority.endTurn(nowMs);
     this.outbox.flush();
     this.writer.flush();
   }

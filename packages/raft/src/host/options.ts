@@ -63,6 +63,12 @@ export interface RaftHostOptions {
    * thousands of times what quartz needs
    */
   readonly maxClockDrift?: number;
+  /**
+   * Above 0, a busy leader sends entries at once only to the fastest majority. The other voters get
+   * them in batches, up to this many milliseconds later. That is also the maximum that a write
+   * loses when a fast member stalls. @default 0
+   */
+  readonly minorityAppendDelayMs?: number;
   readonly observer?: HostObserver;
 }
 
@@ -102,6 +108,11 @@ export interface GroupOptions
    */
   readonly commitNoticeDelayMs?: number;
   /**
+   * With `commitNoticeDelayMs`, an append announces commits only if there are this many, so that
+   * followers apply in batches. The delay remains the maximum wait. @default 1
+   */
+  readonly commitNoticeEntries?: number;
+  /**
    * Above 0, a leader confirms a read with only as many members as a majority needs, those that
    * have been quickest. It asks the others if these have not answered within so many milliseconds,
    * which is the most that a read can lose. This halves the messages of reads. @default 0
@@ -123,6 +134,7 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   const { compaction, ...limits } = given(options);
   const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
   const { commitNoticeDelayMs = 0, readProbeDelayMs = 0 } = limits;
+  requirePositive("commitNoticeEntries", limits.commitNoticeEntries ?? 1);
   if (readProbeDelayMs !== 0) requirePositive("readProbeDelayMs", readProbeDelayMs);
   if (commitNoticeDelayMs !== 0) requirePositive("commitNoticeDelayMs", commitNoticeDelayMs);
   if (maxEntryBytes > room) {
@@ -144,6 +156,7 @@ const GROUP_DEFAULTS = {
   maxEntryBytes: 2 * MIB,
   maxInflightMessages: 256,
   maxInflightBytes: 8 * MIB,
+  commitNoticeEntries: 1,
 } as const satisfies GroupOptions;
 
 const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
@@ -170,6 +183,7 @@ const DEFAULTS: Omit<ResolvedHostOptions, "diskStallMs"> = {
   maxSnapshotBytesPerSecond: 128 * MIB,
   leaderLease: false,
   maxClockDrift: 0.1,
+  minorityAppendDelayMs: 0,
   observer: {},
 };
 
@@ -183,6 +197,7 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
   const { diskStallMs = merged.electionTicks * merged.tickMs } = options;
   const resolved = { ...merged, diskStallMs };
   for (const [name, value] of Object.entries(resolved)) {
+    if (value === 0 && name === "minorityAppendDelayMs") continue;
     if (!NOT_COUNTS.has(name)) requirePositive(name, value);
   }
   const { maxClockDrift } = resolved;

@@ -77,7 +77,7 @@ export class Outbox {
   }
 }
 
-interface Flushable {
+export interface Flushable {
   flush(): void;
 }
 

@@ -197,13 +197,14 @@ class Chaos {
   async #boot(id: number, files?: Awaited<ReturnType<HostWorld["kill"]>>): Promise<void> {
     const machine = this.#makeMachine(id);
     this.#machines.set(id, machine);
-    await this.#world.start(id, files);
+    await this.#world.start(id, files, { minorityAppendDelayMs: id === 2 ? 0 : 30 });
     const compaction = { everyEntries: 8, keepEntries: 3 };
     await this.#world.open(id, machine, {
       founders: { voters: this.#ids },
       options: {
         compaction,
         commitNoticeDelayMs: id === 1 ? 0 : 20,
+        commitNoticeEntries: 4,
         readProbeDelayMs: 5 * (id - 1),
       },
     });

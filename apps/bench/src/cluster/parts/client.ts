@@ -7,7 +7,7 @@ import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
 
 const LOADS = (["put", "get", "mix"] as const).flatMap((work) =>
-  [1, 64, 256, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
+  [1, 16, 64, 256, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
 );
 const WARM_UP_MS = 20_000;
 

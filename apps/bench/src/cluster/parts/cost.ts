@@ -19,7 +19,7 @@ export const cost: Part = async (stage) => {
     puts += (await measure(put, 1, ms)).calls + (await measure(put, 64, ms)).calls;
   }
   const rows = [];
-  for (const callers of [1, 64, 1024]) {
+  for (const callers of [1, 16, 64, 1024]) {
     const ours = { pids: titan.pids, run: () => measure(put, callers, ms) };
     const theirs = etcd && { pids: etcd.pids, run: () => etcd.measure("put", callers, ms) };
     const labels = [`put ${callers}`, `put ${callers}, etcd`] as const;

@@ -9,8 +9,13 @@ const readAnswer = (index: number) => ({ type: "read-response", to: 2, index });
 /** What leaves at once of `messages`. */
 function passed(...messages: object[]): object[] {
   const sent: object[] = [];
-  const group = { send: (message: object) => sent.push(message), host: { noticeTimer: new Set() } };
-  const notices = new CommitNotices(group as unknown as HostedGroup, 50);
+  const group = {
+    replicate: (message: object) => sent.push(message),
+    host: { noticeTimer: new Set() },
+    config: { changedAt: 5 },
+  };
+  const limits = { commitNoticeDelayMs: 50, commitNoticeEntries: 4 };
+  const notices = new CommitNotices(group as unknown as HostedGroup, limits);
   for (const message of messages) notices.send(message as PeerMessage);
   return sent;
 }
@@ -26,4 +31,13 @@ test("a read that waits for no notice leaves them held", () => {
 test("a later read with a lower index does not hold the notice that an earlier one waits for", () => {
   const messages = [readAnswer(5), readAnswer(3), notice(3), notice(5)];
   expect(passed(...messages)).toEqual(messages);
+});
+
+test.each([
+  ["is held behind a command", 5, "normal", 5],
+  ["is sent with a configuration change", 5, "config-change", 6],
+  ["is sent if it commits the configuration", 4, "normal", 6],
+])("a commit index %s", (_, known, type, commit) => {
+  const append = { ...notice(6), entries: [{ type, index: 7, term: 1 }] };
+  expect(passed(readAnswer(known), notice(known), append).at(-1)).toMatchObject({ commit });
 });

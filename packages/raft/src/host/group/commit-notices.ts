@@ -3,7 +3,7 @@
  * which only announces the commit index, and a follower's repeated acknowledgement, which answers
  * it. The group's next message to that peer replaces the held one or takes it along. A notice
  * waits for `commitNoticeDelayMs` at most. To the protocol this is a network that delays or loses
- * a message, so safety does not depend on anything here.
+ * a message. An append with entries may also be split into its entries and such a notice.
  *
  * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
  * and is then notified at once. So is one whose read index is beyond the last commit sent to it.
@@ -12,13 +12,16 @@
  */
 
 import { ChurnMap } from "@titan/platform";
-import type { NodeId } from "../../core/ids.js";
-import type { AppendResponse, PeerMessage } from "../../core/message.js";
+import { isConfigEntry } from "../../core/entry.js";
+import type { LogIndex, NodeId } from "../../core/ids.js";
+import type { AppendRequest, AppendResponse, PeerMessage } from "../../core/message.js";
+import type { GroupLimits } from "../options.js";
 import type { HostedGroup } from "./hosted-group.js";
 
 export class CommitNotices {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
+  readonly #batchEntries: number;
   /** Slots are emptied and not deleted, since deleting would make the map rehash all the time. */
   readonly #held = new ChurnMap<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
@@ -30,9 +33,13 @@ export class CommitNotices {
   #wantedUntil = 0;
   #suspendedUntil = 0;
 
-  constructor(group: HostedGroup, delayMs: number) {
+  constructor(
+    group: HostedGroup,
+    limits: Pick<GroupLimits, "commitNoticeDelayMs" | "commitNoticeEntries">,
+  ) {
     this.#group = group;
-    this.#delayMs = delayMs;
+    this.#delayMs = limits.commitNoticeDelayMs;
+    this.#batchEntries = limits.commitNoticeEntries;
   }
 
   /** Sends a message or holds it. Messages to one peer keep their order. */
@@ -45,6 +52,7 @@ export class CommitNotices {
       if (message.type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
       return;
     }
+    if (message.type === "append-request" && this.#splits(message)) return;
     if (held !== undefined) this.#held.set(message.to, undefined);
     if (message.type === "append-response") this.#acknowledged = message;
     this.#pass(message);
@@ -70,8 +78,9 @@ export class CommitNotices {
 
   /** Sends notices to `member` at once, for an election timeout. */
   hearRequest(member: NodeId): void {
-    if (!this.#requests.has(member)) this.flush();
+    const isNew = !this.#requests.has(member);
     this.#requests.set(member, this.#ticks + this.#group.host.options.electionTicks);
+    if (isNew) this.flush();
   }
 
   tick(): void {
@@ -83,12 +92,13 @@ export class CommitNotices {
   }
 
   #pass(message: PeerMessage): void {
+    const isAwaited = message.type === "append-request" && this.#isAwaitedAt(message.to);
     if (message.type === "append-request") this.#indexesOf(message.to).commit = message.commit;
     if (message.type === "read-response") {
       const indexes = this.#indexesOf(message.to);
       indexes.read = Math.max(indexes.read, message.index);
     }
-    this.#group.send(message);
+    this.#group.replicate(message, isAwaited);
   }
 
   #indexesOf(member: NodeId): { commit: number; read: number } {
@@ -108,12 +118,31 @@ export class CommitNotices {
     this.#group.host.markDirty(this.#group);
   }
 
+  #isAwaitedAt(member: NodeId): boolean {
+    const { commit, read } = this.#indexesOf(member);
+    return read > commit || this.#ticks < this.#suspendedUntil || this.#requests.has(member);
+  }
+
+  /** Sends the entries with the previous commit index and holds the new one, if it adds few. */
+  #splits(append: AppendRequest): boolean {
+    const { type, from, to, term, previous, entries, commit } = append;
+    const last = entries.at(-1);
+    const sent = this.#indexesOf(to).commit as LogIndex;
+    if (last === undefined || commit <= sent || commit - sent >= this.#batchEntries) return false;
+    if (this.#isAwaitedAt(to)) return false;
+    // A member must not have a configuration change without knowing that the last one is committed.
+    if (sent < this.#group.config.changedAt || entries.some(isConfigEntry)) return false;
+    this.#pass({ type, from, to, term, previous, entries, commit: sent });
+    const end = { index: last.index, term: last.term };
+    this.#held.set(to, { type, from, to, term, previous: end, entries: [], commit });
+    this.#group.host.noticeTimer.add(this, this.#delayMs);
+    return true;
+  }
+
   #canWait(message: PeerMessage): boolean {
     if (this.#ticks < this.#suspendedUntil) return false;
     if (message.type === "append-request") {
-      if (message.entries.length > 0 || this.#requests.has(message.to)) return false;
-      const { commit, read } = this.#indexesOf(message.to);
-      return read <= commit;
+      return message.entries.length === 0 && !this.#isAwaitedAt(message.to);
     }
     if (message.type !== "append-response" || message.rejectedHint !== undefined) return false;
     const last = this.#acknowledged;

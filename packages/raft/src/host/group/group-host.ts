@@ -2,14 +2,15 @@ import type { LogIndex, NodeId } from "../../core/ids.js";
 import type { SnapshotRequest } from "../../core/message.js";
 import type { Transport } from "../../transport/transport.js";
 import type { LogWriter } from "../log-writer.js";
+import type { MinorityPacer } from "../minority-pacer.js";
 import type { HostObserver } from "../observer.js";
 import type { ResolvedHostOptions } from "../options.js";
 import type { FlushTimer, Outbox } from "../outbox.js";
+import type { PeerRanking } from "../peer-ranking.js";
 import type { GroupLogs, HostPorts } from "../ports.js";
 import type { SnapshotFiles } from "../snapshot/snapshot-files.js";
 import type { HostedGroup } from "./hosted-group.js";
 import type { ByteBudget } from "./proposals.js";
-import type { PeerRanking } from "./read-probes.js";
 
 /** What a group needs from its host. `HostEngine` implements and documents these members. */
 export interface GroupHost {
@@ -23,6 +24,7 @@ export interface GroupHost {
   readonly groups: ReadonlyMap<number, HostedGroup>;
   readonly upPeers: ReadonlySet<NodeId>;
   readonly ranking: PeerRanking;
+  readonly minority: MinorityPacer;
   readonly budget: ByteBudget;
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;

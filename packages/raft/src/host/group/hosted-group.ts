@@ -34,6 +34,7 @@ import { AppendTasks } from "./append-tasks.js";
 import { ApplyPipeline } from "./apply-pipeline.js";
 import { CommitNotices } from "./commit-notices.js";
 import { Compaction } from "./compaction.js";
+import { DeferredAppends } from "./deferred-appends.js";
 import type { GroupHost } from "./group-host.js";
 import { type GroupState, restoreState } from "./group-state.js";
 import { HandOver, StepDown } from "./hand-over.js";
@@ -80,6 +81,7 @@ export class HostedGroup implements GroupState {
   isSnapshotWanted = false;
   readonly #notices: CommitNotices | undefined;
   readonly #probes: ReadProbes | undefined;
+  readonly #deferred: DeferredAppends | undefined;
   readonly #handOver: HandOver;
   readonly #stepDown: StepDown;
   /** Whether the next turn may send the heartbeats of a tick. */
@@ -111,8 +113,11 @@ export class HostedGroup implements GroupState {
     const lastCommand = stateFile(snapshot) === undefined ? heldCommand(snapshot) : index;
     this.pipeline = new ApplyPipeline(this, parts.skipThrough, lastCommand);
     this.compaction = new Compaction(this, parts.storage, parts.compaction);
-    if (commitNoticeDelayMs > 0) this.#notices = new CommitNotices(this, commitNoticeDelayMs);
+    if (commitNoticeDelayMs > 0) this.#notices = new CommitNotices(this, limits);
     if (readProbeDelayMs > 0) this.#probes = new ReadProbes(this, readProbeDelayMs);
+    if (host.options.minorityAppendDelayMs > 0) {
+      this.#deferred = new DeferredAppends(this, limits.maxAppendBytes);
+    }
     this.#handOver = new HandOver(core, host.options.electionTicks);
     this.#stepDown = new StepDown(core, host.options.electionTicks);
   }
@@ -148,6 +153,7 @@ export class HostedGroup implements GroupState {
       }
       this.quiescence.hearPeer(message);
       if (message.type === "heartbeat-response") this.#probes?.hear(message);
+      if (message.type === "append-response") this.#deferred?.hear(message);
       const code = this.core.step(message);
       if (code === undefined) return;
       this.host.observer.onDropped?.(message.from, "refused", `${message.type}: ${code}`);
@@ -215,6 +221,8 @@ export class HostedGroup implements GroupState {
   call<Result>(run: () => Result): Result {
     if (this.refusal !== undefined) throw this.refusal;
     this.quiescence.wake();
+    // A leadership transfer waits until its target has every entry.
+    this.#deferred?.flush();
     try {
       return run();
     } catch (error) {
@@ -230,6 +238,12 @@ export class HostedGroup implements GroupState {
   /** Puts a message into this turn's frame for its addressee. */
   send(message: WireMessage): void {
     this.host.outbox.add(this, message);
+  }
+
+  /** As `send`, but an append may be deferred unless somebody awaits it at its addressee. */
+  replicate(message: PeerMessage, isAwaited: boolean): void {
+    if (this.#deferred === undefined) this.send(message);
+    else this.#deferred.send(message, isAwaited);
   }
 
   // ── work ─────────────────────────────────────────────────────────────────
@@ -298,7 +312,7 @@ export class HostedGroup implements GroupState {
     const isProbe = message.type === "heartbeat-request" && !this.#hasTicked;
     if (isProbe && this.#probes?.holds(message) === true) return;
     if (message.type === "snapshot-request") this.host.sender.send(this, message);
-    else if (this.#notices === undefined) this.send(message);
+    else if (this.#notices === undefined) this.replicate(message, false);
     else this.#notices.send(message);
   }
 
@@ -327,6 +341,7 @@ export class HostedGroup implements GroupState {
     this.host.markDirty(this);
     // A member refuses to take over as leader until it has applied this change.
     this.#notices?.suspend();
+    this.#deferred?.reset();
     await this.#handOver.before(entry);
     // Nothing is written for a group that has ended meanwhile, so its closing would wait for ever.
     if (this.state === "running") await this.appends.settleCommit();

@@ -12,28 +12,6 @@ import type { NodeId } from "../../core/ids.js";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** Ranks peers by how recently they answered first. Groups share it, so that they share frames. */
-export class PeerRanking {
-  readonly #stamps = new Map<NodeId, number>();
-  #latest = 0;
-
-  promote(peer: NodeId): void {
-    this.#stamps.set(peer, ++this.#latest);
-  }
-
-  forget(peer: NodeId): void {
-    this.#stamps.delete(peer);
-  }
-
-  /** How many of `peers` rank before `peer`. Those that have never been promoted rank last. */
-  placeOf(peer: NodeId, peers: readonly NodeId[]): number {
-    const own = this.#stamps.get(peer) ?? 0;
-    let place = 0;
-    for (const other of peers) if ((this.#stamps.get(other) ?? 0) > own) place += 1;
-    return place;
-  }
-}
-
 export class ReadProbes {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
@@ -49,12 +27,9 @@ export class ReadProbes {
 
   /** @returns whether the message is held back, to be sent later or never */
   holds(message: HeartbeatRequest): boolean {
-    const { voters, votersOutgoing } = this.#group.config;
     const { ranking, probeTimer } = this.#group.host;
-    const { readPosition, from, to } = message;
-    if (readPosition === 0 || votersOutgoing.length > 0 || !voters.includes(from)) return false;
-    if (voters.includes(to) && ranking.placeOf(to, voters) < this.#needed) return false;
-    this.#held.set(to, message);
+    if (message.readPosition === 0 || ranking.isNeeded(message, this.#group.config)) return false;
+    this.#held.set(message.to, message);
     probeTimer.add(this, this.#delayMs);
     return true;
   }

@@ -1,0 +1,29 @@
+import type { NodeId } from "../core/ids.js";
+import type { ConfigState } from "../core/membership.js";
+import type { Addressed } from "../core/message.js";
+
+/** Ranks peers by how recently they answered first. Groups share it, so that they share frames. */
+export class PeerRanking {
+  readonly #stamps = new Map<NodeId, number>();
+  #latest = 0;
+
+  promote(peer: NodeId): void {
+    this.#stamps.set(peer, ++this.#latest);
+  }
+
+  forget(peer: NodeId): void {
+    this.#stamps.delete(peer);
+  }
+
+  /**
+   * Whether the addressee of a leader's message belongs to the fastest majority. Peers that have
+   * never been promoted rank last. In a joint configuration, every peer is needed.
+   */
+  isNeeded({ from, to }: Addressed, { voters, votersOutgoing }: ConfigState): boolean {
+    if (votersOutgoing.length > 0 || !voters.includes(from)) return true;
+    const own = this.#stamps.get(to) ?? 0;
+    let place = 0;
+    for (const other of voters) if ((this.#stamps.get(other) ?? 0) > own) place += 1;
+    return place < voters.length >> 1 && voters.includes(to);
+  }
+}
