@@ -1,11 +1,14 @@
 /** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
 import type { ScanEntry, ScanPage } from "../model/kv/requests.js";
+import type { Versions } from "../model/kv/versions.js";
 import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind, encodeCursor } from "./scan-range.js";
 
 /** An entry with its shard's clock when it was read. */
 export interface MergedEntry extends ScanEntry {
   readonly nowMs: number;
+  /** Present in a quorum keyspace. */
+  readonly versions?: Versions;
 }
 
 export interface MergedPage extends ScanPage {

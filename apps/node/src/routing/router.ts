@@ -4,7 +4,7 @@
  */
 
 import type { Random } from "@titan/platform";
-import { invalidField } from "../model/kv/kv-error.js";
+import { invalidField, started } from "../model/kv/kv-error.js";
 import {
   checkBatch,
   checkKey,
@@ -30,6 +30,9 @@ import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";
+import type { QuorumParts } from "./quorum/quorum-parts.js";
+import { QuorumReplication } from "./quorum/quorum-replication.js";
+import { VersionedCalls } from "./quorum/versioned-calls.js";
 import { raftReplication } from "./raft-replication.js";
 import type {
   Located,
@@ -58,11 +61,13 @@ export class Router {
   readonly #table: ShardTable;
   readonly #routes: ShardRoutes;
   readonly #requests: ShardRequests;
+  readonly #versioned: VersionedCalls | undefined;
   readonly #replicationOf: (keyspace: number) => Replication;
 
   constructor(
     { view, clock, random }: Pick<RoutingDeps, "view" | "clock" | "random">,
     limits: KvLimits,
+    quorum?: QuorumParts,
   ) {
     this.#random = random;
     this.limits = limits;
@@ -75,6 +80,16 @@ export class Router {
     const shared = { table: this.#table, features: this.#features, requests };
     const raft = raftReplication({ ...deps, ...shared }, limits);
     this.#replicationOf = () => raft;
+    if (quorum === undefined) return;
+    this.#versioned = new VersionedCalls(quorum, limits);
+    const byQuorum = new QuorumReplication(quorum, this.#versioned, limits);
+    this.#replicationOf = (keyspace) =>
+      quorum.placement.keyspace(keyspace) === undefined ? raft : byQuorum;
+  }
+
+  /** The calls that expose the siblings and contexts of quorum keyspaces. */
+  get quorum(): VersionedCalls {
+    return started(this.#versioned);
   }
 
   get clusterId(): string {

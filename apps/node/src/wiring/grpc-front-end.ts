@@ -137,7 +137,11 @@ export class GrpcFrontEnd {
     serveTransfers(parts);
     servePeers(parts.calls, view);
     servePins(parts.calls, localPins);
-    const router = new Router({ view, clock, random }, toKvLimits(this.#settings));
+    const router = new Router(
+      { view, clock, random },
+      toKvLimits(this.#settings),
+      parts.quorum.parts,
+    );
     this.#routing = { router, pins: new ClusterPins(view, localPins) };
   }
 

@@ -55,6 +55,7 @@ import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import type { NodeData } from "./open-data.js";
+import { openQuorum } from "./open-quorum.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 
 interface ClusterSetup {
@@ -78,7 +79,7 @@ interface ClusterSetup {
 }
 
 /** What is there before the host starts. */
-export type ClusterFoundation = Pick<Cluster, "calls" | "replicas" | "map" | "self">;
+export type ClusterFoundation = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "quorum">;
 
 const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
@@ -115,7 +116,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   try {
     return await startWork(setup, foundation, host, late);
   } catch (error) {
-    await host.close();
+    await host.close().finally(() => foundation.quorum.close());
     throw error;
   }
 }
@@ -182,7 +183,8 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
     onLeft,
     onSilence: () => finder.look(),
   });
-  return { ...shared, addresses, finder, replicas, reports, leaders, keyMemory, quotas };
+  const quorum = openQuorum(setup, shared);
+  return { ...shared, quorum, addresses, finder, replicas, reports, leaders, keyMemory, quotas };
 }
 
 function replicaInit(
@@ -306,6 +308,7 @@ async function startWork(
   parts.detector.start();
   reports.start();
   quotas.start();
+  parts.quorum.start();
   const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
   finder.start();
   map.onChange((next) => {

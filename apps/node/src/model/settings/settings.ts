@@ -272,6 +272,16 @@ const LIMIT_SETTINGS = {
     "SIZE",
     "Maximum memory for the key index. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of the machine's or container's memory]",
   ),
+  maxSiblings: setting(
+    wholeNumber(1, 1024).default(64),
+    "COUNT",
+    "Maximum number of concurrent values of a key in a quorum keyspace. A write that would add another is rejected with TOO_MANY_SIBLINGS.",
+  ),
+  maxHintBytes: setting(
+    byteSize(0, 1024 ** 4).default(256 * MiB),
+    "SIZE",
+    "Maximum size of the writes that this node keeps for unreachable replicas of quorum keyspaces. Beyond it, those replicas catch up by anti-entropy.",
+  ),
   maxStreamsPerConnection: setting(
     wholeNumber(1, 100_000).default(2048),
     "COUNT",

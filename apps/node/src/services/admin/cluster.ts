@@ -5,6 +5,7 @@ import type { Logger } from "../../model/logger.js";
 import { presentNodes } from "../../model/map/cluster-map.js";
 import type { ClusterClock } from "../../model/time/cluster-clock.js";
 import type { WallClocks } from "../../model/time/wall-clocks.js";
+import type { Quorum } from "../../routing/quorum/quorum.js";
 import type { Balancer } from "../balancer/balancer.js";
 import type { FailureDetector } from "../cluster/gossip/failure-detector.js";
 import type { KeyMemory } from "../cluster/key-memory.js";
@@ -20,6 +21,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly detector: FailureDetector;
   readonly keyMemory: KeyMemory;
   readonly quotas: Quotas;
+  readonly quorum: Quorum;
   readonly addresses: PeerAddresses;
   readonly balancer: Balancer;
   readonly leaders: LeaderReporter;
@@ -50,7 +52,7 @@ export function runningCluster(
     // A worker may wait for an answer that only the closing of the host brings.
     void endWork();
     await replicas.close();
-    await host.close();
+    await host.close().finally(() => parts.quorum.close());
     await workEnded;
   };
   return {

@@ -52,13 +52,21 @@ export function whileFounding(
   };
 }
 
+export function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {
+  return requireFeatureLevel(cluster, FEATURE_LEVELS.operations, need);
+}
+
 /** @param need begins the error's message, as in "quotas need" @throws KvError `CLUSTER_STATE` */
-export async function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {
-  const isReached = () => featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
+export async function requireFeatureLevel(
+  cluster: ClusterParts,
+  level: number,
+  need: string,
+): Promise<void> {
+  const isReached = () => featureLevelOf(cluster.map.current) >= level;
   if (!isReached()) await raiseFeatureLevel(cluster);
   if (isReached()) return;
   const message =
-    `${need} feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, and resume ` +
+    `${need} feature level ${level}: upgrade and start every node, and resume ` +
     "the balancer if it is paused";
   throw new KvError({ code: "CLUSTER_STATE", message });
 }

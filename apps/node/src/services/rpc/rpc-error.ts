@@ -1,7 +1,7 @@
 /** The one place where errors become gRPC statuses with google.rpc details. */
 
 import { Metadata as GrpcMetadata, type status as GrpcStatus } from "@grpc/grpc-js";
-import { ERROR_DOMAIN, type ErrorReason, type PolicyReason } from "@titan/proto";
+import { ERROR_DOMAIN, type ErrorReason, type PolicyReason, type QuorumReason } from "@titan/proto";
 import { type CallContext, Metadata, type ServerError, Status } from "nice-grpc";
 import {
   type ErrorDetails,
@@ -28,7 +28,7 @@ const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, stri
 export interface FailureStatus {
   readonly status: Status;
   readonly message: string;
-  readonly reason: ErrorReason | PolicyReason;
+  readonly reason: ErrorReason | PolicyReason | QuorumReason;
   readonly metadata: Readonly<Record<string, string>>;
   /** After how long asking again makes sense; undefined: nothing is said of that. */
   readonly retryMs: number | undefined;

@@ -5,6 +5,7 @@ import {
   type BitcaskOptions,
   type BitcaskPorts,
   isBitcaskError,
+  repair,
   type Snapshot,
 } from "@titan/bitcask";
 import type { FileSystem } from "@titan/platform";
@@ -53,6 +54,16 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
       return isDone();
     },
   };
+}
+
+/** Keeps what is intact in a store that is too damaged to open. A key may revert to an older value. */
+export async function salvageStore(path: string, options: StoreOptions): Promise<void> {
+  await repair(path, options);
+}
+
+/** True until an operator removes the damaged files that a salvage set aside. */
+export async function wasSalvaged(path: string, fileSystem: FileSystem): Promise<boolean> {
+  return (await fileSystem.list(path)).some((name) => name.startsWith("damaged-"));
 }
 
 /** A damaged dead record can make a checkpoint fail to open. It is then rebuilt from `view`. */

@@ -1,0 +1,132 @@
+/** Delivers hints. A hint is removed only after its recipients have synced it. */
+
+import { BackgroundLoop } from "../../model/waiting.js";
+import type { HintStore } from "./hint-store.js";
+import type { QuorumParts } from "./quorum-parts.js";
+import { type QuorumRecord, sizeOfRecord } from "./record-codec.js";
+import { keyspaceOfRecord } from "./store-keys.js";
+import type { SyncedStore } from "./synced-store.js";
+
+const INTERVAL_MS = 500;
+const PAGE_KEYS = 256;
+const PAGE_BYTES = 1024 * 1024;
+
+export class HintedHandoff {
+  readonly #parts: QuorumParts;
+  readonly #hints: HintStore;
+  readonly #store: SyncedStore;
+  readonly #loop: BackgroundLoop<boolean>;
+  /** By target, the epoch at which all its hints were found to be waiting for it. */
+  readonly #blockedAt = new Map<number, number>();
+
+  constructor(parts: QuorumParts, hints: HintStore, store: SyncedStore) {
+    this.#parts = parts;
+    this.#hints = hints;
+    this.#store = store;
+    const pause = () => (hints.count > 0 || !hints.isCounted ? INTERVAL_MS : undefined);
+    this.#loop = new BackgroundLoop(parts.clock, () => this.flush(), pause);
+    hints.onWork = () => this.#loop.runIn(INTERVAL_MS);
+  }
+
+  get count(): number {
+    return this.#hints.count;
+  }
+
+  get bytes(): number {
+    return this.#hints.bytes;
+  }
+
+  get maxBytes(): number {
+    return this.#hints.maxBytes;
+  }
+
+  start(): void {
+    this.#loop.runIn(0);
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  /** @returns whether every hint that existed at the call has been delivered and removed */
+  async flush(): Promise<boolean> {
+    try {
+      await this.#store.open();
+      await this.#store.settled();
+      for (this.#hints.countPage(); !this.#hints.isCounted; this.#hints.countPage()) {
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    } catch {
+      // The store reports its own failures.
+      return false;
+    }
+    const { nodes } = this.#parts.map.current;
+    const results = nodes.map(({ number }) => this.#flushTarget(number).catch(() => false));
+    return (await Promise.all(results)).every(Boolean);
+  }
+
+  async #flushTarget(target: number): Promise<boolean> {
+    const { calls, epochs } = this.#parts;
+    const startEpoch = epochs.current;
+    let isComplete = true;
+    let after: Uint8Array | undefined;
+    // Only a new map can redirect the hints of an unreachable node, or drop their keyspace.
+    const isAway = !calls.isReachable(target);
+    if (isAway && this.#blockedAt.get(target) === startEpoch)
+      return this.#hints.keys(target, after, 1).length === 0;
+    let isBlocked = isAway;
+    while (!this.#loop.isStopped) {
+      const deliveries: Promise<boolean>[] = [];
+      let bytes = 0;
+      const keys = this.#hints.keys(target, after, PAGE_KEYS);
+      if (keys.length === 0) {
+        if (isBlocked) this.#blockedAt.set(target, startEpoch);
+        return isComplete;
+      }
+      for (const storeKey of keys) {
+        if (bytes >= PAGE_BYTES) break;
+        after = storeKey;
+        const recipients = this.#recipients(target, storeKey);
+        if (!recipients.includes(target)) isBlocked = false;
+        const record = recipients.every((node) => calls.isReachable(node))
+          ? this.#hints.get(target, storeKey)
+          : undefined;
+        if (record === undefined) {
+          isComplete = false;
+          continue;
+        }
+        bytes += sizeOfRecord(record);
+        deliveries.push(this.#deliver(target, recipients, storeKey, record).catch(() => false));
+      }
+      const results = await Promise.all(deliveries);
+      // A recipient that refuses a whole page is not sent the rest.
+      if (results.length > 1 && !results.includes(true)) return false;
+      isComplete &&= !results.includes(false);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return false;
+  }
+
+  #recipients(target: number, storeKey: Uint8Array): readonly number[] {
+    const { placement } = this.#parts;
+    if (placement.keyspace(keyspaceOfRecord(storeKey)) === undefined) return [];
+    const { holders } = placement.of(storeKey);
+    return holders.includes(target) ? [target] : holders;
+  }
+
+  /** `record` must have been read in this tick, so that it is sent under the right epoch. */
+  async #deliver(
+    target: number,
+    recipients: readonly number[],
+    storeKey: Uint8Array,
+    record: QuorumRecord,
+  ): Promise<boolean> {
+    const { epochs, peers, stats } = this.#parts;
+    await Promise.all(
+      recipients.map((node) => peers.replicate(node, epochs.current, storeKey, record)),
+    );
+    await this.#hints.remove(target, storeKey, record);
+    if (recipients.length > 0) stats.hintsDelivered += 1;
+    return this.#hints.get(target, storeKey) === undefined;
+  }
+}

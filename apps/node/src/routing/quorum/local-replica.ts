@@ -1,0 +1,110 @@
+/** What this node does for a coordinator, as a holder or as a fallback. Callers check the epoch. */
+
+import { EMPTY } from "@titan/versions";
+import { toMapKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { nodeOf } from "../../model/map/cluster-map.js";
+import type { HintStore } from "./hint-store.js";
+import type { LocalParts } from "./quorum-parts.js";
+import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js";
+import { keyspaceOfRecord } from "./store-keys.js";
+import type { SyncedStore } from "./synced-store.js";
+
+/** For this long, or until it is repaired, a damaged record is not reported as absent. */
+const DAMAGE_MEMORY_MS = 60_000;
+const MAX_DAMAGED_KEYS = 1024;
+
+export function keyspaceDropped(): KvError {
+  return new KvError({ code: "KEYSPACE_UNKNOWN", message: "the keyspace has been dropped" });
+}
+
+export class LocalReplica {
+  readonly #parts: LocalParts;
+  readonly #hints: HintStore;
+  readonly #disk: SyncedStore;
+  readonly #damagedUntil = new Map<string, number>();
+
+  constructor(parts: LocalParts, hints: HintStore, disk: SyncedStore) {
+    this.#parts = parts;
+    this.#hints = hints;
+    this.#disk = disk;
+    parts.store.onDamage((storeKey) => {
+      parts.stats.damagedRecords += 1;
+      if (this.#damagedUntil.size >= MAX_DAMAGED_KEYS) this.#damagedUntil.clear();
+      this.#damagedUntil.set(toMapKey(storeKey), parts.clock.monotonicMs() + DAMAGE_MEMORY_MS);
+    });
+  }
+
+  /** Whether a write is likely to be stored. If not, another holder should assign its dot. */
+  get isWritable(): boolean {
+    return (
+      this.#disk.isOpen &&
+      this.#disk.failure === undefined &&
+      this.#parts.refusal?.(0) === undefined
+    );
+  }
+
+  /** A node that is not a holder answers from its hints. */
+  read(storeKey: Uint8Array): QuorumRecord {
+    const { placement, self, store, clock } = this.#parts;
+    const { holders } = placement.of(storeKey);
+    if (!holders.includes(self)) {
+      return holders.reduce<QuorumRecord>(
+        (all, node) => mergeRecords(this.#hints.get(node, storeKey), all),
+        EMPTY,
+      );
+    }
+    const record = store.latest(storeKey);
+    if (record !== undefined) return record;
+    if ((this.#damagedUntil.get(toMapKey(storeKey)) ?? -Infinity) < clock.monotonicMs())
+      return EMPTY;
+    throw new KvError({
+      code: "CORRUPT",
+      message: "a replica of the key is damaged and awaits repair",
+    });
+  }
+
+  /** Resolves when this node durably has everything in `record`. */
+  merge(storeKey: Uint8Array, record: QuorumRecord): Promise<void> {
+    const { store } = this.#parts;
+    return store.update(storeKey, (own) => {
+      this.assertHolder(storeKey);
+      if (record.context.size === 0) return own;
+      const merged = mergeRecords(own, record);
+      if (merged !== own && merged.siblings.length > 0) this.assertRoom(merged);
+      return merged;
+    });
+  }
+
+  /** Resolves when the hint for `target` is durable. */
+  async hint(target: number, storeKey: Uint8Array, record: QuorumRecord): Promise<void> {
+    const { map, self, stats } = this.#parts;
+    if (record.context.size === 0) return;
+    try {
+      if (nodeOf(map.current, self)?.state !== "active") {
+        throw new KvError({ code: "CLUSTER_STATE", message: "a draining node accepts no hints" });
+      }
+      this.assertRoom(record);
+      await this.#hints.add(target, storeKey, record);
+      stats.hintsStored += 1;
+    } catch (error) {
+      stats.hintsRefused += 1;
+      throw error;
+    }
+  }
+
+  assertHolder(storeKey: Uint8Array): void {
+    const { placement, self } = this.#parts;
+    if (placement.keyspace(keyspaceOfRecord(storeKey)) === undefined) throw keyspaceDropped();
+    if (placement.of(storeKey).holders.includes(self)) return;
+    throw new KvError({
+      code: "QUORUM_UNAVAILABLE",
+      message: `node ${self} is not a replica of the key`,
+    });
+  }
+
+  assertRoom(record: QuorumRecord): void {
+    const refusal = this.#parts.refusal?.(sizeOfRecord(record));
+    if (refusal !== undefined) throw refusal;
+  }
+}

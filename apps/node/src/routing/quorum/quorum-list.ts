@@ -1,0 +1,155 @@
+/**
+ * Lists records in key order. Every holder returns a page, tombstones included. Once each shard has
+ * its read quorum, the pages are merged up to the last key that all of them cover.
+ */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
+import { toMapKey } from "../../model/kv/keyspace.js";
+import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import type { Deadline } from "../../model/request-scope.js";
+import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
+import { MAX_CALL_BYTES } from "./batched-calls.js";
+import type { QuorumParts } from "./quorum-parts.js";
+import {
+  mergeRecords,
+  NO_BYTES,
+  type QuorumRecord,
+  readRecord,
+  sizeOfRecord,
+  withoutValues,
+  writeRecord,
+} from "./record-codec.js";
+import { checkRecordSize } from "./replica-calls.js";
+import { recordKey } from "./store-keys.js";
+import { acrossEpochs, limitToReachable, requirementsOf, Tally } from "./tally.js";
+
+/** These limit the work of one call, even if it finds only tombstones or omits the values. */
+const MAX_EXAMINED_KEYS = 1024;
+const MAX_EXAMINED_BYTES = 16 * 1024 * 1024;
+
+interface ListRequest {
+  readonly range: ShardRange;
+  readonly page: PageSize;
+  readonly shards: readonly number[];
+}
+
+interface RecordPage {
+  readonly records: readonly { readonly key: Uint8Array; readonly record: QuorumRecord }[];
+  /** The last key that the page covers; undefined if it covers the rest of the range. */
+  readonly through: Uint8Array | undefined;
+}
+
+export function listQuorum(
+  parts: QuorumParts,
+  request: ListRequest,
+  { r, w, sloppy }: QuorumSettings,
+  deadline: Deadline,
+): Promise<RecordPage> {
+  const { calls, clock, epochs, placement } = parts;
+  const body = encodeRequest(request);
+  const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
+  return acrossEpochs(deadline, async () => {
+    const strict = request.shards.flatMap((shard) =>
+      requirementsOf(placement.ofShard(shard), r, w),
+    );
+    // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
+    const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
+    const asked = reachable([...new Set(requirements.flatMap(({ nodes }) => nodes))]);
+    const tally = new Tally(requirements, asked, clock, deadline.leftMs);
+    const pages: RecordPage[] = [];
+    for (const node of asked) {
+      epochs
+        .call(node, "quorumList", epochs.current, body, { timeoutMs: Math.max(1, deadline.leftMs) })
+        .then((response) => {
+          pages.push(decodePage(response));
+          tally.succeed(node);
+        })
+        .catch((error: unknown) => tally.fail(node, error));
+    }
+    await tally.done;
+    return mergePages(pages, request.range.reverse);
+  });
+}
+
+function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage {
+  const order = (a: Uint8Array, b: Uint8Array) =>
+    reverse ? Buffer.compare(b, a) : Buffer.compare(a, b);
+  const [through] = pages
+    .flatMap((page) => (page.through === undefined ? [] : [page.through]))
+    .sort(order);
+  const merged = new Map<string, RecordPage["records"][number]>();
+  for (const { key, record } of pages.flatMap((page) => page.records)) {
+    if (through !== undefined && order(key, through) > 0) continue;
+    const name = toMapKey(key);
+    merged.set(name, { key, record: mergeRecords(merged.get(name)?.record, record) });
+  }
+  return { records: [...merged.values()].sort((a, b) => order(a.key, b.key)), through };
+}
+
+export function serveLists({ epochs, local, placement, self, store }: QuorumParts): void {
+  epochs.serve("quorumList", async (_from, body) => {
+    const { range, page, shards } = decodeRequest(body);
+    const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
+    const keys = store.userKeys(range, MAX_EXAMINED_KEYS);
+    const maxBytes = Math.min(page.maxBytes, MAX_CALL_BYTES);
+    const writer = new ByteWriter();
+    let through = keys[MAX_EXAMINED_KEYS - 1];
+    let live = 0;
+    let examinedBytes = 0;
+    for (const key of keys) {
+      if (!held.has(placement.table.shardOf(key))) continue;
+      const own = local.read(recordKey(range.keyspace, key));
+      const record = page.keysOnly ? withoutValues(own) : own;
+      checkRecordSize(record);
+      writer.flag(true);
+      writer.sizedBytes(key);
+      writeRecord(writer, record);
+      examinedBytes += sizeOfRecord(own);
+      if (own.siblings.length > 0) live += 1;
+      if (live < page.maxKeys && writer.length < maxBytes && examinedBytes < MAX_EXAMINED_BYTES)
+        continue;
+      through = key;
+      break;
+    }
+    writer.flag(false);
+    writer.bytes(through ?? NO_BYTES);
+    return writer.finish();
+  });
+}
+
+function decodePage(response: Uint8Array): RecordPage {
+  const reader = new ByteReader(response);
+  const records = [];
+  while (reader.flag()) records.push({ key: reader.sizedBytes(), record: readRecord(reader) });
+  return { records, through: reader.remaining === 0 ? undefined : reader.rest() };
+}
+
+function encodeRequest({ range, page, shards }: ListRequest): Uint8Array {
+  const writer = new ByteWriter();
+  writer.varint(range.keyspace);
+  writer.sizedBytes(range.from);
+  writer.flag(range.afterFrom);
+  writer.sizedBytes(range.to);
+  writer.flag(range.reverse);
+  writer.varint(page.maxKeys);
+  writer.varint(page.maxBytes);
+  writer.flag(page.keysOnly);
+  writer.varint(shards.length);
+  for (const shard of shards) writer.varint(shard);
+  return writer.finish();
+}
+
+function decodeRequest(body: Uint8Array): ListRequest {
+  const reader = new ByteReader(body);
+  return {
+    range: {
+      keyspace: reader.varint(),
+      from: reader.sizedBytes(),
+      afterFrom: reader.flag(),
+      to: reader.sizedBytes(),
+      reverse: reader.flag(),
+    },
+    page: { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() },
+    shards: Array.from({ length: reader.count(1) }, () => reader.varint()),
+  };
+}

@@ -1,0 +1,43 @@
+/** What the parts of the quorum data plane share. */
+
+import type { Random } from "@titan/platform";
+import type { KvError } from "../../model/kv/kv-error.js";
+import type { ClusterTime } from "../../model/time/cluster-clock.js";
+import type { ShardStore } from "../../shard/store/shard-store.js";
+import type { Epochs, EpochsDeps } from "./epochs.js";
+import type { LocalReplica } from "./local-replica.js";
+import type { Placement } from "./placement.js";
+import type { QuorumStats } from "./quorum-stats.js";
+import type { RecordStore } from "./record-store.js";
+import type { ReplicaCalls } from "./replica-calls.js";
+
+export interface QuorumDeps extends EpochsDeps {
+  readonly self: number;
+  readonly random: Random;
+  readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess">;
+  readonly settings: {
+    readonly maxSiblings: number;
+    readonly maxHintBytes: number;
+    readonly maxResponseBytes: number;
+    readonly requestTimeout: number;
+    readonly heartbeatInterval: number;
+  };
+  readonly openEngine: () => Promise<ShardStore>;
+  readonly onWriteFailed: (error: unknown) => void;
+  /** Runs on the holder that assigns the dot, before a put. @throws KvError to refuse it */
+  readonly admit?: (storeKey: Uint8Array, growth: { keys: number; bytes: number }) => void;
+  /** Why this node cannot store that many more bytes, if it cannot. */
+  readonly refusal?: (bytes: number) => KvError | undefined;
+}
+
+export interface LocalParts extends QuorumDeps {
+  readonly store: RecordStore;
+  readonly placement: Placement;
+  readonly epochs: Epochs;
+  readonly stats: QuorumStats;
+}
+
+export interface QuorumParts extends LocalParts {
+  readonly local: LocalReplica;
+  readonly peers: ReplicaCalls;
+}

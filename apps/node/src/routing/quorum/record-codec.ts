@@ -1,0 +1,98 @@
+/**
+ * Quorum records on disk and between nodes (docs/formats/quorum.md). They are written directly into
+ * the enclosing message, which avoids the allocations of `encodeVersioned` on the write path.
+ */
+
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import { merge, type Sibling, type Versioned, type VersionVector } from "@titan/versions";
+import type { QuorumValue } from "../../model/kv/versions.js";
+
+export type { QuorumValue };
+export type QuorumRecord = Versioned<QuorumValue>;
+
+export const NO_BYTES = new Uint8Array(0);
+
+/** @returns `a` itself if `b` adds nothing */
+export function mergeRecords(a: QuorumRecord | undefined, b: QuorumRecord): QuorumRecord {
+  return a === undefined ? b : merge(a, b);
+}
+
+export function valueBytesOf({ siblings }: QuorumRecord): number {
+  let bytes = 0;
+  for (const { value } of siblings) bytes += value.value.length;
+  return bytes;
+}
+
+/** The approximate encoded size. */
+export function sizeOfRecord(record: QuorumRecord): number {
+  return 16 + 20 * record.context.size + 48 * record.siblings.length + valueBytesOf(record);
+}
+
+/** The result shows which versions exist. It must never be stored. */
+export function withoutValues({ context, siblings }: QuorumRecord): QuorumRecord {
+  return {
+    context,
+    siblings: siblings.map(({ dot, value }) => ({ dot, value: { ...value, value: NO_BYTES } })),
+  };
+}
+
+export function writeVector(writer: ByteWriter, context: VersionVector): void {
+  writer.varint(context.size);
+  for (const [actor, counter] of context) {
+    writer.u8(actor.length);
+    for (let at = 0; at < actor.length; at += 1) writer.u8(actor.charCodeAt(at));
+    writer.varint(counter);
+  }
+}
+
+export function readVector(reader: ByteReader): VersionVector {
+  const context = new Map<string, number>();
+  for (let left = reader.count(3); left > 0; left -= 1) {
+    const codes: number[] = [];
+    for (let length = reader.u8(); length > 0; length -= 1) codes.push(reader.u8());
+    context.set(String.fromCharCode(...codes), reader.varint());
+  }
+  return context;
+}
+
+export function writeValue(writer: ByteWriter, value: QuorumValue): void {
+  writer.varint(value.writtenAtMs);
+  writer.varint(value.expiresAtMs ?? 0);
+  writer.sizedBytes(value.writeId);
+  writer.sizedBytes(value.value);
+}
+
+export function readValue(reader: ByteReader): QuorumValue {
+  const writtenAtMs = reader.varint();
+  const expiry = reader.varint();
+  const writeId = reader.sizedBytes();
+  const value = reader.sizedBytes();
+  return { value, writeId, writtenAtMs, expiresAtMs: expiry === 0 ? undefined : expiry };
+}
+
+export function writeRecord(writer: ByteWriter, { context, siblings }: QuorumRecord): void {
+  writeVector(writer, context);
+  const actors = [...context.keys()];
+  writer.varint(siblings.length);
+  for (const { dot, value } of siblings) {
+    writer.varint(actors.indexOf(dot.actor));
+    writer.varint(dot.counter);
+    writeValue(writer, value);
+  }
+}
+
+/** Values are views of the input. @throws MalformedBytes */
+export function readRecord(reader: ByteReader): QuorumRecord {
+  const context = readVector(reader);
+  const actors = [...context.keys()];
+  const siblings: Sibling<QuorumValue>[] = [];
+  for (let left = reader.count(6); left > 0; left -= 1) {
+    const actor = actors[reader.varint()];
+    const counter = reader.varint();
+    if (actor === undefined || counter > (context.get(actor) ?? 0)) {
+      throw new MalformedBytes("a sibling is not covered by its context");
+    }
+    siblings.push({ dot: { actor, counter }, value: readValue(reader) });
+  }
+  return { context, siblings };
+}

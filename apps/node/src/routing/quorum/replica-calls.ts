@@ -1,0 +1,171 @@
+/** Reads and stores single records on any node, including this one. Both ends of the protocol. */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
+import { compare, EMPTY } from "@titan/versions";
+import { KvError, type Outcome } from "../../model/kv/kv-error.js";
+import { DEFAULT_PEER_LIMITS } from "../peer/peer-calls.js";
+import { BatchedCalls, MAX_CALL_BYTES, writeFailure } from "./batched-calls.js";
+import type { LocalReplica } from "./local-replica.js";
+import type { LocalParts } from "./quorum-parts.js";
+import {
+  type QuorumRecord,
+  readRecord,
+  sizeOfRecord,
+  withoutValues,
+  writeRecord,
+} from "./record-codec.js";
+
+const READ_KIND = { record: 0, versions: 1, probe: 2 } as const;
+const MAX_RECORD_BYTES = DEFAULT_PEER_LIMITS.recordBytes - 4 * MAX_CALL_BYTES;
+
+interface ReadOptions {
+  /** The caller's copy. A node with the same versions does not send it back. */
+  readonly known?: QuorumRecord;
+  readonly omitValues?: boolean;
+}
+
+/** Only siblings from many sides of a partition can add up to this size. */
+export function checkRecordSize(record: QuorumRecord, outcome: Outcome = "not-applied"): void {
+  if (sizeOfRecord(record) <= MAX_RECORD_BYTES) return;
+  const message =
+    "the siblings of a key are too large to transfer: replace them with a put or delete without a context";
+  throw new KvError({ code: "RESPONSE_TOO_LARGE", message, outcome });
+}
+
+export class ReplicaCalls {
+  readonly #parts: LocalParts;
+  readonly #local: LocalReplica;
+  readonly #reads: BatchedCalls;
+  readonly #stores: BatchedCalls;
+
+  constructor(parts: LocalParts, local: LocalReplica) {
+    this.#parts = parts;
+    this.#local = local;
+    const { epochs, settings } = parts;
+    const scope = { timeoutMs: settings.requestTimeout };
+    this.#reads = new BatchedCalls((to, epoch, body) =>
+      epochs.call(to, "quorumRead", epoch, body, scope),
+    );
+    this.#stores = new BatchedCalls((to, epoch, body) =>
+      epochs.call(to, "quorumStore", epoch, body, scope),
+    );
+    epochs.serve("quorumRead", async (_from, body) => this.#serveReads(new ByteReader(body)));
+    epochs.serve("quorumStore", (_from, body) => this.#serveStores(new ByteReader(body)));
+  }
+
+  /**
+   * Resolves when the node has synced the record.
+   * @param hintFor the holder that the node stands in for, or 0
+   */
+  replicate(
+    to: number,
+    epoch: number,
+    storeKey: Uint8Array,
+    record: QuorumRecord,
+    hintFor = 0,
+  ): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (to === this.#parts.self) {
+        this.#parts.epochs.check(epoch);
+        resolve(this.#store(hintFor, storeKey, record));
+        return;
+      }
+      checkRecordSize(record);
+      this.#stores.add(to, epoch, {
+        bytes: storeKey.length + sizeOfRecord(record),
+        write(writer) {
+          writer.varint(hintFor);
+          writer.sizedBytes(storeKey);
+          writeRecord(writer, record);
+        },
+        onResult: () => resolve(),
+        onError: reject,
+      });
+    });
+  }
+
+  /** @returns a record with an empty context if the node has none */
+  read(
+    to: number,
+    epoch: number,
+    storeKey: Uint8Array,
+    { known = EMPTY, omitValues = false }: ReadOptions = {},
+  ): Promise<QuorumRecord> {
+    return new Promise((resolve, reject) => {
+      if (to === this.#parts.self) {
+        this.#parts.epochs.check(epoch);
+        resolve(this.#local.read(storeKey));
+        return;
+      }
+      const versions = withoutValues(known);
+      this.#reads.add(to, epoch, {
+        // The operation keeps `known` in memory, so its values count.
+        bytes: storeKey.length + sizeOfRecord(known),
+        write(writer) {
+          writer.u8(omitValues ? READ_KIND.versions : READ_KIND.record);
+          writer.sizedBytes(storeKey);
+          writeRecord(writer, versions);
+        },
+        onResult: (reader) => resolve(reader.flag() ? readRecord(reader) : known),
+        onError: reject,
+      });
+    });
+  }
+
+  /** @returns whether the node expects to be able to store a write */
+  probe(to: number, epoch: number): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      this.#reads.add(to, epoch, {
+        bytes: 1,
+        write: (writer) => writer.u8(READ_KIND.probe),
+        onResult: (reader) => resolve(reader.flag()),
+        onError: reject,
+      });
+    });
+  }
+
+  #store(hintFor: number, storeKey: Uint8Array, record: QuorumRecord): Promise<void> {
+    return hintFor === 0
+      ? this.#local.merge(storeKey, record)
+      : this.#local.hint(hintFor, storeKey, record);
+  }
+
+  async #serveStores(reader: ByteReader): Promise<Uint8Array> {
+    const requests: [number, Uint8Array, QuorumRecord][] = [];
+    while (reader.remaining > 0)
+      requests.push([reader.varint(), reader.sizedBytes(), readRecord(reader)]);
+    const results = await Promise.allSettled(requests.map((request) => this.#store(...request)));
+    const writer = new ByteWriter(results.length);
+    for (const result of results) {
+      if (result.status === "fulfilled") writer.flag(true);
+      else writeFailure(writer, result.reason);
+    }
+    return writer.finish();
+  }
+
+  #serveReads(reader: ByteReader): Uint8Array {
+    const writer = new ByteWriter();
+    while (reader.remaining > 0 && writer.length < MAX_CALL_BYTES) {
+      const kind = reader.u8();
+      if (kind === READ_KIND.probe) {
+        writer.flag(true);
+        writer.flag(this.#local.isWritable);
+        continue;
+      }
+      const storeKey = reader.sizedBytes();
+      const known = readRecord(reader);
+      try {
+        const own = this.#local.read(storeKey);
+        const record = kind === READ_KIND.versions ? withoutValues(own) : own;
+        checkRecordSize(record);
+        const differs = compare(record, known) !== "equal";
+        writer.flag(true);
+        writer.flag(differs);
+        if (differs) writeRecord(writer, record);
+      } catch (error) {
+        writeFailure(writer, error);
+      }
+    }
+    return writer.finish();
+  }
+}

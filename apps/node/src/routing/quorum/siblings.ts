@@ -1,0 +1,61 @@
+/** Which siblings a client sees, and how many a key may have. */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import type { QuorumDeps } from "./quorum-parts.js";
+import { type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
+
+/** Records travel whole, and three of this size must fit into one peer call after a merge. */
+export const MAX_QUORUM_VALUE_BYTES = 16 * 1024 * 1024;
+
+/** A clock that no other node has confirmed expires nothing. */
+export function expiryTime(clock: QuorumDeps["clusterClock"]): number {
+  return clock.isGuess ? -Infinity : clock.nowMs();
+}
+
+export function isLive({ expiresAtMs }: QuorumValue, nowMs: number): boolean {
+  return expiresAtMs === undefined || expiresAtMs > nowMs;
+}
+
+/** The values are compared too, so a client that reuses an id loses no write. */
+export function isSameWrite(a: QuorumValue, b: QuorumValue): boolean {
+  return (
+    a.writeId.length > 0 &&
+    Buffer.compare(a.writeId, b.writeId) === 0 &&
+    Buffer.compare(a.value, b.value) === 0
+  );
+}
+
+/** The unexpired values, newest first and then by descending dot, without duplicates from retries. */
+export function visibleValues({ siblings }: QuorumRecord, nowMs: number): QuorumValue[] {
+  const values: QuorumValue[] = [];
+  for (const { value } of siblings) {
+    if (isLive(value, nowMs) && !values.some((other) => isSameWrite(value, other)))
+      values.unshift(value);
+  }
+  return values.length > 1 ? values.sort((a, b) => b.writtenAtMs - a.writtenAtMs) : values;
+}
+
+/** Refuses a client's write that grows a record beyond a limit. Replication is never refused. */
+export function checkSiblings(
+  before: QuorumRecord,
+  after: QuorumRecord,
+  { maxSiblings, maxResponseBytes }: QuorumDeps["settings"],
+): void {
+  const count = after.siblings.length;
+  if (count <= 1) return;
+  if (count > maxSiblings && count > before.siblings.length)
+    throw tooMany(count, maxSiblings, "siblings");
+  const bytes = valueBytesOf(after);
+  const maxBytes = Math.min(maxResponseBytes, MAX_QUORUM_VALUE_BYTES);
+  if (bytes > maxBytes && bytes > valueBytesOf(before)) throw tooMany(bytes, maxBytes, "bytes");
+}
+
+function tooMany(actual: number, limit: number, unit: "siblings" | "bytes"): KvError {
+  return new KvError({
+    code: "TOO_MANY_SIBLINGS",
+    message:
+      `the key would have ${actual} ${unit === "bytes" ? "bytes in its siblings" : unit}, the limit is ${limit}: ` +
+      "read it, merge the siblings, and write the result with the context of that read",
+    metadata: { limit: String(limit), actual: String(actual), unit },
+  });
+}

@@ -1,0 +1,330 @@
+/**
+ * Group commit for records and hints. A change is visible to `latest` at once, so updates of a key
+ * need no lock. One batch is synced at a time, while the next one collects changes.
+ */
+
+import { ByteReader, ByteWriter, MalformedBytes, type Random } from "@titan/platform";
+import { toKvError } from "../../model/kv/engine-failure.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
+import { resolveShardOptions, type ShardOptions, storeOptions } from "../../shard/shard-options.js";
+import {
+  type EnginePorts,
+  openShardStore,
+  salvageStore,
+  wasSalvaged,
+} from "../../shard/store/bitcask-store.js";
+import type {
+  KeyRange,
+  ShardStore,
+  StoreChange,
+  StoreStats,
+} from "../../shard/store/shard-store.js";
+import { Actors } from "./actors.js";
+import {
+  NO_BYTES,
+  type QuorumRecord,
+  readRecord,
+  sizeOfRecord,
+  writeRecord,
+} from "./record-codec.js";
+import { AREA, indexKeyOf } from "./store-keys.js";
+
+const FORMAT = 1;
+const MAX_BATCH_BYTES = 64 * 1024 * 1024;
+const MAX_KEY_OVERHEAD_BYTES = 16;
+const ACTORS_KEY = Uint8Array.of(AREA.actors);
+const SYNC = { sync: "always" } as const;
+const DONE = Promise.resolve();
+
+export interface Stored {
+  readonly record: QuorumRecord;
+  /** This node's actor for the record, or 0. It is never replicated. */
+  readonly incarnation: number;
+}
+
+interface Change {
+  readonly key: Uint8Array;
+  readonly before: Stored | undefined;
+  after: Stored | undefined;
+}
+
+interface AreaObserver {
+  onSynced(change: Change): void;
+  onDamage(key: Uint8Array): void;
+}
+
+interface SyncedStoreDeps {
+  readonly random: Random;
+  readonly openEngine: () => Promise<ShardStore>;
+  /** Runs before each batch is written. */
+  readonly beforeCommit: () => Promise<void>;
+  readonly onWriteFailed: (error: unknown) => void;
+}
+
+/** A damaged store is salvaged rather than replaced, since it may have the only copy of a write. */
+export async function openQuorumEngine(
+  path: string,
+  shard: ShardOptions,
+  ports: EnginePorts,
+  onSalvaged?: (damage: unknown) => void,
+): Promise<ShardStore> {
+  const maxKeyBytes = MAX_KEY_BYTES + MAX_KEY_OVERHEAD_BYTES;
+  const options = { ...storeOptions(resolveShardOptions(shard), ports), maxKeyBytes };
+  const engine = await openShardStore(path, options).catch(async (error: unknown) => {
+    if (toKvError(error)?.code !== "CORRUPT") throw error;
+    await salvageStore(path, options);
+    onSalvaged?.(error);
+    return openShardStore(path, options);
+  });
+  try {
+    // A record may have reverted to an older state, whose actor would reuse dots.
+    if (await wasSalvaged(path, ports.fileSystem))
+      await engine.batch([{ type: "delete", key: ACTORS_KEY }], SYNC);
+  } catch (error) {
+    await engine.close();
+    throw error;
+  }
+  return engine;
+}
+
+class Batch {
+  readonly changes = new Map<string, Change>();
+  bytes = 0;
+  resolve: () => void = () => undefined;
+  reject: (error: unknown) => void = () => undefined;
+  readonly synced = new Promise<void>((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+
+  constructor() {
+    // Nobody waits for the removal of a damaged record.
+    this.synced.catch(() => undefined);
+  }
+}
+
+export class SyncedStore {
+  readonly actors: Actors;
+  /** Why the last batch failed; undefined once one succeeds. */
+  failure: KvError | undefined;
+  readonly #deps: SyncedStoreDeps;
+  readonly #observers = new Map<number | undefined, AreaObserver>();
+  #engine: ShardStore | undefined;
+  #opening: Promise<void> | undefined;
+  #isClosed = false;
+  #collecting: Batch | undefined;
+  #syncing: Batch | undefined;
+
+  constructor(deps: SyncedStoreDeps) {
+    this.#deps = deps;
+    this.actors = new Actors(deps.random);
+  }
+
+  get isOpen(): boolean {
+    return this.#engine !== undefined && !this.#isClosed;
+  }
+
+  /** Idempotent. After a failure, the next call tries again. */
+  open(): Promise<void> {
+    if (this.#isClosed) return Promise.reject(notOpen());
+    this.#opening ??= this.#open().catch((error: unknown) => {
+      this.#opening = undefined;
+      throw error;
+    });
+    return this.#opening;
+  }
+
+  observe(area: number, observer: AreaObserver): void {
+    this.#observers.set(area, observer);
+  }
+
+  stats(): StoreStats | undefined {
+    return this.isOpen ? this.#engine?.stats() : undefined;
+  }
+
+  keys(range: KeyRange, limit: number): Uint8Array[] {
+    const keys: Uint8Array[] = [];
+    for (const key of this.#openEngine().keysSync(range)) if (keys.push(key) >= limit) break;
+    return keys;
+  }
+
+  synced(key: Uint8Array): Stored | undefined {
+    const name = toMapKey(key);
+    const change = this.#syncing?.changes.get(name) ?? this.#collecting?.changes.get(name);
+    return change === undefined ? this.#load(key, name) : change.before;
+  }
+
+  latest(key: Uint8Array, name: string = toMapKey(key)): Stored | undefined {
+    const change = this.#collecting?.changes.get(name) ?? this.#syncing?.changes.get(name);
+    return change === undefined ? this.#load(key, name) : change.after;
+  }
+
+  /**
+   * Resolves when the result of `change` is durable, even if it is the unchanged input.
+   * @throws synchronously if nothing was changed
+   */
+  update(
+    key: Uint8Array,
+    change: (stored: Stored | undefined) => Stored | undefined,
+  ): Promise<void> {
+    this.#openEngine();
+    if ((this.#collecting?.bytes ?? 0) >= MAX_BATCH_BYTES) {
+      throw new KvError({
+        code: "OVERLOADED",
+        message: "too many writes are waiting for the disk",
+      });
+    }
+    const name = toMapKey(key);
+    const before = this.latest(key, name);
+    const after = change(before);
+    if (after !== before) return this.#stage(name, { key, before, after });
+    return (
+      [this.#collecting, this.#syncing].find((batch) => batch?.changes.has(name))?.synced ?? DONE
+    );
+  }
+
+  /** Resolves when all earlier updates are durable or have failed. */
+  async settled(): Promise<void> {
+    await (this.#collecting ?? this.#syncing)?.synced.catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#opening?.catch(() => undefined);
+    await this.settled();
+    const engine = this.#engine;
+    this.#engine = undefined;
+    try {
+      await engine?.batch([{ type: "put", key: ACTORS_KEY, value: this.actors.encode() }], SYNC);
+    } finally {
+      await engine?.close();
+    }
+  }
+
+  async #open(): Promise<void> {
+    const engine = await this.#deps.openEngine();
+    this.actors.retireAll();
+    try {
+      const saved = engine.getSync(ACTORS_KEY);
+      await engine.batch([{ type: "delete", key: ACTORS_KEY }], SYNC);
+      if (saved !== undefined) this.actors.restore(saved);
+    } catch (error) {
+      // New actors are always safe, and a full disk must not prevent reads.
+      this.#deps.onWriteFailed(error);
+    }
+    this.#engine = engine;
+  }
+
+  #openEngine(): ShardStore {
+    if (this.#engine === undefined || this.#isClosed) throw notOpen();
+    return this.#engine;
+  }
+
+  /** A damaged entry is removed, so that repair can replace it. */
+  #load(key: Uint8Array, name: string): Stored | undefined {
+    try {
+      const bytes = this.#openEngine().getSync(key);
+      return bytes && decodeStored(bytes);
+    } catch (error) {
+      const known = toKvError(error);
+      if (known?.code !== "CORRUPT") throw known ?? error;
+      void this.#stage(name, { key, before: undefined, after: undefined });
+      this.#observers.get(key[0])?.onDamage(key);
+      return undefined;
+    }
+  }
+
+  #stage(name: string, change: Change): Promise<void> {
+    if (this.#collecting === undefined) {
+      this.#collecting = new Batch();
+      if (this.#syncing === undefined) this.#commitSoon();
+    }
+    const batch = this.#collecting;
+    const earlier = batch.changes.get(name);
+    if (earlier === undefined) batch.changes.set(name, change);
+    else earlier.after = change.after;
+    batch.bytes +=
+      name.length + (change.after === undefined ? 0 : sizeOfRecord(change.after.record));
+    return batch.synced;
+  }
+
+  #commitSoon(): void {
+    setImmediate(() => void this.#commit());
+  }
+
+  async #commit(): Promise<void> {
+    const batch = this.#collecting;
+    const engine = this.#engine;
+    if (batch === undefined || engine === undefined) return;
+    this.#collecting = undefined;
+    this.#syncing = batch;
+    try {
+      await this.#deps.beforeCommit();
+      await engine.batch(toEngineChanges(batch), SYNC);
+    } catch (error) {
+      this.#fail(error);
+      return;
+    }
+    this.#finish(batch);
+  }
+
+  #finish(batch: Batch): void {
+    this.failure = undefined;
+    this.#syncing = undefined;
+    if (this.#collecting !== undefined) this.#commitSoon();
+    batch.resolve();
+    for (const change of batch.changes.values())
+      this.#observers.get(change.key[0])?.onSynced(change);
+  }
+
+  /** The next batch was computed from the failed one, so it fails too. */
+  #fail(cause: unknown): void {
+    const message = "the quorum store could not be written; see the node's log for details";
+    this.failure =
+      toKvError(cause) ??
+      new KvError({ code: "NOT_SERVING", message, outcome: "unknown" }, { cause });
+    this.actors.retireAll();
+    this.#syncing?.reject(this.failure);
+    this.#collecting?.reject(this.failure);
+    this.#syncing = undefined;
+    this.#collecting = undefined;
+    this.#deps.onWriteFailed(cause);
+  }
+}
+
+function notOpen(): KvError {
+  return new KvError({ code: "NOT_SERVING", message: "the node's quorum store is not open" });
+}
+
+function toEngineChanges({ changes }: Batch): StoreChange[] {
+  const result: StoreChange[] = [];
+  for (const { key, before, after } of changes.values()) {
+    result.push(
+      after === undefined
+        ? { type: "delete", key }
+        : { type: "put", key, value: encodeStored(after) },
+    );
+    if (key[0] !== AREA.records) continue;
+    if (after === undefined) result.push({ type: "delete", key: indexKeyOf(key) });
+    else if (before === undefined)
+      result.push({ type: "put", key: indexKeyOf(key), value: NO_BYTES });
+  }
+  return result;
+}
+
+function encodeStored({ record, incarnation }: Stored): Uint8Array {
+  const writer = new ByteWriter(sizeOfRecord(record));
+  writer.u8(FORMAT);
+  writer.varint(incarnation);
+  writeRecord(writer, record);
+  return writer.finish();
+}
+
+function decodeStored(bytes: Uint8Array): Stored {
+  const reader = new ByteReader(bytes);
+  if (reader.u8() !== FORMAT) throw new MalformedBytes("unknown quorum record format");
+  const incarnation = reader.varint();
+  return { record: readRecord(reader), incarnation };
+}

@@ -1,0 +1,262 @@
+/** The calls on quorum keyspaces, with siblings and contexts. All failures are `KvError`s. */
+
+import type { VersionVector } from "@titan/versions";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { checkKey, checkPut, checkValue, type KvLimits } from "../../model/kv/limits.js";
+import type { Versions } from "../../model/kv/versions.js";
+import type { MapKeyspace, QuorumSettings } from "../../model/map/cluster-map.js";
+import { checkLimits, Deadline, type RequestScope } from "../../model/request-scope.js";
+import { waitFor } from "../../model/waiting.js";
+import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
+import type { QuorumLevels } from "../replication.js";
+import { behind } from "../scan-range.js";
+import { Contexts } from "./contexts.js";
+import { listQuorum } from "./quorum-list.js";
+import type { QuorumParts } from "./quorum-parts.js";
+import { readQuorum } from "./quorum-reads.js";
+import { NO_BYTES, type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
+import { expiryTime, MAX_QUORUM_VALUE_BYTES, visibleValues } from "./siblings.js";
+import { recordKey, userKeyOf } from "./store-keys.js";
+import { checkLevel } from "./tally.js";
+import { routeWrite } from "./write-routing.js";
+
+export type { Versions };
+
+const MAX_WRITE_ID_BYTES = 48;
+const OPEN_WAIT_MS = 100;
+
+interface DeleteRequest extends QuorumLevels {
+  readonly key: Uint8Array;
+  /** Without one, the write replaces what R holders have. An empty one replaces nothing. */
+  readonly context?: Uint8Array | undefined;
+}
+
+interface PutRequest extends DeleteRequest {
+  readonly value: Uint8Array;
+  readonly ttlMs: number;
+  readonly writeId?: Uint8Array | undefined;
+}
+
+interface ListRequest extends QuorumLevels {
+  readonly range: ShardRange;
+  readonly page: PageSize;
+  /** @default all shards */
+  readonly shard?: number | undefined;
+}
+
+type Written = Promise<Versions & { readonly existed: boolean }>;
+
+class KeyVersions implements Versions {
+  readonly key: Uint8Array;
+  readonly siblings: readonly QuorumValue[];
+  readonly shard: number;
+  readonly nowMs: number;
+  existed = false;
+  readonly #contexts: Contexts;
+  readonly #storeKey: Uint8Array;
+  readonly #vector: VersionVector;
+
+  constructor(
+    { clusterClock, placement }: QuorumParts,
+    contexts: Contexts,
+    storeKey: Uint8Array,
+    record: QuorumRecord,
+  ) {
+    this.key = userKeyOf(storeKey);
+    this.nowMs = clusterClock.nowMs();
+    this.siblings = visibleValues(record, expiryTime(clusterClock));
+    this.shard = placement.table.shardOf(this.key);
+    this.#contexts = contexts;
+    this.#storeKey = storeKey;
+    this.#vector = record.context;
+  }
+
+  get context(): Uint8Array {
+    return this.#contexts.seal(this.#storeKey, this.#vector);
+  }
+}
+
+export class VersionedCalls {
+  readonly #parts: QuorumParts;
+  readonly #limits: KvLimits;
+  #cachedContexts: Contexts | undefined;
+
+  constructor(parts: QuorumParts, limits: KvLimits) {
+    this.#parts = parts;
+    this.#limits = { ...limits, valueBytes: Math.min(limits.valueBytes, MAX_QUORUM_VALUE_BYTES) };
+  }
+
+  async get(
+    keyspace: MapKeyspace,
+    key: Uint8Array,
+    given: QuorumLevels,
+    scope: RequestScope,
+  ): Promise<Versions> {
+    const parts = this.#parts;
+    checkKey(key, this.#limits);
+    const levels = this.#levels(keyspace, given);
+    const deadline = this.#deadline(scope);
+    const storeKey = recordKey(keyspace.number, key);
+    if (!parts.store.isOpen) await this.#open(deadline);
+    parts.stats.reads += 1;
+    try {
+      return new KeyVersions(
+        parts,
+        this.#contexts,
+        storeKey,
+        await readQuorum(parts, storeKey, levels, deadline),
+      );
+    } catch (error) {
+      throw this.#counted(error);
+    }
+  }
+
+  async put(keyspace: MapKeyspace, request: PutRequest, scope: RequestScope): Written {
+    const { clusterClock } = this.#parts;
+    checkPut(request, this.#limits);
+    const { value, writeId = NO_BYTES } = request;
+    if (writeId.length > MAX_WRITE_ID_BYTES)
+      throw invalidField("quorum.request_id", `has at most ${MAX_WRITE_ID_BYTES} bytes`);
+    const ttlMs = request.ttlMs > 0 ? request.ttlMs : keyspace.defaultTtlMs;
+    if (ttlMs > 0 && clusterClock.isGuess) {
+      const message =
+        "a write with a time to live needs the cluster's time, which no other node has confirmed since this machine started";
+      throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
+    }
+    const writtenAtMs = Math.max(0, clusterClock.nowMs());
+    const expiresAtMs = ttlMs > 0 ? writtenAtMs + ttlMs : undefined;
+    return await this.#write(
+      keyspace,
+      request,
+      [{ value, writeId, writtenAtMs, expiresAtMs }],
+      scope,
+    );
+  }
+
+  delete(keyspace: MapKeyspace, request: DeleteRequest, scope: RequestScope): Written {
+    return this.#write(keyspace, request, [], scope);
+  }
+
+  /** Replaces the key's values with these siblings, given newest first. */
+  async restore(
+    keyspace: MapKeyspace,
+    key: Uint8Array,
+    values: readonly Omit<QuorumValue, "writeId">[],
+    scope: RequestScope,
+  ): Promise<void> {
+    for (const { value } of values) checkValue(value, this.#limits);
+    const siblings = values
+      .map((value, at) => ({ ...value, writeId: Buffer.from(`restore ${at}`) }))
+      .reverse();
+    await this.#write(keyspace, { key }, siblings, scope);
+  }
+
+  /** One page of the keys that have a value. It is empty only at the end of the range. */
+  async list(
+    keyspace: MapKeyspace,
+    request: ListRequest,
+    scope: RequestScope,
+  ): Promise<{ entries: Versions[]; isMore: boolean; nowMs: number }> {
+    const parts = this.#parts;
+    const { page, shard } = request;
+    const levels = this.#levels(keyspace, request);
+    const shards = shard === undefined ? parts.map.current.shards.map((one) => one.shard) : [shard];
+    const nowMs = parts.clusterClock.nowMs();
+    const entries: Versions[] = [];
+    let bytes = 0;
+    let range: ShardRange | undefined = request.range;
+    while (range !== undefined && entries.length === 0) {
+      const { records, through } = await listQuorum(
+        parts,
+        { range, page, shards },
+        levels,
+        this.#deadline(scope),
+      );
+      for (const { key, record } of records) {
+        const versions = new KeyVersions(
+          parts,
+          this.#contexts,
+          recordKey(keyspace.number, key),
+          record,
+        );
+        if (versions.siblings.length === 0) continue;
+        if (entries.length >= page.maxKeys || bytes >= page.maxBytes)
+          return { entries, isMore: true, nowMs };
+        entries.push(versions);
+        bytes += key.length + valueBytesOf(record);
+      }
+      range = through && behind(range, through);
+      // A long run of local tombstones would otherwise block the event loop.
+      if (entries.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    }
+    return { entries, isMore: range !== undefined, nowMs };
+  }
+
+  async #write(
+    keyspace: MapKeyspace,
+    request: DeleteRequest,
+    values: readonly QuorumValue[],
+    scope: RequestScope,
+  ): Written {
+    const parts = this.#parts;
+    checkKey(request.key, this.#limits);
+    const levels = this.#levels(keyspace, request);
+    const deadline = this.#deadline(scope);
+    const storeKey = recordKey(keyspace.number, request.key);
+    const seen = request.context && this.#contexts.open(storeKey, request.context);
+    if (!parts.store.isOpen) await this.#open(deadline);
+    parts.stats.writes += 1;
+    try {
+      const { record, existed } = await routeWrite(
+        parts,
+        { storeKey, seen, values, levels },
+        deadline,
+      );
+      const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
+      versions.existed = existed;
+      return versions;
+    } catch (error) {
+      throw this.#counted(error);
+    }
+  }
+
+  get #contexts(): Contexts {
+    const secret = this.#parts.map.current.quorumSecret;
+    if (secret === undefined)
+      throw new Error("assertion: a map with a quorum keyspace has a secret");
+    this.#cachedContexts ??= new Contexts(secret);
+    return this.#cachedContexts;
+  }
+
+  #levels({ name, quorum }: MapKeyspace, given: QuorumLevels): QuorumSettings {
+    if (quorum === undefined) {
+      const message = `keyspace ${name} is replicated by Raft: quorums, siblings and contexts need a quorum keyspace`;
+      throw new KvError({ code: "NOT_QUORUM_KEYSPACE", message, metadata: { keyspace: name } });
+    }
+    const { r = quorum.r, w = quorum.w } = given;
+    const { replicationFactor } = this.#parts.map.current;
+    checkLevel("r", r, replicationFactor);
+    checkLevel("w", w, replicationFactor);
+    return { r, w, sloppy: quorum.sloppy };
+  }
+
+  #deadline(scope: RequestScope): Deadline {
+    checkLimits(scope);
+    return new Deadline(this.#parts.clock, scope);
+  }
+
+  /** Waits briefly for the local store. Without it, the other holders can still form a quorum. */
+  #open(deadline: Deadline): Promise<void> {
+    const { clock, store } = this.#parts;
+    return waitFor(clock, Math.min(deadline.leftMs, OPEN_WAIT_MS), undefined, (wake) => {
+      store.open().then(wake, wake);
+    });
+  }
+
+  #counted(error: unknown): unknown {
+    if (error instanceof KvError && (error.code === "TIMED_OUT" || "required" in error.metadata)) {
+      this.#parts.stats.failedQuorums += 1;
+    }
+    return error;
+  }
+}

@@ -1,0 +1,77 @@
+/** Connects the quorum data plane to the node's disk and log. */
+
+import { toKvError } from "../model/kv/engine-failure.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { type Logger, loggerOf } from "../model/logger.js";
+import type { Settings } from "../model/settings/settings.js";
+import { Quorum } from "../routing/quorum/quorum.js";
+import type { QuorumDeps } from "../routing/quorum/quorum-parts.js";
+import { openQuorumEngine } from "../routing/quorum/synced-store.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { NodeData } from "./open-data.js";
+
+interface QuorumSetup {
+  readonly settings: Settings;
+  readonly data: NodeData;
+  readonly logger: Logger;
+  readonly failure: StoreFailure;
+}
+
+type Shared = Pick<
+  QuorumDeps,
+  "self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal"
+>;
+
+const REOPEN_PAUSE_MS = 2_000;
+const LOG_INTERVAL_MS = 30_000;
+
+export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
+  const { settings, data, failure } = setup;
+  const { directory, ports } = data;
+  const { clock } = shared;
+  const logger = loggerOf(setup.logger, "store");
+  const nextLogMs = new Map<string, number>();
+  const report = (message: string, error?: unknown): void => {
+    failure.failBy(error);
+    if (clock.monotonicMs() < (nextLogMs.get(message) ?? -Infinity)) return;
+    nextLogMs.set(message, clock.monotonicMs() + LOG_INTERVAL_MS);
+    logger.warn({ error }, message);
+  };
+  let failedOpen: { readonly error: KvError; readonly untilMs: number } | undefined;
+  const openEngine = async () => {
+    if (failedOpen !== undefined && clock.monotonicMs() < failedOpen.untilMs)
+      throw failedOpen.error;
+    try {
+      return await openQuorumEngine(directory.quorumPath, data.shard, ports, (damage) =>
+        report(
+          "the quorum store was damaged and has been salvaged; the other replicas will restore the rest",
+          damage,
+        ),
+      );
+    } catch (cause) {
+      const message = "the quorum store could not be opened";
+      report(message, cause);
+      const error = new KvError(
+        { code: toKvError(cause)?.code ?? "NOT_SERVING", message },
+        { cause },
+      );
+      failedOpen = {
+        error,
+        untilMs: failure.hasFailed ? Infinity : clock.monotonicMs() + REOPEN_PAUSE_MS,
+      };
+      throw error;
+    }
+  };
+  const quorum = new Quorum({
+    ...shared,
+    settings,
+    random: ports.random,
+    openEngine,
+    saveMap: (map) => directory.writeMap(map),
+    onWriteFailed: (error) => report("the quorum store could not be written", error),
+  });
+  quorum.store.onDamage(() =>
+    report("a damaged quorum record was removed; the other replicas will restore it"),
+  );
+  return quorum;
+}
