@@ -222,6 +222,8 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
 const LOOK_MS = 10;
 /** This is longer than elections take. Without a majority, stale reads can still be served. */
 const LONGEST_MS = 5_000;
+/** Peers that are running connect within this time. */
+const CONNECT_MS = 500;
 
 /**
  * Resolves when this node's replicas are open and know their leaders, or after a while.
@@ -230,7 +232,9 @@ const LONGEST_MS = 5_000;
 async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSignal): Promise<void> {
   const { clock } = cluster;
   const endMs = clock.monotonicMs() + LONGEST_MS;
+  const connectedMs = clock.monotonicMs() + CONNECT_MS;
   while (!isReady(cluster) && clock.monotonicMs() < endMs) {
+    if (clock.monotonicMs() >= connectedMs && servesInMinority(cluster)) return;
     // A node alone has the only replicas, so it cannot serve without one of them.
     const isAlone = presentNodes(cluster.map.current).length === 1;
     if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
@@ -243,6 +247,13 @@ async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSign
   const { epoch, featureLevel } = cluster.map.current;
   if (epoch === 1 && featureLevel === undefined && isReady(cluster))
     await raiseFeatureLevel(cluster);
+}
+
+/** No election can succeed, and quorum keyspaces need none. */
+function servesInMinority({ calls, map, quorum }: Cluster): boolean {
+  const nodes = presentNodes(map.current);
+  const reachable = nodes.filter(({ number }) => calls.isReachable(number));
+  return quorum.isServing && 2 * reachable.length <= nodes.length;
 }
 
 function isReady({ replicas, meta }: Cluster): boolean {

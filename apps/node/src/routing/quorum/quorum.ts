@@ -47,6 +47,13 @@ export class Quorum {
     serveLists(this.parts);
   }
 
+  get isServing(): boolean {
+    return (
+      this.store.isOpen &&
+      this.parts.map.current.keyspaces.some(({ quorum }) => quorum !== undefined)
+    );
+  }
+
   /** Hint delivery opens the store, and retries until it is open. */
   start(): void {
     const { map } = this.parts;

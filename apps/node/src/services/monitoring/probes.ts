@@ -26,9 +26,15 @@ export function liveness({ failure }: WatchedParts): Page {
 export function readiness({ health, cluster }: WatchedParts): Page {
   const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
   const hasLeader = groups.some(({ leader }) => leader !== undefined);
+  // Quorum keyspaces need no leader, so a minority must stay in the load balancer.
+  const needsLeader = cluster?.quorum.isServing !== true;
   return pageOf([
     ["serving", health?.isServing === true, "the node is starting or stopping"],
-    ["leader", hasLeader, "the node knows no leader; check that it can reach most other nodes"],
+    [
+      "leader",
+      hasLeader || !needsLeader,
+      "the node knows no leader; check that it can reach most other nodes",
+    ],
   ]);
 }
 

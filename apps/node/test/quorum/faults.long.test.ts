@@ -1,0 +1,276 @@
+import { describe, expect, it } from "vitest";
+import { QuorumNodes, SCOPE, text, turns } from "../support/quorum-nodes.js";
+
+const BLIND = { context: new Uint8Array(0) };
+const HANG = { fault: { type: "delay", milliseconds: Infinity }, kind: "sync" } as const;
+const NO_SPACE = {
+  fault: { type: "error", code: "ENOSPC" },
+  kind: "write",
+  times: Infinity,
+} as const;
+
+function damage(world: QuorumNodes, node: number, value: string): void {
+  const { disk } = world.node(node);
+  const offsets = disk
+    .paths()
+    .map((path) => [path, Buffer.from(disk.contents(path)).lastIndexOf(value)] as const);
+  const [path = "", offset = 0] = offsets.find(([, at]) => at >= 0) ?? [];
+  disk.flipBit(path, offset, 0);
+}
+
+describe("hints", () => {
+  it("survive a crash and three weeks, and reach the holder when it returns", async () => {
+    const world = await QuorumNodes.start();
+    await world.node(1).put("deleted", "v", { w: 3 });
+    world.isolated = [3];
+    for (const value of ["a", "b"]) await world.node(1).put("k", value);
+    await world.node(1).delete("deleted");
+    await turns();
+    await world.restart(1);
+    world.clock.stall(21 * 86_400_000);
+    await world.pass(500);
+    const { hints } = world.node(1).quorum;
+    expect([hints.count, await hints.flush()]).toEqual([2, false]);
+    world.isolated = [];
+    await world.pass(500);
+    expect([world.node(3).stored("k"), world.node(3).stored("deleted")]).toEqual([["b"], []]);
+    expect([hints.count, hints.bytes]).toEqual([0, 0]);
+  });
+
+  it("count toward a sloppy quorum once per fallback, and serve reads", async () => {
+    const world = await QuorumNodes.start({ sloppy: true });
+    world.isolated = [2, 3, 5];
+    await world.node(4).put("k", "v");
+    await expect(world.node(1).put("k", "no", { w: 3 })).rejects.toMatchObject({
+      outcome: "not-applied",
+    });
+    world.isolated = [1, 2];
+    await expect(world.node(3).put("k", "no", { w: "all" })).rejects.toMatchObject({
+      outcome: "not-applied",
+    });
+    expect(await world.node(3).values("k")).toEqual(["v"]);
+    world.isolated = [1];
+    await world.pass(500);
+    expect([world.node(2).stored("k"), world.node(4).stored("k")]).toEqual([["v"], undefined]);
+    expect(world.node(4).quorum.hints.count).toBe(0);
+  });
+
+  it("stay within their limit, which fails no strict quorum", async () => {
+    const world = await QuorumNodes.start({ maxHintBytes: 1000 });
+    world.isolated = [3];
+    await Promise.all(Array.from({ length: 50 }, (_, at) => world.node(1).put(`k${at}`, "v")));
+    await turns();
+    const { hints, stats } = world.node(1).quorum;
+    expect([hints.count, stats.hintsRefused]).toEqual([9, 41]);
+    expect(hints.bytes).toBeLessThanOrEqual(1000);
+  });
+
+  it("are not acknowledged by a full disk, and are kept for a holder that has one", async () => {
+    const world = await QuorumNodes.start({ sloppy: true });
+    await world.pass(0);
+    world.isolated = [2, 3];
+    world.node(4).disk.faults.add(NO_SPACE);
+    await world.node(1).put("k", "v");
+    world.node(5).disk.faults.add(NO_SPACE);
+    await expect(world.node(1).put("other", "v")).rejects.toMatchObject({
+      code: "DISK_FULL",
+      outcome: "unknown",
+    });
+    world.node(5).disk.faults.clear();
+    world.node(3).disk.faults.add(NO_SPACE);
+    world.isolated = [];
+    await world.pass(500);
+    expect(world.node(5).quorum.hints.count).toBe(1);
+    world.node(3).disk.faults.clear();
+    await world.pass(5_000);
+    expect([world.node(3).stored("k"), world.node(5).quorum.hints.count]).toEqual([["v"], 0]);
+  });
+
+  it("are delivered past a damaged one", async () => {
+    const world = await QuorumNodes.start();
+    world.isolated = [3];
+    for (const key of ["a", "b", "c"]) await world.node(1).put(key, `value of ${key}`);
+    await turns();
+    damage(world, 1, "value of b");
+    world.isolated = [];
+    for (let round = 0; round < 2; round += 1) await world.pass(500);
+    expect(["a", "b", "c"].map((key) => world.node(3).stored(key)?.length)).toEqual([
+      1,
+      undefined,
+      1,
+    ]);
+    expect(world.node(1).quorum.hints).toMatchObject({ count: 0, bytes: 0 });
+  });
+
+  it("go to the successors of a replaced holder, and end with their keyspace", async () => {
+    const world = await QuorumNodes.start();
+    world.isolated = [3];
+    await world.node(1).put("k", "v");
+    await world.pass(500);
+    const move = { add: 4, remove: 3 };
+    world.change({ type: "begin-move", shard: 0, move });
+    world.change({ type: "finish-move", shard: 0, move, replicas: [1, 2, 4] });
+    await world.pass(500);
+    const { hints } = world.node(1).quorum;
+    expect([world.node(4).stored("k"), hints.count]).toEqual([["v"], 0]);
+    world.isolated = [4];
+    await world.node(1).put("k", "w");
+    expect(await hints.flush()).toBe(false);
+    world.change({ type: "drop-keyspace", name: "carts" });
+    expect([await hints.flush(), hints.count]).toEqual([true, 0]);
+  });
+});
+
+describe("dots", () => {
+  it("are not reused after a record is removed, so an old tombstone deletes nothing new", async () => {
+    const world = await QuorumNodes.start();
+    await world.node(1).put("k", "old");
+    await world.node(1).delete("k", { w: 3 });
+    await world.node(1).quorum.store.update(world.storeKey("k"), () => undefined);
+    await world.node(1).put("k", "new", BLIND);
+    expect(await world.node(2).values("k", { r: 3 })).toEqual(["new"]);
+  });
+
+  it("keep two interleaved writers at two siblings", async () => {
+    const world = await QuorumNodes.start();
+    const contexts: Uint8Array[] = [BLIND.context, BLIND.context];
+    for (let at = 0; at < 100; at += 1) {
+      const written = await world
+        .node(1 + (at % 4))
+        .put("k", `v${at}`, { context: contexts.shift() as Uint8Array, w: 3 });
+      contexts.push(written.context);
+    }
+    expect(await world.node(1).values("k")).toEqual(["v98", "v99"]);
+  });
+
+  it("are not reused after a crash loses a write that peers acknowledged", async () => {
+    const world = await QuorumNodes.start();
+    await world.node(1).put("k", "a", { w: 3 });
+    await world.node(1).quorum.close();
+    await world.restart(1);
+    world.node(1).disk.faults.add(HANG);
+    await world.node(1).put("k", "b", BLIND);
+    expect(world.node(2).record("k")?.context.size).toBe(1);
+    await world.restart(1);
+    expect(world.node(1).stored("k")).toEqual(["a"]);
+    await world.node(1).put("k", "c", BLIND);
+    expect(await world.node(2).values("k", { r: 3 })).toEqual(["a", "b", "c"]);
+  });
+
+  it("are not reused after a full disk, and other holders assign them meanwhile", async () => {
+    const world = await QuorumNodes.start();
+    const node = world.node(1);
+    await node.put("k", "a", { w: 3 });
+    node.disk.faults.add(NO_SPACE);
+    await node.put("k", "b", BLIND);
+    await turns();
+    for (let at = 0; at < 5; at += 1) await node.put("other", "v");
+    expect(world.node(2).record("other")?.context.size).toBe(1);
+    node.disk.faults.clear();
+    world.isolated = [1];
+    await world.pass(5_000);
+    await node.put("k", "c", { ...BLIND, w: 1 });
+    world.isolated = [];
+    expect(await node.values("k", { r: 3 })).toEqual(["a", "b", "c"]);
+  });
+
+  it("are not reused after a damaged store is salvaged", async () => {
+    const world = await QuorumNodes.start();
+    for (const value of ["first", "second"])
+      await world.node(1).put("k", value, { ...BLIND, w: 3 });
+    // A salvage cannot tell where a damaged batch ends, so it drops the next one too.
+    await world.node(1).put("adjacent", "v", { w: 3 });
+    world.isolated = [1];
+    await world.node(1).put("only here", "v", { w: 1 });
+    await world.node(1).quorum.close();
+    damage(world, 1, "second");
+    const { disk } = world.node(1);
+    for (const path of disk.paths()) if (/manifest/i.test(path)) disk.flipBit(path, 30, 0);
+    await world.restart(1);
+    expect(world.node(1).stored("k")).toEqual(["first"]);
+    await world.node(1).put("k", "third", { ...BLIND, w: 1 });
+    world.isolated = [];
+    expect(await world.node(2).values("k", { r: 3 })).toEqual(["first", "second", "third"]);
+    expect(await world.node(2).values("only here", { r: 3 })).toEqual(["v"]);
+  });
+});
+
+it("repairs a damaged record instead of reporting it as absent", async () => {
+  const world = await QuorumNodes.start();
+  await world.node(1).put("k", "precious", { w: 3 });
+  damage(world, 1, "precious");
+  expect(await world.node(1).values("k", { r: 1 })).toEqual(["precious"]);
+  await turns();
+  expect([world.node(1).stored("k"), world.node(1).quorum.stats.damagedRecords]).toEqual([
+    ["precious"],
+    1,
+  ]);
+});
+
+it.each([1, 2, 4])(
+  "keeps acknowledged writes when node %i loses power at each disk operation",
+  async (victim) => {
+    let crashes = 0;
+    for (let step = 1; crashes === step - 1; step += 1) {
+      const world = await QuorumNodes.start({ sloppy: true });
+      await world.pass(0);
+      const { disk } = world.node(victim);
+      const last = disk.operationCount + step;
+      disk.onOperation = ({ number }) => {
+        if (number !== last) return;
+        crashes += 1;
+        disk.cutPower();
+      };
+      const acknowledged: string[] = [];
+      for (const [at, isolated] of [[], [3], [2, 3, 5], []].entries()) {
+        world.isolated = isolated;
+        world
+          .node(1)
+          .put("k", `v${at}`, BLIND)
+          .then(
+            () => acknowledged.push(`v${at}`),
+            () => undefined,
+          );
+        await world.pass(SCOPE.timeoutMs);
+      }
+      for (const node of [1, 2, 3, 4, 5]) await world.restart(node);
+      await world.node(1).put("k", "last", BLIND);
+      await world.pass(500);
+      expect(acknowledged.length).toBeGreaterThanOrEqual(victim === 1 ? 1 : 3);
+      expect(await world.node(3).values("k", { r: "all" })).toEqual(
+        expect.arrayContaining([...acknowledged, "last"]),
+      );
+    }
+    expect(crashes).toBeGreaterThan(4);
+  },
+);
+
+it("lists past more tombstones than one call examines, which a replica has missed", async () => {
+  const world = await QuorumNodes.start({ maxHintBytes: 0 });
+  const keys = Array.from({ length: 1100 }, (_, at) => `k${at}`);
+  await Promise.all([...keys, "z"].map((key) => world.node(1).put(key, "v", { w: 3 })));
+  world.isolated = [3];
+  await Promise.all(keys.map((key) => world.node(1).delete(key)));
+  world.isolated = [1];
+  const range = {
+    keyspace: 2,
+    from: BLIND.context,
+    afterFrom: false,
+    to: BLIND.context,
+    reverse: false,
+  };
+  const page = { maxKeys: 400, maxBytes: 1e6, keysOnly: true };
+  const { entries, isMore } = await world
+    .node(3)
+    .calls.list(world.keyspace, { range, page }, SCOPE);
+  expect([entries.map(({ key }) => text(key)), isMore]).toEqual([["z"], false]);
+});
+
+it("reads many large values at once", async () => {
+  const world = await QuorumNodes.start();
+  const values = ["a", "b", "c", "d", "e"].map((letter) => letter.repeat(600_000));
+  await Promise.all(values.map((value, at) => world.node(4).put(`k${at}`, value)));
+  expect((await Promise.all(values.map((_, at) => world.node(4).values(`k${at}`)))).flat()).toEqual(
+    values,
+  );
+});
