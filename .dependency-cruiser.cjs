@@ -9,6 +9,7 @@ const SERVICES = [
   "join",
   "balancer",
   "integrity",
+  "repair",
   "limits",
   "admin",
   "rpc",

@@ -51,6 +51,7 @@ import { PeerFinder } from "../services/join/peer-finder.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
 import { Quotas } from "../services/limits/quotas.js";
 import type { Monitoring } from "../services/monitoring/monitoring.js";
+import { QuorumRepair } from "../services/repair/quorum-repair.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/state/change-history.js";
@@ -109,12 +110,20 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
   serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
+  const repair = new QuorumRepair({
+    ...foundation,
+    meta: () => started(late.meta),
+    isReachable: (node) => calls.isReachable(node),
+    random: setup.data.ports.random,
+    logger: loggerOf(setup.logger, "integrity"),
+    intervalMs: setup.settings.repairInterval,
+  });
   setup.servePeers(foundation);
   // The host starts last, as calls come in from then on.
   const host = await startHost(setup, foundation);
   late.host = host;
   try {
-    return await startWork(setup, foundation, host, late);
+    return await startWork(setup, { ...foundation, repair }, host, late);
   } catch (error) {
     await host.close().finally(() => foundation.quorum.close());
     throw error;
@@ -285,7 +294,7 @@ async function startHost(
 /** Opens the meta group, and starts the background workers. */
 async function startWork(
   setup: ClusterSetup,
-  parts: Foundation,
+  parts: Foundation & Pick<Cluster, "repair">,
   host: RaftHost,
   late: Late,
 ): Promise<Cluster> {
@@ -309,6 +318,7 @@ async function startWork(
   reports.start();
   quotas.start();
   parts.quorum.start();
+  parts.repair.start();
   const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
   finder.start();
   map.onChange((next) => {
@@ -335,6 +345,7 @@ async function startWork(
   dropped.start();
   const workers = [
     parts.detector,
+    parts.repair,
     finder,
     announcer,
     reports,

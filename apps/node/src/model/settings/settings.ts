@@ -117,6 +117,11 @@ const CLUSTER_SETTINGS = {
     "TIME",
     "Interval between consistency checks. Each check compares the replicas of one shard that this node leads. 0s disables the checks.",
   ),
+  repairInterval: setting(
+    duration(100, 3_600_000).default(10_000),
+    "TIME",
+    "Interval between comparisons of the replicas of quorum keyspaces. Expired values and tombstones are collected every six intervals.",
+  ),
   ...TIMING_SETTINGS,
   leaderPlacement: setting(
     choice("load", "even").default("load"),

@@ -14,6 +14,7 @@ import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
 import type { PeerAddresses } from "../join/peer-addresses.js";
 import type { Quotas } from "../limits/quotas.js";
+import type { QuorumRepair } from "../repair/quorum-repair.js";
 
 export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly clusterClock: ClusterClock;
@@ -22,6 +23,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly keyMemory: KeyMemory;
   readonly quotas: Quotas;
   readonly quorum: Quorum;
+  readonly repair: QuorumRepair;
   readonly addresses: PeerAddresses;
   readonly balancer: Balancer;
   readonly leaders: LeaderReporter;

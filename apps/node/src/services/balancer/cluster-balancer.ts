@@ -12,18 +12,23 @@ import type { NodeReport } from "../cluster/node-report.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { BalancerPort, BalancerStatus } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step, Transfer } from "./facts.js";
+import { hasQuorumKeyspaces, type QuorumTransfers } from "./quorum-gates.js";
 import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
 const LIMITS: RequestScope = { timeoutMs: 5_000 };
 const MAX_TRANSFERS_IN_FLIGHT = 64;
 
+interface ClusterPortDeps extends WorkerDeps {
+  readonly repair: { transfers(reachable: ReadonlySet<number>): Promise<QuorumTransfers> };
+}
+
 export class ClusterPort implements BalancerPort {
-  readonly #deps: WorkerDeps;
+  readonly #deps: ClusterPortDeps;
   /** The shards as of the last look. */
   #shards: ClusterFacts["shards"] = new Map();
 
-  constructor(deps: WorkerDeps) {
+  constructor(deps: ClusterPortDeps) {
     this.#deps = deps;
   }
 
@@ -56,9 +61,12 @@ export class ClusterPort implements BalancerPort {
   }
 
   async look(): Promise<Omit<ClusterFacts, "settling">> {
-    const { map, reports } = this.#deps;
+    const { map, reports, repair } = this.#deps;
     const byNode = await reports.all();
     const reachable = new Set(byNode.keys());
+    const quorumTransfers = hasQuorumKeyspaces(map.current)
+      ? await repair.transfers(reachable)
+      : undefined;
     const nodes = presentNodes(map.current).map(({ number }) => number);
     const silentMs = silenceOf(nodes, byNode);
     const unfit = new Set([...byNode].flatMap(([node, { isFit }]) => (isFit ? [] : [node])));
@@ -69,6 +77,7 @@ export class ClusterPort implements BalancerPort {
       reachable,
       silentMs,
       unfit,
+      quorumTransfers,
       placement: reports.leaderPlacement,
       leaderReports: new Map([...byNode].map(([node, { leaders }]) => [node, leaders])),
       commonLevel: commonLevel(map.current, byNode),

@@ -2,6 +2,7 @@
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { LeaderPlacement } from "../../model/map/leader-order.js";
 import type { LeaderReport } from "../cluster/leader-report.js";
+import type { TransferFacts } from "./quorum-gates.js";
 
 /** A shard's group, as its leader sees it. */
 export interface ShardFacts {
@@ -15,7 +16,7 @@ export interface ShardFacts {
 }
 
 /** The cluster at one moment, as the meta leader sees it. */
-export interface ClusterFacts {
+export interface ClusterFacts extends TransferFacts {
   /** Nodes whose votes the meta group counts. @default none */
   readonly metaVoters?: readonly number[];
   readonly map: ClusterMap;

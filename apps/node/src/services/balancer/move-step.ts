@@ -1,9 +1,10 @@
 /**
- * A move goes: learner, caught up, one joint change, map. Its progress is read from the group's
- * configuration and never remembered, so a new balancer goes on where the last one stopped.
+ * A move goes: learner, caught up, quorum data copied, one joint change, map. Its progress is read
+ * from the nodes and never remembered, so a new balancer goes on where the last one stopped.
  */
 import type { MapShard, ShardMove } from "../../model/map/cluster-map.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
+import { pendingCopy } from "./quorum-gates.js";
 
 export function moveStep(
   shard: MapShard,
@@ -34,6 +35,8 @@ export function moveStep(
     const change = { add: isThere ? undefined : add, remove: isGone ? undefined : remove };
     // Dead members may show only after the move has begun, and other moves are waiting for it.
     if (!keepsMajority(change, group, facts)) return giveUp(shard, move, group);
+    const copy = pendingCopy(facts);
+    if (copy !== undefined) return wait(shard, copy);
     return step({ type: "change-voters", shard: shard.shard, ...change });
   }
   return finish(shard, group);

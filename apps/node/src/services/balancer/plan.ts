@@ -6,13 +6,19 @@
  */
 
 import { planReplicaMoves } from "@titan/ring";
-import { type ClusterMap, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
+import {
+  type ClusterMap,
+  holdsReplicas,
+  type MapNode,
+  nodeOf,
+} from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import { placeReplicas } from "../../model/map/genesis.js";
 import { zoneOf } from "../../model/map/zones.js";
 import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
 import { canTakeOver } from "./leader-transfers.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
+import { pendingHandover } from "./quorum-gates.js";
 
 const EVEN: Plan = { type: "even" };
 
@@ -38,6 +44,7 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     nextTransfer(facts) ??
     heldUp(moves) ??
     waitForVote(facts) ??
+    waitForHandover(facts) ??
     EVEN
   );
 }
@@ -46,11 +53,12 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
  * A node that has been silent for too long, if enough others answer to take its replicas. Only one
  * is replaced at a time, so that a partition does not empty half of the cluster.
  */
-function nodeToReplace(
-  { map, reachable, silentMs }: ClusterFacts,
-  options: PlanOptions,
-): MapNode | undefined {
-  const draining = map.nodes.filter(({ state }) => state === "draining");
+function nodeToReplace(facts: ClusterFacts, options: PlanOptions): MapNode | undefined {
+  const { map, reachable, silentMs } = facts;
+  // A node that only has to hand over is replaced already, and may never return.
+  const draining = map.nodes.filter(
+    ({ state, number }) => state === "draining" && awaitedHandover(facts, number) === undefined,
+  );
   if (draining.some(({ number }) => !reachable.has(number))) return undefined;
   const active = map.nodes.filter(({ state }) => state === "active");
   const answering = active.filter(({ number }) => reachable.has(number)).length;
@@ -105,6 +113,16 @@ function urgency({ add, remove }: Move, map: ClusterMap): number {
   return remove === undefined ? 2 : 3;
 }
 
+function awaitedHandover(facts: ClusterFacts, node: number): string | undefined {
+  const isEmptied = stateOf(facts.map, node) === "draining" && !holdsReplicas(facts.map, node);
+  return isEmptied ? pendingHandover(facts, node) : undefined;
+}
+
+function waitForHandover(facts: ClusterFacts): Plan | undefined {
+  const [reason] = facts.map.nodes.flatMap(({ number }) => awaitedHandover(facts, number) ?? []);
+  return reason === undefined ? undefined : { type: "wait", reason };
+}
+
 function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
   const node = metaVoters.find((number) => stateOf(map, number) === "draining");
   if (node === undefined) return undefined;
@@ -115,11 +133,13 @@ function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
  * A node that is to leave, and has neither a replica nor a vote any more. It ends as soon as it has
  * left, and a meta group that still needed its vote would never have a leader again.
  */
-function nodeThatMayGo({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
+function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
+  const { map, metaVoters = [] } = facts;
   const node = map.nodes.find(
     ({ state, number }) =>
       state === "draining" &&
       !metaVoters.includes(number) &&
+      pendingHandover(facts, number) === undefined &&
       map.shards.every(({ replicas }) => !replicas.includes(number)),
   );
   return node === undefined ? undefined : step({ type: "mark-left", node: node.number });

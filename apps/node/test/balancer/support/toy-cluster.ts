@@ -169,7 +169,7 @@ export function toyNode(number: number, more: Partial<MapNode> = {}): MapNode {
     zone: "",
     weight: 1,
     state: "active",
-    joinToken: "",
+    joinToken: `token ${number}`,
     ...more,
   };
 }

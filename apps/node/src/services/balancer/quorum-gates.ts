@@ -1,0 +1,44 @@
+/** Holds back moves and departures until the data of quorum keyspaces has been transferred. */
+
+import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
+
+/** What each transfer is waiting for; undefined when it has completed. */
+export interface QuorumTransfers {
+  /** The epoch of the map that these results are for. */
+  readonly epoch: number;
+  /** The copy of the moving shard. */
+  readonly copy: string | undefined;
+  /** The handovers of the draining nodes that hold no replica. */
+  readonly departures: ReadonlyMap<number, string | undefined>;
+}
+
+export interface TransferFacts {
+  readonly map: ClusterMap;
+  /** Absent in a cluster without quorum keyspaces. */
+  readonly quorumTransfers?: QuorumTransfers | undefined;
+}
+
+const UNCHECKED = "checking the transfer of quorum data";
+
+export function hasQuorumKeyspaces({ keyspaces }: ClusterMap): boolean {
+  return keyspaces.some(({ quorum }) => quorum !== undefined);
+}
+
+/** Why the moving shard's voters may not change yet. */
+export function pendingCopy({
+  map,
+  quorumTransfers: transfers,
+}: TransferFacts): string | undefined {
+  if (!hasQuorumKeyspaces(map)) return undefined;
+  return transfers?.epoch === map.epoch ? transfers.copy : UNCHECKED;
+}
+
+/** Why a draining node may not leave yet: it may have the only copy of an acknowledged write. */
+export function pendingHandover(
+  { map, quorumTransfers: transfers }: TransferFacts,
+  node: number,
+): string | undefined {
+  if (!hasQuorumKeyspaces(map) || nodeOf(map, node)?.isForced === true) return undefined;
+  const isChecked = transfers?.epoch === map.epoch && transfers.departures.has(node);
+  return isChecked ? transfers.departures.get(node) : UNCHECKED;
+}

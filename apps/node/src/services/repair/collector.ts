@@ -1,0 +1,132 @@
+/**
+ * Runs rounds of tombstone collection on the meta leader. A tombstone is removed only when no copy
+ * of a value that it covers can reach a holder any more; its age proves nothing. A round that is
+ * interrupted at any step is simply abandoned. See docs/internals/quorum-repair.md.
+ */
+
+import { type Random, reasonOf } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import type { MapCommand } from "../../model/map/map-command.js";
+import type { MapView } from "../../model/map/map-source.js";
+import { randomHex } from "../../model/random-hex.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
+import type { Task } from "./repair-calls.js";
+import type { RepairContext } from "./repair-context.js";
+
+export interface RepairMeta {
+  readonly isLeader: boolean;
+  readonly leader: number | undefined;
+  change(command: MapCommand, scope: RequestScope): Promise<{ readonly epoch: number }>;
+}
+
+export interface CollectionStall {
+  /** How long tombstones have waited for a round to complete. */
+  readonly ms: number;
+  /** The nodes that failed the last attempt. */
+  readonly nodes: readonly number[];
+}
+
+interface CollectorDeps {
+  readonly map: MapView;
+  readonly meta: () => RepairMeta;
+  readonly clock: Timers;
+  readonly random: Random;
+}
+
+const CHANGE: RequestScope = { timeoutMs: 5_000 };
+
+export class Collector {
+  readonly #context: RepairContext;
+  readonly #deps: CollectorDeps;
+  #stall: { readonly sinceMs: number; readonly nodes: readonly number[] } | undefined;
+
+  constructor(context: RepairContext, deps: CollectorDeps) {
+    this.#context = context;
+    this.#deps = deps;
+  }
+
+  get stall(): CollectionStall | undefined {
+    const { clock, meta } = this.#deps;
+    if (this.#stall === undefined || !meta().isLeader) return undefined;
+    return { ms: Math.floor(clock.monotonicMs() - this.#stall.sinceMs), nodes: this.#stall.nodes };
+  }
+
+  async run(): Promise<void> {
+    const {
+      meta,
+      map: { current: map },
+    } = this.#deps;
+    if (meta().isLeader) {
+      if (map.shards.some(({ move }) => move !== undefined)) return;
+      if (await this.#hasTombstones(map)) await this.#round(map);
+    }
+    this.#stall = undefined;
+  }
+
+  /** @throws if there are some and a node is absent, since that round could not complete */
+  async #hasTombstones({ epoch }: ClusterMap): Promise<boolean> {
+    let found = false;
+    try {
+      await this.#onEveryNode(async (node) => {
+        if ((await this.#context.peers.call(node, epoch, { type: "adopt" })) > 0) found = true;
+      });
+    } catch (error) {
+      if (found) throw error;
+    }
+    return found;
+  }
+
+  async #round({ epoch }: ClusterMap): Promise<void> {
+    const { peers, counters } = this.#context;
+    const id = randomHex(this.#deps.random, 16);
+    await this.#complete(epoch, { kind: "mark", id });
+    // Operations that read a record before it was marked are rejected from here on.
+    const first = await this.#fence(epoch);
+    await this.#complete(first, { kind: "flush", id });
+    // So are delayed copies of the hints and handovers that were just delivered.
+    const second = await this.#fence(first);
+    await this.#onEveryNode((node) => peers.call(node, second, { type: "adopt" }));
+    await this.#complete(second, { kind: "sweep", id });
+    counters.collectionRounds += 1;
+  }
+
+  /** @throws if a move or another round has set a fence since `epoch` */
+  async #fence(epoch: number): Promise<number> {
+    const { map, meta } = this.#deps;
+    const { epoch: ifEpoch, quorumFence = 0 } = map.current;
+    if (quorumFence > epoch) {
+      throw new KvError({
+        code: "CLUSTER_STATE",
+        message: "the cluster map changed during the round",
+      });
+    }
+    return (await meta().change({ type: "fence-quorum", ifEpoch }, CHANGE)).epoch;
+  }
+
+  #complete(epoch: number, task: Task): Promise<void> {
+    return this.#onEveryNode(async (node) => {
+      while (!(await this.#context.peers.call(node, epoch, { type: "task", task }))) {
+        if (this.#deps.meta().isLeader) continue;
+        throw new KvError({ code: "NOT_LEADER", message: "the meta group has another leader" });
+      }
+    });
+  }
+
+  async #onEveryNode(step: (node: number) => Promise<unknown>): Promise<void> {
+    const { map, clock } = this.#deps;
+    const failures = new Map<number, string>();
+    await Promise.all(
+      presentNodes(map.current).map(({ number, id }) =>
+        step(number).catch((error: unknown) => failures.set(number, `${id}: ${reasonOf(error)}`)),
+      ),
+    );
+    if (failures.size === 0) return;
+    this.#stall = {
+      sinceMs: this.#stall?.sinceMs ?? clock.monotonicMs(),
+      nodes: [...failures.keys()],
+    };
+    throw new KvError({ code: "CLUSTER_STATE", message: [...failures.values()].join("; ") });
+  }
+}

@@ -1,0 +1,54 @@
+/** Carries records along when the holders of a shard change. */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { type ClusterMap, holdersOf, type MapShard } from "../../model/map/cluster-map.js";
+import { rangeOf } from "./key-range.js";
+import { push } from "./push.js";
+import type { RepairContext } from "./repair-context.js";
+
+/**
+ * Pushes this node's records of a moving shard to its new holder, or to the remaining ones if it
+ * only loses one. One pass suffices, because writes since the move began reach both sets.
+ */
+export async function copyMovingShards(context: RepairContext, map: ClusterMap): Promise<void> {
+  const { self, records, isReachable } = context;
+  for (const { shard, replicas, move } of map.shards) {
+    if (move === undefined) continue;
+    const remaining = replicas.filter((node) => node !== self && node !== move.remove);
+    const targets = move.add === undefined ? remaining.filter(isReachable) : [move.add];
+    for await (const runs of records.scan([rangeOf(map, shard)])) {
+      for (const target of targets) await push(context, map, target, runs);
+    }
+  }
+}
+
+/**
+ * Pushes the records of a shard that this node does not hold to every reachable holder, which must
+ * be a majority, and then removes them.
+ */
+export async function handOver(
+  context: RepairContext,
+  map: ClusterMap,
+  place: MapShard,
+): Promise<void> {
+  const { self, epochs, records, counters, isReachable } = context;
+  const holders = holdersOf(place);
+  if (holders.includes(self)) return;
+  for await (const runs of records.scan([rangeOf(map, place.shard)])) {
+    const targets = holders.filter(isReachable);
+    if (targets.length * 2 <= holders.length) {
+      const message = `too few replicas of shard ${place.shard} are reachable`;
+      throw new KvError({ code: "PEER_UNREACHABLE", message });
+    }
+    for (const target of targets) await push(context, map, target, runs);
+    // This node may have become a holder again.
+    epochs.check(map.epoch);
+    const versions = runs.flat();
+    const removed = await records.removeUnchanged(versions);
+    counters.recordsHandedOver += removed;
+    if (removed < versions.length) {
+      const message = `records of shard ${place.shard} changed during their handover`;
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Ranges of store keys. Repair writes keys in hex, which sorts as the bytes do and begins with the
+ * token as the cluster map writes it.
+ */
+
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+
+export interface KeyRange {
+  readonly from: string;
+  /** Exclusive. */
+  readonly to: string;
+}
+
+/** Sorts after every key. */
+export const END = "g";
+const TOKEN_DIGITS = 16;
+const KEYSPACE_DIGITS = 4;
+
+export function toHex(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("hex");
+}
+
+export function fromHex(key: string): Buffer {
+  return Buffer.from(key, "hex");
+}
+
+export function successorOf(key: string): string {
+  return `${key}00`;
+}
+
+export function keyspaceOfKey(key: string): number {
+  return Number.parseInt(key.slice(TOKEN_DIGITS, TOKEN_DIGITS + KEYSPACE_DIGITS), 16);
+}
+
+export function shardOfKey({ shards }: ClusterMap, key: string): number {
+  let low = 0;
+  for (let high = shards.length; high - low > 1; ) {
+    const middle = (low + high) >>> 1;
+    if ((shards[middle]?.start ?? END) <= key) low = middle;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The keys of a shard that begin with `branch`. */
+export function rangeOf({ shards }: ClusterMap, shard: number, branch = ""): KeyRange {
+  const start = shards[shard]?.start ?? END;
+  const end = shards[shard + 1]?.start ?? END;
+  const from = branch.padEnd(TOKEN_DIGITS, "0");
+  const next = (Number.parseInt(branch, 16) + 1).toString(16).padStart(branch.length, "0");
+  const to = /^f*$/.test(branch) ? END : next.padEnd(TOKEN_DIGITS, "0");
+  return { from: from > start ? from : start, to: to < end ? to : end };
+}

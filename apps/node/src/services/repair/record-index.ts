@@ -1,0 +1,112 @@
+/**
+ * The hash trees of this node's records. They live in memory and only say where to look: whatever
+ * removes a record or completes a move reads the store itself.
+ */
+
+import type { MapView } from "../../model/map/map-source.js";
+import { HashTree, LEAF_DIGITS } from "./hash-tree.js";
+import { keyspaceOfKey, rangeOf, shardOfKey } from "./key-range.js";
+import type { LocalRecords, RecordSummary } from "./local-records.js";
+
+/** A branch that is being read while writes continue. */
+interface Rebuild {
+  readonly tree: HashTree;
+  readonly from: string;
+  /** `tree` is current for the keys before this one. */
+  cursor: string;
+}
+
+interface ShardIndex {
+  readonly tree: HashTree;
+  /** The branches to read again. */
+  readonly stale: Set<string>;
+  isBuilt: boolean;
+}
+
+export class RecordIndex {
+  /** The keyspaces that may have records here. */
+  readonly keyspaces: Set<number> = new Set();
+  readonly #map: MapView;
+  readonly #records: LocalRecords;
+  readonly #shards = new Map<number, ShardIndex>();
+  #rebuild: Rebuild | undefined;
+
+  constructor(map: MapView, records: LocalRecords) {
+    this.#map = map;
+    this.#records = records;
+    records.onChange((key, before, after) => this.#update(key, before, after));
+    records.onDamage((key) =>
+      this.invalidate(shardOfKey(map.current, key), key.slice(0, LEAF_DIGITS)),
+    );
+  }
+
+  total(kind: "records" | "tombstones"): number {
+    return this.#map.current.shards.reduce(
+      (sum, { shard }) => sum + (this.tree(shard)?.get("")[kind] ?? 0),
+      0,
+    );
+  }
+
+  /** Undefined until all records of the shard have been read once. */
+  tree(shard: number): HashTree | undefined {
+    const index = this.#shards.get(shard);
+    return index?.isBuilt === true ? index.tree : undefined;
+  }
+
+  /** Makes the next `refresh` read a branch from the store. */
+  invalidate(shard: number, branch: string): void {
+    this.#shard(shard).stale.add(branch);
+  }
+
+  /** Calls must not overlap. */
+  async refresh(shard: number): Promise<void> {
+    const index = this.#shard(shard);
+    for (const branch of [...index.stale]) {
+      index.stale.delete(branch);
+      try {
+        await this.#read(shard, branch);
+      } catch (error) {
+        index.stale.add(branch);
+        throw error;
+      } finally {
+        this.#rebuild = undefined;
+      }
+    }
+    index.isBuilt = true;
+  }
+
+  async #read(shard: number, branch: string): Promise<void> {
+    const { from, to } = rangeOf(this.#map.current, shard, branch);
+    if (from >= to) return;
+    const rebuild: Rebuild = { tree: new HashTree(), from, cursor: from };
+    const { tree } = rebuild;
+    this.#rebuild = rebuild;
+    while (rebuild.cursor < to) {
+      await this.#records.pace();
+      const { summaries, next } = this.#records.page({ from: rebuild.cursor, to });
+      for (const summary of summaries) {
+        this.keyspaces.add(keyspaceOfKey(summary.key));
+        tree.update(summary.key, undefined, summary);
+      }
+      rebuild.cursor = next;
+    }
+    this.#shard(shard).tree.replace(branch, tree);
+  }
+
+  #update(key: string, before: RecordSummary | undefined, after: RecordSummary | undefined): void {
+    if (after !== undefined) this.keyspaces.add(keyspaceOfKey(key));
+    this.#shard(shardOfKey(this.#map.current, key)).tree.update(key, before, after);
+    const rebuild = this.#rebuild;
+    if (rebuild === undefined || key < rebuild.from || key >= rebuild.cursor) return;
+    rebuild.tree.update(key, before, after);
+  }
+
+  #shard(shard: number): ShardIndex {
+    let index = this.#shards.get(shard);
+    if (index === undefined) {
+      index = { tree: new HashTree(), stale: new Set([""]), isBuilt: false };
+      this.#shards.set(shard, index);
+    }
+    return index;
+  }
+}

@@ -1,0 +1,101 @@
+/** The peer calls of repair. A request is a JSON header followed by the records that it carries. */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
+import { z } from "zod";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Quorum } from "../../routing/quorum/quorum.js";
+import { readList } from "../../shard/commands/fields.js";
+
+const count = z.int().min(0);
+const hex = z.string().regex(/^[0-9a-f]*$/);
+
+const taskSchema = z.object({
+  kind: z.enum(["copy", "flush", "leave", "mark", "sweep"]),
+  /** Requests with the same kind and id share one execution. */
+  id: z.string(),
+});
+export type Task = z.output<typeof taskSchema>;
+
+const requestSchema = z.discriminatedUnion("type", [
+  // Shard and branch.
+  z.object({ type: z.literal("hashes"), branches: z.array(z.tuple([count, hex])) }),
+  // First key, number of consecutive records, and their digest.
+  z.object({ type: z.literal("match"), runs: z.array(z.tuple([hex, count, hex])) }),
+  z.object({ type: z.literal("merge"), keys: z.array(hex) }),
+  // Key and digest.
+  z.object({ type: z.literal("collect"), tombstones: z.array(z.tuple([hex, hex])) }),
+  z.object({ type: z.literal("adopt") }),
+  z.object({ type: z.literal("task"), task: taskSchema }),
+]);
+export type RepairRequest = z.output<typeof requestSchema>;
+
+const ANSWERS = {
+  /** Null for a shard whose tree is not built yet. */
+  hashes: z.array(count.nullable()),
+  match: z.array(z.boolean()),
+  merge: z.null(),
+  collect: z.null(),
+  /** The number of tombstones on the node. */
+  adopt: count,
+  /** Whether the task has completed. */
+  task: z.boolean(),
+};
+export type RepairAnswer<Type extends keyof typeof ANSWERS = keyof typeof ANSWERS> = z.output<
+  (typeof ANSWERS)[Type]
+>;
+
+export interface RepairMessage {
+  readonly scope: RequestScope;
+  /** The epoch of the sender's map before it read anything that the message contains. */
+  readonly epoch: number;
+  readonly request: RepairRequest;
+  readonly records: readonly Uint8Array[];
+}
+
+interface RepairCallsDeps {
+  readonly self: number;
+  readonly epochs: Quorum["epochs"];
+  readonly signal: AbortSignal;
+  readonly counters: { bytesSent: number };
+  readonly handle: (message: RepairMessage) => Promise<RepairAnswer>;
+}
+
+const TIMEOUT_MS = 5_000;
+
+export class RepairCalls {
+  readonly #deps: RepairCallsDeps;
+
+  constructor(deps: RepairCallsDeps) {
+    this.#deps = deps;
+    deps.epochs.serve("quorumRepair", async (_from, body, scope, epoch) => {
+      const reader = new ByteReader(body);
+      const request = decodeCall(requestSchema, reader.sizedBytes(), "malformed repair request");
+      const records = readList(reader, 1, () => reader.sizedBytes());
+      const answer = encodeJson(await deps.handle({ scope, epoch, request, records }));
+      deps.counters.bytesSent += answer.length;
+      return answer;
+    });
+  }
+
+  /** @param to may be this node */
+  async call<Request extends RepairRequest>(
+    to: number,
+    epoch: number,
+    request: Request,
+    records: readonly Uint8Array[] = [],
+  ): Promise<RepairAnswer<Request["type"]>> {
+    type Answer = RepairAnswer<Request["type"]>;
+    const { self, epochs, signal, counters, handle } = this.#deps;
+    signal.throwIfAborted();
+    const scope: RequestScope = { timeoutMs: TIMEOUT_MS, signal };
+    if (to === self) return (await handle({ scope, epoch, request, records })) as Answer;
+    const writer = new ByteWriter();
+    writer.sizedBytes(encodeJson(request));
+    writer.varint(records.length);
+    for (const record of records) writer.sizedBytes(record);
+    counters.bytesSent += writer.length;
+    const answer = await epochs.call(to, "quorumRepair", epoch, writer.finish(), scope);
+    return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
+  }
+}

@@ -1,0 +1,33 @@
+/** What the parts of repair share on one node. */
+
+import type { Quorum } from "../../routing/quorum/quorum.js";
+import type { LocalRecords } from "./local-records.js";
+import type { RecordIndex } from "./record-index.js";
+import type { RepairCalls } from "./repair-calls.js";
+
+/** Counts since the node started. */
+export interface RepairCounters {
+  /** Completed comparisons with a peer. */
+  comparisons: number;
+  recordsSent: number;
+  /** Received records that changed the local copy. */
+  recordsRepaired: number;
+  bytesSent: number;
+  recordsHandedOver: number;
+  tombstonesCollected: number;
+  /** Counts once for siblings of one key that are removed together. */
+  siblingsExpired: number;
+  /** Rounds of tombstone collection that this node led to their end. */
+  collectionRounds: number;
+  failures: number;
+}
+
+export interface RepairContext {
+  readonly self: number;
+  readonly epochs: Quorum["epochs"];
+  readonly records: LocalRecords;
+  readonly index: RecordIndex;
+  readonly peers: RepairCalls;
+  readonly counters: RepairCounters;
+  readonly isReachable: (node: number) => boolean;
+}

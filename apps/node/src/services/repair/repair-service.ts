@@ -1,0 +1,81 @@
+/** Answers the repair calls of peers and of this node. */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import type { MapView } from "../../model/map/map-source.js";
+import type { Quorum } from "../../routing/quorum/quorum.js";
+import { copyMovingShards, handOver } from "./handover.js";
+import { answerMatch } from "./push.js";
+import type { RepairAnswer, RepairMessage, Task } from "./repair-calls.js";
+import type { RepairContext } from "./repair-context.js";
+import type { Tasks } from "./tasks.js";
+import { Tombstones } from "./tombstones.js";
+
+interface RepairServiceDeps {
+  readonly map: MapView;
+  readonly quorum: Pick<Quorum, "store" | "hints">;
+  readonly tasks: Tasks;
+}
+
+export class RepairService {
+  readonly #context: RepairContext;
+  readonly #deps: RepairServiceDeps;
+  readonly #tombstones: Tombstones;
+
+  constructor(context: RepairContext, deps: RepairServiceDeps) {
+    this.#context = context;
+    this.#deps = deps;
+    this.#tombstones = new Tombstones(context);
+  }
+
+  async handle({ epoch, request, records: bodies, scope }: RepairMessage): Promise<RepairAnswer> {
+    const { epochs, index, records, counters } = this.#context;
+    await this.#deps.quorum.store.open();
+    if (request.type !== "hashes") await epochs.adopt(epoch, scope);
+    // Each case reads or changes the store in the same tick as this check.
+    epochs.check(epoch);
+    switch (request.type) {
+      case "hashes":
+        return request.branches.map(
+          ([shard, branch]) => index.tree(shard)?.get(branch).hash ?? null,
+        );
+      case "match":
+        return answerMatch(records, request.runs);
+      case "merge": {
+        const received = request.keys.map((key, at) => ({
+          key,
+          bytes: bodies[at] ?? new Uint8Array(0),
+        }));
+        const repaired = await records.merge(received);
+        counters.recordsRepaired += repaired;
+        return null;
+      }
+      case "collect": {
+        const versions = request.tombstones.map(([key, digest]) => ({ key, digest }));
+        const collected = await records.removeUnchanged(versions);
+        counters.tombstonesCollected += collected;
+        return null;
+      }
+      case "adopt":
+        return index.total("tombstones");
+      case "task":
+        return this.#deps.tasks.poll(request.task, () => this.#run(request.task));
+    }
+  }
+
+  async #run({ kind, id }: Task): Promise<void> {
+    const map = this.#deps.map.current;
+    switch (kind) {
+      case "copy":
+        return copyMovingShards(this.#context, map);
+      case "mark":
+        return this.#tombstones.mark(map, id);
+      case "sweep":
+        return this.#tombstones.sweep(map, id);
+      case "flush":
+      case "leave":
+        for (const place of map.shards) await handOver(this.#context, map, place);
+        if (await this.#deps.quorum.hints.flush()) return;
+        throw new KvError({ code: "PEER_UNREACHABLE", message: "some hints cannot be delivered" });
+    }
+  }
+}
