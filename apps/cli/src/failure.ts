@@ -65,6 +65,13 @@ const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
   REQUEST_TOO_LARGE: "Send a smaller request; `titan status` shows the limits.",
   INDEX_FULL: "Delete keys that are not needed. Writes to existing keys still succeed.",
   READ_FAILED: "The server's disk failed a read. Check the server's log and disk.",
+  QUORUM_UNAVAILABLE:
+    "`titan members` shows which nodes are down; --consistency one needs only one replica.",
+  NOT_QUORUM_KEYSPACE:
+    "Select one with --keyspace; `titan keyspace create <name> --quorum` creates one.",
+  CONTEXT_INVALID: "Use the context that `titan get --siblings` prints for this key.",
+  TOO_MANY_SIBLINGS:
+    "Read them with `titan get --siblings`, and put one value with that --context.",
   NOT_SERVING: "The server is starting or stopping. Retry shortly.",
 };
 

@@ -32,6 +32,7 @@ test(
         "titan.v1.KvService",
         "titan.v1.MonitoringService",
         "titan.v1.PipelineService",
+        "titan.v1.QuorumService",
         "titan.v1.QuotaService",
       ]);
       const call = async (method: string, request: object): Promise<unknown> =>

@@ -12,6 +12,7 @@ import type { Key, KeyOf, KeysOption } from "./keys.js";
 import type { Election } from "./locks/election.js";
 import type { Lease, LeaseOptions } from "./locks/lease.js";
 import type { Lock, LockOptions } from "./locks/lock.js";
+import type { QuorumKeyspace, QuorumKeyspaceOptions } from "./quorum/api.js";
 import type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
 import type {
   BatchOperation,
@@ -22,15 +23,16 @@ import type {
   CasResult,
   DeleteOptions,
   Entry,
+  GetOptions,
   IncrementOptions,
   IncrementResult,
   KeyEntry,
   PutEntry,
   PutOptions,
-  ReadOptions,
   TxnRequest,
   TxnResult,
   UpdateOptions,
+  WithQuorum,
   WriteResult,
 } from "./requests.js";
 import type { Mirror, MirrorOptions } from "./watch/mirror.js";
@@ -55,7 +57,7 @@ type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K 
  *
  * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
  * before anything is sent, and every other failure with {@link ClientError}. Reads are linearizable
- * unless they ask to be `stale`, and writes are durable once they resolve.
+ * unless they ask to be `stale` or use a quorum keyspace, and writes are durable once they resolve.
  *
  * @typeParam V values
  * @typeParam K keys as they come back; calls take text and bytes alike
@@ -66,16 +68,16 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   put(key: Key, value: W, options?: PutOptions): Promise<WriteResult>;
 
   /** The value of `key`; `undefined` when it has none. */
-  get(key: Key, options?: ReadOptions): Promise<V | undefined>;
+  get(key: Key, options?: GetOptions): Promise<V | undefined>;
 
   /** Whether `key` has a value. Costs as much as a `get`. */
-  has(key: Key, options?: ReadOptions): Promise<boolean>;
+  has(key: Key, options?: GetOptions): Promise<boolean>;
 
   /** As {@link TitanClient.get}, with the revision and the time left to live. */
-  getEntry(key: Key, options?: ReadOptions): Promise<Entry<V, K> | undefined>;
+  getEntry(key: Key, options?: GetOptions): Promise<Entry<V, K> | undefined>;
 
   /** Reads each key separately, within one deadline. A missing key gives `undefined`. */
-  getMany(keys: readonly Key[], options?: ReadOptions & DecodeOptions): Promise<(V | undefined)[]>;
+  getMany(keys: readonly Key[], options?: GetOptions & DecodeOptions): Promise<(V | undefined)[]>;
 
   /**
    * Stores each value separately, in any order and on any shards, within one deadline. After a
@@ -153,18 +155,18 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * be seen. A few pages at most are fetched ahead. After a temporary failure the scan resumes
    * without skipping or repeating anything. Leaving the loop ends the scan on the server.
    */
-  entries(options?: RangeOptions): AsyncIterableIterator<Entry<V, K>>;
+  entries(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<Entry<V, K>>;
 
   /** Like {@link TitanClient.entries}, but yields keys and does not transfer values. */
-  keys(options?: RangeOptions): AsyncIterableIterator<K>;
+  keys(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<K>;
 
   /** Like {@link TitanClient.entries}, but yields only the values. */
-  values(options?: RangeOptions): AsyncIterableIterator<V>;
+  values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
 
   /** As {@link TitanClient.entries}, but can be iterated more than once, each time afresh. */
-  scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
+  scan(options: WithQuorum<ScanOptions> & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
   scan(
-    options?: ScanOptions & { readonly keysOnly?: false | undefined },
+    options?: WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
   ): AsyncIterable<Entry<V, K>>;
 
   /**
@@ -251,6 +253,25 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** As `view({ keyspace })`, but closing the result closes this client, too. */
   keyspace(name: string): TitanClient<V, K, W>;
+
+  /**
+   * The siblings and contexts of a quorum keyspace. For ordinary calls, use `keyspace(name)`.
+   * `const carts = client.quorum("carts", { values: CartSchema, merge: mergeCarts })`
+   * @throws TypeError, RangeError for a wrong option
+   */
+  quorum<const O extends ValuesOption>(
+    name: string,
+    options: { readonly values: O } & NoInfer<QuorumKeyspaceOptions<ValueOf<O>, InputOf<O>>>,
+  ): QuorumKeyspace<ValueOf<O>, K, InputOf<O>>;
+  /** JSON of a type that you vouch for: `client.quorum<Cart>("carts", { values: "json" })`. */
+  quorum<T>(
+    name: string,
+    options: QuorumKeyspaceOptions<T> & { readonly values: "json" },
+  ): QuorumKeyspace<T, K>;
+  quorum(
+    name: string,
+    options?: QuorumKeyspaceOptions<V, W> & { readonly values?: undefined },
+  ): QuorumKeyspace<V, K, W>;
 
   /** Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects. */
   close(): Promise<void>;

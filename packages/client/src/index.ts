@@ -22,7 +22,12 @@ export type {
   UserInfo,
   UserOptions,
 } from "./admin/access-admin.js";
-export type { ClusterAdmin, CreateKeyspaceOptions, KeyspaceInfo } from "./admin/cluster-admin.js";
+export type {
+  ClusterAdmin,
+  CreateKeyspaceOptions,
+  KeyspaceInfo,
+  QuorumSettings,
+} from "./admin/cluster-admin.js";
 export type {
   CallActivity,
   ClusterNodeStatus,
@@ -66,6 +71,7 @@ export type {
   Transport,
 } from "./ports.js";
 export { RpcFailure } from "./ports.js";
+export type * from "./quorum/api.js";
 export type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
 export type { TitanClientConstructor } from "./titan-client.js";
 export { TitanClient } from "./titan-client.js";

@@ -24,7 +24,7 @@ import { cas, txn } from "./conditional-writes.js";
 import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
 import { createElection, type Election } from "./locks/election.js";
 import { leaseTtlOf } from "./locks/hold-timer.js";
-import { type Lease, type LeaseOptions, RenewedLease } from "./locks/lease.js";
+import { type Lease, type LeaseCalls, type LeaseOptions, RenewedLease } from "./locks/lease.js";
 import {
   acquire,
   type Lock,
@@ -37,6 +37,9 @@ import { forMany, writeMany } from "./many.js";
 import { ENTRY_FIELDS, freshness, MessageCodec, markAsResult } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "./options.js";
 import type { CallOnKeys } from "./ports.js";
+import type { QuorumKeyspaceOptions } from "./quorum/api.js";
+import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "./quorum/options.js";
+import { QuorumClient } from "./quorum/quorum-client.js";
 import {
   type DeleteRangeOptions,
   deleteRange,
@@ -71,16 +74,29 @@ interface ViewSettings<V> {
   readonly closesConnections: boolean;
 }
 
-const READ_OPTIONS: OptionNames<api.ReadOptions> = {
+const READ_OPTIONS: OptionNames<api.GetOptions> = {
   ...CALL_OPTIONS,
   consistency: true,
   maxStalenessMs: true,
   hedgeAfterMs: true,
+  r: true,
 };
 const GET_MANY_OPTIONS = { ...READ_OPTIONS, onError: true } as const;
-const PUT_OPTIONS: OptionNames<api.PutOptions> = { ...WRITE_OPTIONS, retryUnknown: true };
-const DELETE_OPTIONS: OptionNames<api.DeleteOptions> = { ...CALL_OPTIONS, retryUnknown: true };
-const BATCH_OPTIONS: OptionNames<api.BatchOptions> = { ...CALL_OPTIONS, allowNonAtomic: true };
+const PUT_OPTIONS: OptionNames<api.PutOptions> = {
+  ...WRITE_OPTIONS,
+  ...QUORUM_OPTIONS,
+  retryUnknown: true,
+};
+const DELETE_OPTIONS: OptionNames<api.DeleteOptions> = {
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+  retryUnknown: true,
+};
+const BATCH_OPTIONS: OptionNames<api.BatchOptions> = {
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+  allowNonAtomic: true,
+};
 const INCREMENT_OPTIONS: OptionNames<api.IncrementOptions> = {
   ...WRITE_OPTIONS,
   initialTtlMs: true,
@@ -119,34 +135,34 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
     checkOptions(options, PUT_OPTIONS, "put()");
-    const request = this.codec.put(key, value, options?.ttlMs);
+    const request = this.codec.put(key, value, options?.ttlMs, writeQuorum(options));
     const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const { answer } = await this.shared.caller.call("put", request, options, nature);
     return { revision: answer.revision };
   }
 
-  async get(key: Key, options?: api.ReadOptions): Promise<V | undefined> {
+  async get(key: Key, options?: api.GetOptions): Promise<V | undefined> {
     checkOptions(options, READ_OPTIONS, "get()");
     const bytes = keyToBytes(key);
     const { answer } = await this.read(bytes, options);
     return answer.found ? this.codec.decode(answer.value, bytes) : undefined;
   }
 
-  async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
+  async has(key: Key, options?: api.GetOptions): Promise<boolean> {
     checkOptions(options, READ_OPTIONS, "has()");
     return (await this.read(keyToBytes(key), options)).answer.found;
   }
 
   async getMany(
     keys: readonly Key[],
-    options: api.ReadOptions & api.DecodeOptions = {},
+    options: api.GetOptions & api.DecodeOptions = {},
   ): Promise<(V | undefined)[]> {
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
     const decode = skippingErrors(
       ({ key, value }: RawEntry) => this.codec.decode(value, key),
       options.onError,
     );
-    const get = async (given: Key, one: api.ReadOptions) => {
+    const get = async (given: Key, one: api.GetOptions) => {
       const key = keyToBytes(given);
       const { found, value } = (await this.read(key, one)).answer;
       const decoded = found ? decode({ key, value }) : undefined;
@@ -159,26 +175,29 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     checkOptions(options, PUT_OPTIONS, "putMany()");
     const { caller } = this.shared;
     const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const quorum = writeQuorum(options);
     const prepare = (entry: api.PutEntry<V>): PutRequest => {
       checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
       const { key, value, ttlMs = options.ttlMs } = entry;
-      return this.codec.put(key, value, ttlMs);
+      return this.codec.put(key, value, ttlMs, quorum);
     };
     const write = (request: PutRequest, one: api.PutOptions) =>
       caller.call("put", request, one, nature);
     await writeMany(caller, entries, { prepare, write }, options);
   }
 
-  async getEntry(key: Key, options?: api.ReadOptions): Promise<api.Entry<V, K> | undefined> {
+  async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {
     checkOptions(options, READ_OPTIONS, "getEntry()");
     const bytes = keyToBytes(key);
-    const { found, value, revision, ttlMs } = (await this.read(bytes, options)).answer;
-    return found ? this.codec.entry({ key: bytes, value, revision, ttlMs }) : undefined;
+    const { found, value, revision, ttlMs, versions } = (await this.read(bytes, options)).answer;
+    return found ? this.codec.entry({ key: bytes, value, revision, ttlMs, versions }) : undefined;
   }
 
   async delete(key: Key, options?: api.DeleteOptions): Promise<boolean> {
     checkOptions(options, DELETE_OPTIONS, "delete()");
-    const request = { key: keyToBytes(key), keyspace: this.shared.keyspace, writeId: undefined };
+    const { keyspace } = this.shared;
+    const quorum = writeQuorum(options);
+    const request = { key: keyToBytes(key), keyspace, writeId: undefined, quorum };
     const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const { answer } = await this.shared.caller.call("delete", request, options, nature);
     return answer.existed;
@@ -190,6 +209,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): Promise<api.BatchResult> {
     checkOptions(options, BATCH_OPTIONS, "batch()");
     const request = this.codec.batch(operations, options?.allowNonAtomic);
+    request.quorum = writeQuorum(options);
     if (request.operations.length === 0) {
       this.shared.caller.checkCallable(options);
       return { revisions: [] };
@@ -244,25 +264,29 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return deleteRange(this.shared, options);
   }
 
-  entries(options?: RangeOptions): AsyncIterableIterator<api.Entry<V, K>> {
+  entries(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<api.Entry<V, K>> {
     return readRange(this.shared, "entries", options, (found) => this.codec.entry(found));
   }
 
-  keys(options?: RangeOptions): AsyncIterableIterator<K> {
+  keys(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<K> {
     return readRange(this.shared, "keys", options, ({ key }) => this.codec.key(key));
   }
 
-  values(options?: RangeOptions): AsyncIterableIterator<V> {
+  values(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<V> {
     return readRange(this.shared, "values", options, ({ key, value }) =>
       this.codec.decode(value, key),
     );
   }
 
-  scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterable<api.KeyEntry<K>>;
   scan(
-    options?: ScanOptions & { readonly keysOnly?: false | undefined },
+    options: api.WithQuorum<ScanOptions> & { readonly keysOnly: true },
+  ): AsyncIterable<api.KeyEntry<K>>;
+  scan(
+    options?: api.WithQuorum<ScanOptions> & { readonly keysOnly?: false | undefined },
   ): AsyncIterable<api.Entry<V, K>>;
-  scan(options: ScanOptions = {}): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
+  scan(
+    options: api.WithQuorum<ScanOptions> = {},
+  ): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
     checkOptions(options, SCAN_OPTIONS, "scan()");
     const toRow = (found: KeyValue) =>
       options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
@@ -302,7 +326,19 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const { context, holdings } = this.shared.caller;
     const { clock } = context;
     const encode = (value: V): Uint8Array => this.codec.value(value);
-    const calls = this.view({ values: "bytes", keys: "bytes" });
+    const bytes: KvClient<Uint8Array, Key> = this.view({ values: "bytes", keys: "bytes" });
+    const calls: LeaseCalls = {
+      cas: bytes.cas.bind(bytes),
+      getEntry: bytes.getEntry.bind(bytes),
+      // A quorum keyspace would accept the put, and then refuse every renewal.
+      put: async (key, value, call) => {
+        checkOptions(call, { ...WRITE_OPTIONS, retryUnknown: true }, "put()");
+        const retryUnknown = call?.retryUnknown === true;
+        const nature = { writes: true, retryUnknown, needsRaftFor: "a lease" };
+        const request = bytes.codec.put(key, value, call?.ttlMs);
+        return (await this.shared.caller.call("put", request, call, nature)).answer;
+      },
+    };
     return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });
   }
 
@@ -337,6 +373,11 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return new KvClient<V, K>(this.shared, { ...this.settings, keyspace: checkName(name) });
   }
 
+  quorum(name: string, options: { readonly values?: ValuesOption | undefined } = {}): never {
+    const view: KvClient<V, K> = this.view({ keyspace: checkName(name), values: options.values });
+    return new QuorumClient(view.shared, options as QuorumKeyspaceOptions<V>) as never;
+  }
+
   close(): Promise<void> {
     return this.settings.closesConnections ? this.shared.caller.close() : Promise.resolve();
   }
@@ -367,8 +408,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return { calls: this.view({ values: "string", keys: "bytes" }), clock, random, holdings };
   }
 
-  private read(key: Uint8Array, options: api.ReadOptions | undefined) {
-    const request = { key, keyspace: this.shared.keyspace, read: freshness(options ?? {}) };
+  private read(key: Uint8Array, options: api.GetOptions | undefined) {
+    const { keyspace } = this.shared;
+    const read = freshness(options ?? {}, keyspace);
+    const request = { key, keyspace, read, quorum: readQuorum(options) };
     return this.shared.caller.call("get", request, options);
   }
 

@@ -28,14 +28,15 @@ import {
 import { afterCall, ClientError, notApplied } from "./errors.js";
 import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
 import { checkInteger, checkOptional } from "./options.js";
+import { isQuorumLevel } from "./quorum/options.js";
 import type {
   BatchOperation,
   CasRequest,
   CasResult,
   Entry,
+  GetOptions,
   IncrementOptions,
   KeyEntry,
-  ReadOptions,
   TxnAnswer,
   TxnOperation,
   TxnRequest,
@@ -50,8 +51,15 @@ const OPERATORS = {
   greater: CompareOperator.GREATER,
 } as const;
 
-/** `revision` and `shard` are allowed so that what a read or watch gave can be written back. */
-export const ENTRY_FIELDS = { key: true, value: true, ttlMs: true, revision: true, shard: true };
+/** The last three are allowed so that what a read or watch gave can be written back. */
+export const ENTRY_FIELDS = {
+  key: true,
+  value: true,
+  ttlMs: true,
+  revision: true,
+  shard: true,
+  siblings: true,
+};
 /** A delete may have a put's fields too, so that watch events can be written back. */
 const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 const GET_FIELDS = { type: true, key: true } as const;
@@ -143,9 +151,10 @@ export class MessageCodec<V, K extends Key> {
     }
   }
 
-  entry({ key, value, revision, ttlMs }: KeyValue): Entry<V, K> {
+  entry({ key, value, revision, ttlMs, versions }: KeyValue): Entry<V, K> {
     const entry = { key: this.key(key), value: this.decode(value, key), revision };
     const result = ttlMs === undefined ? entry : { ...entry, ttlMs };
+    if (versions !== undefined) return { ...result, siblings: versions.count };
     return this.values.kind === "bytes" && typeof entry.value === "string"
       ? result
       : markAsResult(result);
@@ -156,13 +165,14 @@ export class MessageCodec<V, K extends Key> {
     return ttlMs === undefined ? entry : { ...entry, ttlMs };
   }
 
-  put(key: Key, value: V, ttlMs: number | undefined): PutRequest {
+  put(key: Key, value: V, ttlMs: number | undefined, quorum?: PutRequest["quorum"]): PutRequest {
     return {
       key: keyToBytes(key),
       value: this.value(value),
       keyspace: this.#keyspace,
       ttlMs: checkOptional(ttlMs, "ttlMs"),
       writeId: undefined,
+      quorum,
     };
   }
 
@@ -333,14 +343,20 @@ function toExpected(condition: Condition): CompareAndSetRequest["expected"] {
   }
 }
 
-/** Converts the freshness that a read asks for. A linearizable read sends no options. */
-export function freshness(options: ReadOptions): WireReadOptions | undefined {
+/** Converts the freshness that a read asks for. */
+export function freshness(options: GetOptions, keyspace: string): WireReadOptions | undefined {
   const { consistency, maxStalenessMs } = options;
-  if (consistency !== undefined && consistency !== "linearizable" && consistency !== "stale") {
-    throw new TypeError('consistency must be "linearizable" or "stale"');
+  if (!isQuorumLevel(consistency) && consistency !== "linearizable" && consistency !== "stale") {
+    throw new TypeError(
+      'consistency must be "linearizable" or "stale", or in a quorum keyspace "one", "quorum" or "all"',
+    );
   }
   if (maxStalenessMs !== undefined && consistency !== "stale") {
     throw new TypeError('maxStalenessMs requires consistency "stale"');
+  }
+  // A quorum keyspace has to know that this was asked for, in order to refuse it.
+  if (consistency === "linearizable" && keyspace !== "") {
+    return { consistency: Consistency.LINEARIZABLE, maxStalenessMs: 0, atLeast: [] };
   }
   if (consistency !== "stale") return undefined;
   const boundMs = checkOptional(maxStalenessMs, "maxStalenessMs");

@@ -6,7 +6,7 @@ import {
   skippingErrors,
   takeDecodable,
 } from "@titan/platform";
-import type { KeyValue } from "@titan/proto";
+import type { KeyValue, ScanRequest } from "@titan/proto";
 import { afterCall, type DecodeOptions } from "./errors.js";
 import {
   BOUNDS,
@@ -19,7 +19,8 @@ import {
 import { partlyDone } from "./many.js";
 import { freshness } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "./options.js";
-import type { CallOptions, Entry, ReadOptions } from "./requests.js";
+import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "./quorum/options.js";
+import type { CallOptions, Entry, QuorumOptions, ReadOptions, WithQuorum } from "./requests.js";
 import type { View } from "./view.js";
 import { takeWithin } from "./waiting-takes.js";
 
@@ -69,9 +70,9 @@ export interface TakeOptions extends RangeBounds, DecodeOptions, CallOptions {
 }
 
 /** At least one bound is needed. The deadline holds for each step of the deletion. */
-export interface DeleteRangeOptions extends RangeBounds, CallOptions {}
+export interface DeleteRangeOptions extends RangeBounds, CallOptions, QuorumOptions {}
 
-const RANGE_OPTIONS: OptionNames<RangeOptions> = {
+const RANGE_OPTIONS: OptionNames<WithQuorum<RangeOptions>> = {
   ...BOUNDS,
   reverse: true,
   limit: true,
@@ -79,6 +80,7 @@ const RANGE_OPTIONS: OptionNames<RangeOptions> = {
   pageSize: true,
   consistency: true,
   maxStalenessMs: true,
+  r: true,
   ...CALL_OPTIONS,
 };
 export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
@@ -96,15 +98,20 @@ const TAKE_OPTIONS: OptionNames<TakeOptions> = {
   waitMs: true,
   ...CALL_OPTIONS,
 };
-const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...CALL_OPTIONS };
+const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
+  ...BOUNDS,
+  ...CALL_OPTIONS,
+  ...QUORUM_OPTIONS,
+};
 
 /** The contract's limit on the keys of one take (kv.proto). */
 const MOST_TAKEN = 1_000;
 
 export async function* scanRange<Row>(
   view: View,
-  options: ScanOptions,
+  options: WithQuorum<ScanOptions>,
   toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
 ): AsyncGenerator<Row, void> {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
   const request = {
@@ -115,7 +122,8 @@ export async function* scanRange<Row>(
     keysOnly,
     cursor: NO_BYTES,
     pageSize: checkOptional(pageSize, "pageSize", 2 ** 32 - 1),
-    read: freshness(options),
+    read: freshness(options, view.keyspace),
+    quorum: quorum ?? readQuorum(options),
   };
   const decode = skippingErrors(toRow, options.onError);
   if (request.range === undefined) return view.caller.checkCallable(options);
@@ -131,14 +139,15 @@ export async function* scanRange<Row>(
 export function readRange<Row>(
   view: View,
   call: "entries" | "keys" | "values",
-  options: RangeOptions | undefined,
+  options: WithQuorum<RangeOptions> | undefined,
   toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
 ): AsyncIterableIterator<Row> {
   checkOptions(options, RANGE_OPTIONS, `${call}()`);
   const all = { ...options, keysOnly: call === "keys" };
   if (all.limit === 0) return scanRange(view, { ...all, limit: undefined, lt: "" }, toRow);
   const limit = all.limit === Number.POSITIVE_INFINITY ? undefined : all.limit;
-  return scanRange(view, { ...all, limit }, toRow);
+  return scanRange(view, { ...all, limit }, toRow, quorum);
 }
 
 export async function take<V, K extends Key>(
@@ -190,11 +199,13 @@ export async function deleteRange(view: View, options: DeleteRangeOptions): Prom
     caller.checkCallable(options);
     return 0;
   }
+  const quorum = writeQuorum(options);
   let deleted = 0;
   let cursor = NO_BYTES;
   try {
     do {
-      const { answer } = await caller.call("deleteRange", { range, keyspace, cursor }, options);
+      const request = { range, keyspace, cursor, quorum };
+      const { answer } = await caller.call("deleteRange", request, options);
       deleted += answer.deleted;
       cursor = answer.cursor;
     } while (cursor.length > 0);

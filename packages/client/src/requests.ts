@@ -28,6 +28,28 @@ export interface ReadOptions extends CallOptions {
   readonly hedgeAfterMs?: number | undefined;
 }
 
+/** How many of a key's N replicas must answer: one, a majority, or all. */
+export type QuorumLevel = "one" | "quorum" | "all";
+
+/** Only for quorum keyspaces. A Raft keyspace refuses them with the reason `NOT_QUORUM_KEYSPACE`. */
+export interface QuorumOptions {
+  /** Sets both `r` and `w`. @default the keyspace's settings */
+  readonly consistency?: QuorumLevel | undefined;
+  /** Replicas that must answer a read, or the read before a write without a context; 1 to N. */
+  readonly r?: number | undefined;
+  /** Replicas that must make a write durable; 1 to N. */
+  readonly w?: number | undefined;
+}
+
+/** The options of a read, extended by those for a quorum keyspace. */
+export type WithQuorum<Options> = Omit<Options, "consistency"> &
+  Pick<QuorumOptions, "r"> & {
+    /** A quorum keyspace takes `"stale"` as `"one"`, and refuses `"linearizable"`. */
+    readonly consistency?: ReadOptions["consistency"] | QuorumLevel;
+  };
+
+export type GetOptions = WithQuorum<ReadOptions>;
+
 export interface WriteOptions extends CallOptions {
   /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
   readonly ttlMs?: number | undefined;
@@ -48,8 +70,8 @@ export interface PutEntry<V> {
   readonly ttlMs?: number | undefined;
 }
 
-export interface PutOptions extends WriteOptions, RetryUnknown {}
-export interface DeleteOptions extends CallOptions, RetryUnknown {}
+export interface PutOptions extends WriteOptions, RetryUnknown, QuorumOptions {}
+export interface DeleteOptions extends CallOptions, RetryUnknown, QuorumOptions {}
 
 export interface WriteResult {
   /** The version of the key after the write. Revisions grow with every change of a shard. */
@@ -64,12 +86,14 @@ export interface Entry<V, K extends Key = string> {
   readonly revision: number;
   /** Milliseconds left to live when the server answered; absent when the key does not expire. */
   readonly ttlMs?: number;
+  /** In a quorum keyspace, the number of concurrent values. This is the newest, with revision 0. */
+  readonly siblings?: number;
 }
 
 /** A key without its value. */
 export type KeyEntry<K extends Key = string> = Omit<Entry<unknown, K>, "value">;
 
-export interface BatchOptions extends CallOptions {
+export interface BatchOptions extends CallOptions, QuorumOptions {
   /**
    * Allows keys of several shards. Each shard's part is atomic, but the whole is not. Otherwise
    * such a batch fails with `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`). @default false

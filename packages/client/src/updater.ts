@@ -31,7 +31,17 @@ const CALL_MARGIN_MS = 5;
 type Value = Uint8Array | undefined;
 type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
 
+/** Replaces get and compare-and-set, in a keyspace that has no revisions. */
+export interface UpdateTarget {
+  /** Updates share a write only if their targets have the same name. */
+  readonly name: string;
+  read(bounds: CallOptions): Promise<Stored>;
+  /** Replaces what was read last. @returns false if the key has to be read again first */
+  write(value: Value, ttlMs: number, bounds: CallOptions): Promise<boolean>;
+}
+
 export interface UpdateRequest {
+  readonly target?: UpdateTarget | undefined;
   readonly keyspace: string;
   readonly key: Uint8Array;
   /** With 0 the key keeps its expiry. */
@@ -86,7 +96,8 @@ export class Updater {
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     const scope = this.#caller.openScope(options);
-    const name = `${Buffer.from(request.key).toString("base64")} ${request.keyspace}`;
+    const { key, keyspace, target } = request;
+    const name = `${Buffer.from(key).toString("base64")} ${keyspace} ${target?.name ?? ""}`;
     const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request);
     this.#queues.set(name, queue);
     this.#count += 1;
@@ -111,7 +122,7 @@ export class Updater {
 
 class KeyQueue {
   readonly #caller: Caller;
-  readonly #place: Pick<UpdateRequest, "key" | "keyspace">;
+  readonly #place: Pick<UpdateRequest, "key" | "keyspace" | "target">;
   /** How many updates have not been answered. */
   users = 0;
   #waiting = new Set<Update>();
@@ -120,7 +131,7 @@ class KeyQueue {
   #roundWaitMs = ROUND_WAIT_MS;
   readonly #closing = new AbortController();
 
-  constructor(caller: Caller, place: Pick<UpdateRequest, "key" | "keyspace">) {
+  constructor(caller: Caller, place: Pick<UpdateRequest, "key" | "keyspace" | "target">) {
     this.#caller = caller;
     this.#place = place;
   }
@@ -216,19 +227,24 @@ class KeyQueue {
   }
 
   async #read(updates: readonly Update[]): Promise<Stored> {
-    const { key, keyspace } = this.#place;
+    const { key, keyspace, target } = this.#place;
+    if (target !== undefined) return target.read(this.#boundsFor(updates));
     const request = { key, keyspace, read: undefined };
     const { answer } = await this.#caller.call("get", request, this.#boundsFor(updates));
     return answer.found ? answer : undefined;
   }
 
   async #write({ members, value, ttlMs }: Round, stored: Stored) {
-    const { key, keyspace } = this.#place;
+    const { key, keyspace, target } = this.#place;
     const updates = members.map(({ update }) => update);
     for (const update of updates) update.phase = "writing";
     const keepTtl = ttlMs === undefined && stored !== undefined;
     // Nodes of a release without `keepTtl` go by the time that was left.
     const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
+    if (target !== undefined) {
+      const applied = await target.write(value, ttlMs ?? leftMs, this.#boundsFor(updates));
+      return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
+    }
     const request: CompareAndSetRequest = {
       key,
       keyspace,

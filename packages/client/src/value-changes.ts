@@ -13,6 +13,7 @@ import { afterCall, notApplied } from "./errors.js";
 import { type Key, keyToBytes } from "./keys.js";
 import { checkOptional } from "./options.js";
 import type { IncrementOptions, IncrementResult, UpdateOptions } from "./requests.js";
+import type { UpdateTarget } from "./updater.js";
 import type { View } from "./view.js";
 
 export async function update<V>(
@@ -20,6 +21,7 @@ export async function update<V>(
   givenKey: Key,
   change: Change<V>,
   options: UpdateOptions | undefined,
+  target?: UpdateTarget,
 ): Promise<V | undefined> {
   if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
   const key = keyToBytes(givenKey);
@@ -41,7 +43,7 @@ export async function update<V>(
     return bytes ?? REMOVE;
   };
   const ttlMs = checkOptional(options?.ttlMs, "ttlMs");
-  await updater.update({ key, keyspace, ttlMs, change: changeBytes }, options);
+  await updater.update({ key, keyspace, ttlMs, change: changeBytes, target }, options);
   return result;
 }
 

@@ -13,6 +13,7 @@ import * as referenceCluster from "./gen/titan/v1/cluster.js";
 import * as referenceKv from "./gen/titan/v1/kv.js";
 import * as referenceMonitoring from "./gen/titan/v1/monitoring.js";
 import * as referencePipeline from "./gen/titan/v1/pipeline.js";
+import * as referenceQuorum from "./gen/titan/v1/quorum.js";
 import * as referenceQuota from "./gen/titan/v1/quota.js";
 
 type Fields = Record<string, unknown>;
@@ -28,6 +29,7 @@ const theirs = {
   ...referenceAccess,
   ...referenceBackup,
   ...referenceMonitoring,
+  ...referenceQuorum,
   ...referenceQuota,
   ...referenceCluster,
   ...referenceKv,

@@ -44,12 +44,13 @@ test("a request arrives complete, its bytes plain, although the caller left most
   const response = await client.put({ key: Buffer.from("k"), value: new Uint8Array(70_000) });
   expect(seen).toStrictEqual({
     key: Uint8Array.of(107),
+    quorum: undefined,
     value: new Uint8Array(70_000),
     keyspace: "",
     ttlMs: 0,
     writeId: undefined,
   });
-  expect(response).toStrictEqual({ revision: 2 ** 53 - 1, shard: 0 });
+  expect(response).toStrictEqual({ revision: 2 ** 53 - 1, shard: 0, versions: undefined });
 });
 
 test("a stream keeps its messages and their order", async () => {

@@ -1,6 +1,6 @@
 /** Commands on one key: `put`, `get`, `delete`, `cas`, `increment`, `expire` and `persist`. */
 
-import type { CasRequest, Expected } from "@titan/client";
+import type { CasRequest, Expected, QuorumOptions } from "@titan/client";
 import { decodeArgument, type Encoding } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
@@ -8,16 +8,24 @@ import { formatDuration } from "../output/format.js";
 import { jsonBytes, jsonEntry } from "../output/json.js";
 import { printable, terminalText } from "../output/printable.js";
 import type { Printer } from "../output/printer.js";
-import {
-  type ConsistencyFlags,
-  consistencyOption,
-  toConsistency,
-  toKey,
-  toValue,
-} from "../parse/arguments.js";
+import { toKey, toValue } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import {
+  type ReadLevels,
+  readAtLevel,
+  toLevels,
+  withReadLevels,
+  withWriteLevels,
+} from "../parse/consistency.js";
 import type { ByteEntry } from "../ports.js";
 import { parseDuration } from "../quantities.js";
+import { getSiblings, quorumKeyspace, remainingText } from "./siblings.js";
+
+interface QuorumFlags extends QuorumOptions {
+  readonly context?: string;
+}
+
+const CONTEXT_HELP = "only the values that 'get --siblings' printed with this context";
 
 interface PutFlags {
   readonly file?: string;
@@ -25,21 +33,39 @@ interface PutFlags {
 }
 
 export function registerPut(program: CliCommand): void {
-  program
+  const command = program
     .define("put", "<key> <value> [options]", "store a value")
     .description("Stores a value under a key, replacing any existing value.")
     .argument("<key>", "the key")
     .argument("[value]", `the value${program.isShell ? "" : ", or - for standard input"}`)
     .option("-f, --file <path>", "read the value from a file, byte for byte")
     .durationOption("--ttl <duration>", "time to live (30s, 5m, 2h, 7d)")
+    .option("--context <context>", `quorum keyspace: replace ${CONTEXT_HELP}`)
     .examples(PUT_HELP)
-    .run(async (context, keyText: string, argument: string | undefined, flags: PutFlags) => {
-      const { client, call, print } = context;
-      const key = toKey(keyText, context);
-      const value = await toValue(argument, flags.file, context);
-      const { revision } = await client.put(key, value, { ...call, ttlMs: flags.ttl });
-      await print.done(`Stored key ${print.quoted(key)}`, { key: jsonBytes(key), revision });
-    });
+    .run(
+      async (
+        context,
+        keyText: string,
+        argument: string | undefined,
+        flags: PutFlags & QuorumFlags,
+      ) => {
+        const { client, call, print } = context;
+        const key = toKey(keyText, context);
+        const value = await toValue(argument, flags.file, context);
+        const options = { ...call, ...toLevels(flags), ttlMs: flags.ttl };
+        const text = `Stored key ${print.quoted(key)}`;
+        if (flags.context === undefined) {
+          const { revision } = await client.put(key, value, options);
+          return print.done(text, { key: jsonBytes(key), revision });
+        }
+        const result = await quorumKeyspace(context).put(key, value, {
+          ...options,
+          context: flags.context,
+        });
+        await print.done(text + remainingText(result, 1), { key: jsonBytes(key), ...result });
+      },
+    );
+  withWriteLevels(command);
 }
 
 const PUT_HELP = `
@@ -56,16 +82,25 @@ export function registerGet(program: CliCommand): void {
     .define("get", "<key> [options]", "print a value")
     .description("Prints the value of a key.")
     .argument("<key>", "the key")
-    .addOption(consistencyOption())
+    .option("--siblings", "quorum keyspace: print all concurrent values, and their context")
     .examples(GET_HELP)
-    .run(async (context, keyText: string, flags: ConsistencyFlags & { raw?: true }) => {
+    .run(async (context, keyText: string, flags: ReadLevels & { raw?: true; siblings?: true }) => {
       const { client, call, print } = context;
       const key = toKey(keyText, context);
-      const entry = await client.getEntry(key, { ...call, ...toConsistency(flags) });
-      if (entry === undefined) return printMissing(key, print);
-      if (print.isJson) return print.json({ found: true, ...jsonEntry(entry) });
-      return flags.raw ? print.streams.write(entry.value) : printValue(entry.value, context);
+      if (flags.siblings && flags.raw) throw new UsageError("give --siblings or --raw, not both");
+      if (flags.siblings) return getSiblings(context, key, flags);
+      return readAtLevel(context, flags, async (levels) => {
+        const entry = await client.getEntry(key, { ...call, ...levels });
+        if (entry === undefined) return printMissing(key, print);
+        const { value, siblings } = entry;
+        if (print.isJson) return print.json({ found: true, ...jsonEntry(entry), siblings });
+        if (siblings !== undefined && siblings > 1) {
+          await print.remark(`the newest of ${siblings} concurrent values; --siblings prints all`);
+        }
+        return flags.raw ? print.streams.write(value) : printValue(value, context);
+      });
     });
+  withReadLevels(command);
   if (!program.isShell) command.option("--raw", "print the raw bytes, even to a terminal");
 }
 
@@ -77,6 +112,7 @@ Examples:
   titan get greeting
   titan get photo > cat.jpg
   titan get greeting --json        (with revision and time to live)
+  titan get cart:7 --keyspace carts --siblings
 `;
 
 export async function printMissing(key: Uint8Array, print: Printer): Promise<ExitCode> {
@@ -99,22 +135,38 @@ async function printValue(value: Uint8Array, context: CommandContext): Promise<v
 }
 
 export function registerDelete(program: CliCommand): void {
-  program
+  const command = program
     .define("delete", "<key> [options]", "remove a key")
     .alias("del")
     .description("Removes a key. Exits with 3 if the key did not exist.")
     .argument("<key>", "the key")
     .option("--ignore-missing", "succeed even if the key does not exist")
-    .run(async (context, keyText: string, flags: { ignoreMissing?: true }) => {
+    .option("--context <context>", `quorum keyspace: remove ${CONTEXT_HELP}`)
+    .run(async (context, keyText: string, flags: QuorumFlags & { ignoreMissing?: true }) => {
       const { client, call, print } = context;
       const key = toKey(keyText, context);
-      const deleted = await client.delete(key, call);
-      const json = { deleted, key: jsonBytes(key) };
+      const options = { ...call, ...toLevels(flags) };
+      const result =
+        flags.context === undefined
+          ? undefined
+          : await quorumKeyspace(context).delete(key, { ...options, context: flags.context });
+      const deleted = result?.existed ?? (await client.delete(key, options));
+      const json = {
+        deleted,
+        key: jsonBytes(key),
+        siblings: result?.siblings,
+        context: result?.context,
+      };
+      if (result !== undefined && result.siblings > 0) {
+        const text = `Deleted the context's values of key ${print.quoted(key)}`;
+        return print.done(text + remainingText(result, 0), json);
+      }
       if (deleted) return print.done(`Deleted key ${print.quoted(key)}`, json);
       if (flags.ignoreMissing) return print.done(`Key ${print.quoted(key)} did not exist`, json);
       await print.remark(`Key ${print.quoted(key)} not found; nothing was deleted`, json);
       return EXIT.notFound;
     });
+  withWriteLevels(command);
 }
 
 interface CasFlags extends PutFlags {

@@ -1,24 +1,23 @@
 /** Commands that list, create and drop keyspaces, and that show and change their quotas. */
 
-import type { QuotaInfo } from "@titan/client";
+import type { KeyspaceInfo, QuorumSettings, QuotaInfo } from "@titan/client";
 import { Argument } from "commander";
 import { UsageError } from "../errors.js";
 import { formatCount, formatSize, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, Work } from "../parse/command.js";
+import { MAX_REPLICAS } from "../parse/consistency.js";
 import { parseCount, parseSize } from "../quantities.js";
 
 export function registerKeyspaces(program: CliCommand): void {
   program
     .define("keyspaces", "", "list the keyspaces")
-    .description("Lists the keyspaces (separate sets of keys) and their default time to live.")
+    .description(
+      "Lists the keyspaces (separate sets of keys), their kind and their default time to live.",
+    )
     .run(async ({ client, call, print }) => {
       const keyspaces = await client.admin.listKeyspaces(call);
-      const rows = keyspaces.map(({ name, defaultTtlMs }) => [
-        name,
-        defaultTtlMs === undefined ? "do not expire" : `expire after ${defaultTtlMs} ms`,
-      ]);
-      await print.answer({ keyspaces }, (colors) => table(["KEYSPACE", "VALUES"], rows, colors));
+      await print.answer({ keyspaces }, (colors) => keyspacesText(keyspaces, colors));
     });
   const summary = "create a keyspace, or drop one with all its keys";
   program
@@ -32,17 +31,65 @@ export function registerKeyspaces(program: CliCommand): void {
       "--default-ttl <duration>",
       "create: time to live of values written without one (default: no expiry)",
     )
-    .run(async (context, order: string, keyspace: string, flags: { defaultTtl?: number }) => {
+    .option("--quorum", "create: a quorum keyspace, which needs no leader but is not linearizable")
+    .countOption(
+      "--r <count>",
+      "with --quorum: replicas per read (default: a majority)",
+      MAX_REPLICAS,
+    )
+    .countOption(
+      "--w <count>",
+      "with --quorum: replicas per write (default: a majority)",
+      MAX_REPLICAS,
+    )
+    .option("--sloppy", "with --quorum: other nodes stand in for unreachable replicas")
+    .option("--saved-rules", "with --quorum: a node that is cut off uses its saved access rules")
+    .run(async (context, order: string, keyspace: string, flags: KeyspaceFlags) => {
       const { client, call, print } = context;
+      const quorum = toQuorumSettings(flags);
       if (order === "create") {
-        await client.admin.createKeyspace(keyspace, { ...call, defaultTtlMs: flags.defaultTtl });
+        await client.admin.createKeyspace(keyspace, {
+          ...call,
+          defaultTtlMs: flags.defaultTtl,
+          quorum,
+        });
         return print.done(`Created keyspace '${keyspace}'`, { keyspace, created: true });
       }
       if (flags.defaultTtl !== undefined)
         throw new UsageError("--default-ttl applies only to create");
+      if (quorum) throw new UsageError("--quorum applies only to create");
       await client.admin.dropKeyspace(keyspace, call);
       await print.done(`Dropped keyspace '${keyspace}'`, { keyspace, dropped: true });
     });
+}
+
+interface KeyspaceFlags extends QuorumSettings {
+  readonly defaultTtl?: number;
+  readonly quorum?: true;
+}
+
+function toQuorumSettings(flags: KeyspaceFlags): QuorumSettings | undefined {
+  const { quorum, r, w, sloppy, savedRules } = flags;
+  if (quorum) return { r, w, sloppy, savedRules };
+  if ((r ?? w ?? sloppy ?? savedRules) === undefined) return undefined;
+  throw new UsageError("--r, --w, --sloppy and --saved-rules apply only to create --quorum");
+}
+
+/** The kind is shown only if there are both kinds. */
+function keyspacesText(keyspaces: readonly KeyspaceInfo[], colors: Colors): string {
+  const hasKinds = keyspaces.some(({ quorum }) => quorum !== undefined);
+  const rows = keyspaces.map(({ name, defaultTtlMs, quorum }) => [
+    name,
+    defaultTtlMs === undefined ? "do not expire" : `expire after ${defaultTtlMs} ms`,
+    ...(hasKinds ? [kindText(quorum)] : []),
+  ]);
+  return table(["KEYSPACE", "VALUES", ...(hasKinds ? ["KIND"] : [])], rows, colors);
+}
+
+function kindText(quorum: QuorumSettings | undefined): string {
+  if (quorum === undefined) return "raft";
+  const { r = "majority", w = "majority", sloppy, savedRules } = quorum;
+  return `quorum, R=${r}, W=${w}${sloppy ? ", sloppy" : ""}${savedRules ? ", saved rules" : ""}`;
 }
 
 interface QuotaFlags {

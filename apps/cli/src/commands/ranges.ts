@@ -6,32 +6,27 @@ import { EXIT } from "../exit-codes.js";
 import { isIntegerFrom } from "../input/operations.js";
 import { counted } from "../output/format.js";
 import { jsonEntry } from "../output/json.js";
-import {
-  type ConsistencyFlags,
-  consistencyOption,
-  type RangeFlags,
-  toConsistency,
-  toKey,
-  toRange,
-  withRange,
-} from "../parse/arguments.js";
+import { type RangeFlags, toKey, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { type ReadLevels, readAtLevel, withReadLevels } from "../parse/consistency.js";
 
-interface ScanFlags extends RangeFlags, ConsistencyFlags {
+interface ScanFlags extends RangeFlags, ReadLevels {
   readonly limit?: number;
   readonly reverse?: true;
   readonly keysOnly?: true;
 }
 
 export function registerScan(program: CliCommand): void {
-  withRange(program.define("scan", "[prefix] [options]", "list keys and values in order"))
+  const command = program.define("scan", "[prefix] [options]", "list keys and values in order");
+  withReadLevels(withRange(command))
     .description("Lists keys with their values in byte order, one per line, separated by a tab.")
     .countOption("-n, --limit <count>", "stop after this many keys")
     .option("--reverse", "list in descending order")
     .option("--keys-only", "omit the values")
-    .addOption(consistencyOption())
     .examples(SCAN_HELP)
-    .run(scan);
+    .run((context, prefix: string | undefined, flags: ScanFlags) =>
+      readAtLevel(context, flags, (levels) => scan(context, prefix, flags, levels)),
+    );
 }
 
 const SCAN_HELP = `
@@ -44,11 +39,16 @@ Examples:
   titan scan user: --json
 `;
 
-async function scan(context: CommandContext, prefix: string | undefined, flags: ScanFlags): Ending {
+async function scan(
+  context: CommandContext,
+  prefix: string | undefined,
+  flags: ScanFlags,
+  levels: ReadLevels,
+): Ending {
   const { client, call, print, isShell } = context;
   const { reverse, limit } = flags;
   const range = toRange(prefix, flags, context);
-  const options = { ...call, ...toConsistency(flags), ...range, reverse, limit };
+  const options = { ...call, ...levels, ...range, reverse, limit };
   const entries = flags.keysOnly
     ? client.scan({ ...options, keysOnly: true })
     : client.scan({ ...options, keysOnly: false });

@@ -1,6 +1,5 @@
-/** Keys, values, ranges and consistency levels, as several commands take them. */
+/** Keys, values and ranges, as several commands take them. */
 
-import { Option } from "commander";
 import { checkKey, checkLength, decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { readValue } from "../input/read.js";
@@ -65,27 +64,4 @@ export function toRange(
     start: bound(flags.start, "start"),
     end: bound(flags.end, "end"),
   };
-}
-
-/** `one`, `quorum` and `all` are accepted for users who come from quorum stores. */
-const LEVELS = {
-  linearizable: "linearizable",
-  stale: "stale",
-  one: "stale",
-  quorum: "linearizable",
-  all: "linearizable",
-} as const;
-
-export interface ConsistencyFlags {
-  readonly consistency?: keyof typeof LEVELS;
-}
-
-export function consistencyOption(): Option {
-  const help =
-    "stale, one: any replica answers; linearizable (the default), quorum, all: sees every acknowledged write, and needs a majority";
-  return new Option("--consistency <level>", help).choices(Object.keys(LEVELS));
-}
-
-export function toConsistency(flags: ConsistencyFlags): { consistency?: "linearizable" | "stale" } {
-  return flags.consistency === undefined ? {} : { consistency: LEVELS[flags.consistency] };
 }

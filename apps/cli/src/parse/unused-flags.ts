@@ -81,7 +81,7 @@ function unusedGlobals(program: Command, command: Command): string[] {
 /** Options that another option cancels, or that do less than their name suggests. */
 function partlyUsed(command: Command): string[] {
   const name = command.name();
-  const { hex, base64, keyEncoding, valueEncoding, json, raw, file, consistency } =
+  const { hex, base64, keyEncoding, valueEncoding, json, raw, file } =
     command.optsWithGlobals<Record<string, string | true | undefined>>();
   const both = hex ? "hex" : base64 ? "base64" : "utf8";
   const encoding = valueEncoding ?? both;
@@ -89,10 +89,6 @@ function partlyUsed(command: Command): string[] {
   const readsFile =
     ["put", "cas"].includes(name) && (file !== undefined || command.args[1] === "-");
   const rules: readonly (readonly [unknown, string])[] = [
-    [
-      consistency === "all",
-      "--consistency all means linearizable: the read sees every acknowledged write, but only a majority of the replicas has to answer",
-    ],
     [raw && json, "--raw has no effect with --json"],
     [raw && !json && encodesValues, `--raw prints the bytes of the value, not ${encoding}`],
     [

@@ -94,6 +94,11 @@ export const CASES: {
   getStatus: ANY_USER,
   getClusterMap: ANY_USER,
   listKeyspaces: ANY_USER,
+  createQuorumKeyspace: [
+    { request: { keyspace: { name: "app" } }, allowed: [...ADMINS, "owner"] },
+    { request: { keyspace: { name: "app", quorum: { savedRules: true } } }, allowed: ADMINS },
+    { request: { keyspace: { name: "default" } }, allowed: ADMINS },
+  ],
   createKeyspace: [
     { request: { keyspace: { name: "app" } }, allowed: [...ADMINS, "owner"] },
     { request: { keyspace: { name: "default" } }, allowed: ADMINS },

@@ -1,7 +1,11 @@
 /** Administers a cluster: its nodes, leaders, balancer and keyspaces. */
 
+import { checkOptions } from "@titan/platform";
+import type { Keyspace } from "@titan/proto";
 import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
+import { isClientError, withOutcome } from "../errors.js";
 import { checkOptional } from "../options.js";
+import { checkCount } from "../quorum/options.js";
 import type { CallOptions } from "../requests.js";
 
 /**
@@ -37,6 +41,23 @@ export interface ClusterAdmin {
 export interface CreateKeyspaceOptions extends CallOptions {
   /** The time to live of values that name none; at least 1. @default they do not expire */
   readonly defaultTtlMs?: number | undefined;
+  /**
+   * Makes a quorum keyspace, which needs no leader but is not linearizable. An older server
+   * rejects this with `CLIENT_UNIMPLEMENTED`. @default a Raft keyspace
+   */
+  readonly quorum?: boolean | QuorumSettings | undefined;
+}
+
+/** The settings of a quorum keyspace. N is the cluster's replication factor. */
+export interface QuorumSettings {
+  /** Replicas that must answer a read; 1 to N. @default a majority */
+  readonly r?: number | undefined;
+  /** Replicas that must make a write durable; 1 to N. @default a majority */
+  readonly w?: number | undefined;
+  /** Other nodes store hints for unreachable replicas, and count towards W. @default false */
+  readonly sloppy?: boolean | undefined;
+  /** A node that is cut off uses the access rules that it saved last. @default false */
+  readonly savedRules?: boolean | undefined;
 }
 
 /** A keyspace is a separate set of keys. */
@@ -44,7 +65,11 @@ export interface KeyspaceInfo {
   readonly name: string;
   /** The time to live of values that name none; `undefined` if they do not expire. */
   readonly defaultTtlMs: number | undefined;
+  /** Absent for a Raft keyspace. */
+  readonly quorum?: QuorumSettings;
 }
+
+const QUORUM_SETTINGS = { r: true, w: true, sloppy: true, savedRules: true } as const;
 
 export function createClusterAdmin(caller: Caller): ClusterAdmin {
   const leave = async (nodeId: string, cancel: boolean, options: CallOptions | undefined) => {
@@ -62,13 +87,19 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
     resumeBalancer: (options) => setBalancer(false, options),
     async listKeyspaces(options) {
       const { answer } = await caller.call("listKeyspaces", {}, options);
-      return answer.keyspaces.map(({ name, defaultTtlMs }) => ({
+      return answer.keyspaces.map(({ name, defaultTtlMs, quorum }) => ({
         name,
         defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
+        ...(quorum && {
+          quorum: { ...quorum, r: quorum.r || undefined, w: quorum.w || undefined },
+        }),
       }));
     },
     async createKeyspace(name, options) {
+      const misplaced = Object.keys(options ?? {}).find((option) => option in QUORUM_SETTINGS);
+      if (misplaced) throw new TypeError(`${misplaced} belongs in { quorum: { ${misplaced} } }`);
       const keyspace = { name, defaultTtlMs: checkOptional(options?.defaultTtlMs, "ttlMs") };
+      if (options?.quorum) return createQuorumKeyspace(caller, keyspace, options);
       await caller.call("createKeyspace", { keyspace }, options);
     },
     async dropKeyspace(name, options) {
@@ -82,6 +113,27 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
       await caller.call("transferLeader", request, options, REPEATABLE_WRITE);
     },
   };
+}
+
+async function createQuorumKeyspace(
+  caller: Caller,
+  keyspace: Keyspace,
+  options: CreateKeyspaceOptions,
+): Promise<void> {
+  const settings = typeof options.quorum === "boolean" ? {} : options.quorum;
+  checkOptions(settings, QUORUM_SETTINGS, "a quorum keyspace");
+  const { r, w, sloppy = false, savedRules = false } = settings ?? {};
+  if (typeof sloppy !== "boolean" || typeof savedRules !== "boolean") {
+    throw new TypeError("sloppy and savedRules must be true or false");
+  }
+  const quorum = { r: checkCount(r, "r"), w: checkCount(w, "w"), sloppy, savedRules };
+  try {
+    await caller.call("createQuorumKeyspace", { keyspace: { ...keyspace, quorum } }, options);
+  } catch (error) {
+    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
+    const message = `${error.endpoint} does not support quorum keyspaces: upgrade every node`;
+    throw withOutcome(error, "not-applied", message);
+  }
 }
 
 /** An empty id would mean the node that happens to be asked. */

@@ -42,6 +42,8 @@ export interface Destination {
   readonly target?: string | undefined;
   /** The call prefers the leader of this key's shard. */
   readonly key?: Uint8Array | undefined;
+  /** The key is in a quorum keyspace, so any of its replicas will do. */
+  readonly isQuorum?: boolean;
   /** These addresses were silent, so any other is preferred. */
   readonly besides?: readonly string[];
   /** A lower limit on tries, for a caller that does its own retrying. */
@@ -80,8 +82,10 @@ export class Attempts {
 
   /** Chooses where the next try goes and counts it, so the caller must then send it. */
   route(): Route | Promise<Route> {
-    const { target, key, besides } = this.#destination;
-    const route = target === undefined ? this.#context.routes.current(key, besides) : undefined;
+    const { target, key, besides, isQuorum } = this.#destination;
+    if (target !== undefined) return this.#connect();
+    const { routes } = this.#context;
+    const route = isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
     if (route === undefined) return this.#connect();
     this.#begin(route);
     return route;
@@ -91,6 +95,8 @@ export class Attempts {
     route.link.heard();
     this.#context.budget.refill();
     this.#context.routes.succeeded(route);
+    if (!this.isQuorum) return;
+    this.#context.routes.replicas.answered(route, route.link.heardAtMs - this.#sentAtMs);
   }
 
   /** Starts timing how long the server on this route takes to answer. */
@@ -125,6 +131,7 @@ export class Attempts {
     if (verdict.endpoint !== "fine") {
       context.pool.turnFrom(route.link);
       if (verdict.endpoint === "broken") context.routes.failed(route);
+      else if (this.isQuorum) context.routes.replicas.avoid(route, route.link.heardAtMs);
       else context.routes.turnedAway(this.#destination.key);
     }
     const outcome = this.#outcomeWith(verdict.outcome);
@@ -159,6 +166,31 @@ export class Attempts {
       this.#dropConnection(route, `no response for ${Math.round(silentMs)} ms`);
     }
     return true;
+  }
+
+  /**
+   * As {@link leaveSilent}, but much sooner, since another replica can take over at once. Later
+   * calls avoid the slow node even if this one has to wait for it.
+   */
+  leaveSlowReplica(): boolean {
+    const { clock, budget, pool, routes } = this.#context;
+    const route = this.#underWay;
+    const nowMs = clock.monotonicMs();
+    // The call may have spent most of its time in the queue.
+    if (route === undefined || nowMs - this.#sentAtMs < routes.replicas.slowMs / 2) return false;
+    if (route.connection.isAnswering?.() === true) return false;
+    routes.replicas.avoid(route, nowMs);
+    if (!this.mayOverlap) return false;
+    const tried = [route.link.endpoint.address, ...(this.#destination.besides ?? [])];
+    const hasOther = pool.all().some(({ link }) => !tried.includes(link.endpoint.address));
+    if (!hasOther) return this.leaveSilent();
+    if (this.#count >= this.#maxAttempts || !budget.take()) return false;
+    this.#uncertain ||= this.#nature.writes;
+    return true;
+  }
+
+  get isQuorum(): boolean {
+    return this.#destination.isQuorum === true;
   }
 
   /** Forces a new connection, since the server may have vanished without closing this one. */

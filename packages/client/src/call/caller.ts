@@ -13,10 +13,10 @@ import type { CallOptions, ReadOptions } from "../requests.js";
 import { RetryBudget } from "../retry/backoff.js";
 import { CallScope, takesScopes } from "../retry/call-scope.js";
 import type { CallNature } from "../retry/failure-mapping.js";
-import { ClusterIdentity } from "../routing/cluster-identity.js";
+import { ClusterIdentity, WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { EndpointPool } from "../routing/endpoint-pool.js";
 import { LeaderRoutes } from "../routing/leader-routes.js";
-import { Attempts, type CallContext } from "./attempts.js";
+import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import { CallLimiter } from "./call-limiter.js";
 import {
   type Answered,
@@ -24,6 +24,7 @@ import {
   InterceptorChain,
   withTraceparent,
 } from "./interceptors.js";
+import { KeyspaceKinds, type KeyspaceRequest } from "./keyspace-kinds.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -31,7 +32,7 @@ const WRITE: CallNature = { writes: true, retryUnknown: false };
 /** A write that may safely happen twice. */
 export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true };
 /** A write that the cluster deduplicates, so that even two tries at once are safe. */
-const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
+export const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
 
 /** The cluster forgets a session that was not used on a shard for this long. */
 const SESSION_IDLE_MS = 300_000;
@@ -70,6 +71,7 @@ export class Caller {
   readonly context: CallContext;
   /** The locks, leaderships and leases that are given back when the client closes. */
   readonly holdings = new Set<Holding>();
+  readonly #kinds: KeyspaceKinds;
   readonly #limiter: CallLimiter;
   readonly #scopes = new ChurnSet<CallScope>();
   /** There are sessions only with `exactlyOnce`. */
@@ -94,6 +96,14 @@ export class Caller {
       logger,
     });
     const routes = new LeaderRoutes(pool, identity, clock, options);
+    this.#kinds = new KeyspaceKinds({
+      clock,
+      timeoutMs: options.timeoutMs,
+      openScope: (call) => this.openScope(call),
+      fetchMap: async (call) =>
+        (await this.#make("getClusterMap", WITHOUT_WAITING, READ, call)).answer,
+    });
+    routes.onMap = (map) => this.#kinds.learn(map);
     this.context = {
       clock,
       random,
@@ -119,7 +129,7 @@ export class Caller {
     target?: string,
   ): Promise<Result<M>> {
     const { interceptors, timeoutMs } = this.options;
-    if (interceptors.length === 0) return this.#make(method, request, nature, options, target);
+    if (interceptors.length === 0) return this.#dispatch(method, request, nature, options, target);
     const about: InterceptedCall = {
       method,
       keyspace: keyspaceOf(request),
@@ -128,8 +138,29 @@ export class Caller {
     };
     const { writes } = nature ?? natureOf(CALLS[method]);
     return new InterceptorChain(interceptors, about, writes, () =>
-      this.#make(method, withTraceparent(request, about.traceparent), nature, options, target),
+      this.#dispatch(method, withTraceparent(request, about.traceparent), nature, options, target),
     ).run();
+  }
+
+  #dispatch<M extends Method>(
+    method: M,
+    request: UnaryCalls[M][0],
+    nature: CallNature | undefined,
+    options: HedgedOptions | undefined,
+    target: string | undefined,
+  ): Promise<Result<M>> {
+    const { isOnKeys, hasWriteId } = CALLS[method];
+    const onKeys = request as KeyspaceRequest;
+    // The default keyspace is always a Raft keyspace.
+    if (!isOnKeys || (onKeys.keyspace === "" && onKeys.quorum === undefined)) {
+      return this.#make(method, request, nature, options, { target });
+    }
+    const feature = nature?.needsRaftFor;
+    const needsKind = feature !== undefined || (hasWriteId && this.#sessions !== undefined);
+    return this.#kinds.call(onKeys, needsKind, options, (isQuorum, rest) => {
+      if (isQuorum && feature !== undefined) throw this.#kinds.refuse(feature, onKeys.keyspace);
+      return this.#make(method, request, nature, rest, { target, isQuorum });
+    });
   }
 
   async #make<M extends Method>(
@@ -137,14 +168,16 @@ export class Caller {
     request: UnaryCalls[M][0],
     nature: CallNature | undefined,
     options: HedgedOptions | undefined,
-    target?: string,
+    { target, isQuorum = false }: Destination = {},
   ): Promise<Result<M>> {
     const hedgeAfterMs = options?.hedgeAfterMs;
     if (hedgeAfterMs !== undefined) checkInteger(hedgeAfterMs, "hedgeAfterMs", 1);
-    const scope = this.openScope(options);
+    const slowMs = isQuorum ? this.context.routes.replicas.slowMs : undefined;
+    const scope = this.openScope(options, slowMs);
     const call = CALLS[method];
-    const isOnce = this.#sessions !== undefined && call.hasWriteId;
-    const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(call, request) };
+    const isOnce = this.#sessions !== undefined && call.hasWriteId && !isQuorum;
+    const key = !isQuorum && isForAnyNode(request) ? undefined : keyOf(call, request);
+    const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
     const attempts = new Attempts(this.context, scope, safely, destination);
     let hasSlot = false;
@@ -171,14 +204,14 @@ export class Caller {
    * Begins the scope of a call, which the caller must `finish()`.
    * @throws TypeError, RangeError for wrong options; ClientError `CLIENT_CLOSED`
    */
-  openScope(options: CallOptions | undefined): CallScope {
+  openScope(options: CallOptions | undefined, firstCheckMs?: number): CallScope {
     if (this.#closing !== undefined && options !== LAST_CALL) throw closedError();
     const timeoutMs = checkInteger(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs", 1);
     const signal = options?.signal;
     if (signal !== undefined && !isAbortSignal(signal)) {
       throw new TypeError("signal must be an AbortSignal");
     }
-    return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes);
+    return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes, firstCheckMs);
   }
 
   /** Refuses wrong options and a closed client, for a call that has nothing to send. */
@@ -231,7 +264,9 @@ export class Caller {
   /** Sends a call until it is answered, or must not or cannot be sent again. */
   async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     const { method, request, scope, attempts } = sending;
-    if (attempts.mayOverlap) scope.onSlow = () => void this.#askElsewhere(sending);
+    if (attempts.mayOverlap || attempts.isQuorum) {
+      scope.onSlow = () => void this.#askElsewhere(sending);
+    }
     try {
       for (;;) {
         const routing = attempts.route();
@@ -256,7 +291,8 @@ export class Caller {
   /** Starts a parallel try if the current one's server is silent. The first answer counts. */
   async #askElsewhere<M extends Method>(sending: Sending<M>): Promise<void> {
     const { scope, attempts } = sending;
-    if (scope.hasCompanion || !attempts.leaveSilent()) return;
+    if (scope.hasCompanion) return;
+    if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
     const companion = scope.openCompanion();
     try {
       const beside = attempts.beside(companion);

@@ -40,6 +40,7 @@ export interface UnaryCalls {
   transferLeader: [proto.TransferLeaderRequest, proto.TransferLeaderResponse];
   getLogLevels: [proto.GetLogLevelsRequest, proto.GetLogLevelsResponse];
   setLogLevel: [proto.SetLogLevelRequest, proto.SetLogLevelResponse];
+  createQuorumKeyspace: [proto.CreateQuorumKeyspaceRequest, proto.CreateQuorumKeyspaceResponse];
   setQuota: [proto.SetQuotaRequest, proto.SetQuotaResponse];
   listQuotas: [proto.ListQuotasRequest, proto.ListQuotasResponse];
 }

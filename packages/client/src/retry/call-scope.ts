@@ -57,12 +57,13 @@ export class CallScope {
     readonly timeoutMs: number,
     userSignal: AbortSignal | undefined,
     open: ChurnSet<CallScope>,
+    firstCheckMs?: number,
   ) {
     this.#clock = clock;
     this.#userSignal = userSignal;
     this.#open = open;
     open.add(this);
-    this.arm();
+    this.arm(firstCheckMs);
     if (userSignal !== undefined) this.#cancelUser = onAbort(userSignal, this.#onUserAbort);
   }
 

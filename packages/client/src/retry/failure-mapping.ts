@@ -6,7 +6,7 @@
  * (error.proto), or the transport knows that no server began it (`neverSent`).
  */
 
-import type { ErrorReason } from "@titan/proto";
+import type { ErrorReason, QuorumReason } from "@titan/proto";
 import { Status } from "nice-grpc-common";
 import { ClientError, type ClientErrorCode, type Outcome } from "../errors.js";
 import { RpcFailure } from "../ports.js";
@@ -15,7 +15,7 @@ import { RpcFailure } from "../ports.js";
 export const STATUS: Readonly<Record<keyof typeof Status, number>> = Status;
 
 /** The status with which a server sends each reason (error.proto). */
-export const STATUS_OF_REASON: Readonly<Record<ErrorReason, number>> = {
+export const STATUS_OF_REASON: Readonly<Record<ErrorReason | QuorumReason, number>> = {
   KEY_EMPTY: STATUS.INVALID_ARGUMENT,
   KEY_TOO_LARGE: STATUS.INVALID_ARGUMENT,
   VALUE_TOO_LARGE: STATUS.INVALID_ARGUMENT,
@@ -48,6 +48,11 @@ export const STATUS_OF_REASON: Readonly<Record<ErrorReason, number>> = {
   READ_FAILED: STATUS.UNAVAILABLE,
   CORRUPT: STATUS.DATA_LOSS,
   TIMED_OUT: STATUS.DEADLINE_EXCEEDED,
+  NEEDS_CONSENSUS: STATUS.FAILED_PRECONDITION,
+  NOT_QUORUM_KEYSPACE: STATUS.FAILED_PRECONDITION,
+  TOO_MANY_SIBLINGS: STATUS.FAILED_PRECONDITION,
+  QUORUM_UNAVAILABLE: STATUS.UNAVAILABLE,
+  CONTEXT_INVALID: STATUS.INVALID_ARGUMENT,
 };
 
 const CODE_OF_STATUS: Readonly<Record<number, ClientErrorCode>> = {
@@ -75,6 +80,8 @@ export interface CallNature {
   readonly retryUnknown: boolean;
   /** Whether two attempts may be in flight at once. @default false */
   readonly mayOverlap?: boolean;
+  /** Names a feature that the call belongs to, and that cannot work in a quorum keyspace. */
+  readonly needsRaftFor?: string;
 }
 
 export interface Verdict {

@@ -95,6 +95,27 @@ export class EndpointPool {
     return undefined;
   }
 
+  /** As {@link routeIfUp}, for a caller that detects slow nodes by itself. */
+  routeEvenIfSilent(address: string): Route | undefined {
+    const link = this.#find(address);
+    const connection = link?.up();
+    if (connection === undefined) link?.connectMeanwhile();
+    return link && connection && { link, connection };
+  }
+
+  /** Returns the routes that are up, the preferred one first. */
+  all(): Route[] {
+    return this.#inOrder().flatMap((link) => {
+      const connection = link.up();
+      return connection === undefined ? [] : [{ link, connection }];
+    });
+  }
+
+  /** Connects to all endpoints in the background. */
+  connectAll(): void {
+    for (const link of this.#links) if (link.up() === undefined) link.connectMeanwhile();
+  }
+
   /** Whether every endpoint has answered as a node of another cluster. */
   get isElsewhere(): boolean {
     return this.#links.every(({ wrongCluster }) => wrongCluster !== undefined);
@@ -143,6 +164,10 @@ export class EndpointPool {
     for (const link of this.#links) link.close();
   }
 
+  #inOrder(): EndpointLink[] {
+    return [...this.#links.slice(this.#preferred), ...this.#links.slice(0, this.#preferred)];
+  }
+
   #find(address: string): EndpointLink | undefined {
     return this.#links.find((each) => each.endpoint.address === address);
   }
@@ -166,7 +191,7 @@ export class EndpointPool {
     const waitMs = earliest - clock.monotonicMs();
     if (waitMs > 0) await this.#sleep(waitMs);
     const now = clock.monotonicMs();
-    const order = [...this.#links.slice(this.#preferred), ...this.#links.slice(0, this.#preferred)];
+    const order = this.#inOrder();
     const due = order.filter((link) => link.retryAtMs <= now);
     // A timer may fire a moment early, and then the link that it was set for counts as due.
     return due.length > 0 ? due : order.filter((link) => link.retryAtMs === earliest);

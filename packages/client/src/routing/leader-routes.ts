@@ -17,6 +17,7 @@ import {
 } from "./cluster-identity.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
+import { ReplicaRoutes } from "./replica-routes.js";
 
 /** A map is fetched again at this age, even if nothing shows that it is out of date. */
 const MAP_AGE_MS = 30_000;
@@ -25,6 +26,8 @@ const PAUSE_MS = 250;
 const FAILED_PAUSE_MS = 5_000;
 
 export class LeaderRoutes {
+  readonly replicas: ReplicaRoutes;
+  onMap: ((map: GetClusterMapResponse) => void) | undefined;
   readonly #pool: EndpointPool;
   readonly #identity: ClusterIdentity;
   readonly #clock: Clock;
@@ -42,6 +45,7 @@ export class LeaderRoutes {
     clock: Clock,
     options: ResolvedOptions,
   ) {
+    this.replicas = new ReplicaRoutes(pool, clock);
     this.#pool = pool;
     this.#identity = identity;
     this.#clock = clock;
@@ -53,6 +57,12 @@ export class LeaderRoutes {
     const leader = key === undefined ? undefined : this.#topology.leaderOf(key)?.address;
     const isFit = leader !== undefined && !besides.includes(leader);
     return (isFit ? this.#pool.routeIfUp(leader) : undefined) ?? this.#pool.current(besides);
+  }
+
+  /** As {@link current}, for a key of a quorum keyspace. */
+  currentReplica(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
+    const replicas = key === undefined ? [] : this.#topology.replicasOf(key);
+    return this.replicas.current(replicas, besides) ?? this.#pool.current(besides);
   }
 
   succeeded(route: Route): void {
@@ -84,6 +94,7 @@ export class LeaderRoutes {
   #learn(address: string, map: GetClusterMapResponse): void {
     const { discovery, logger } = this.#options;
     this.#identity.accept(address, map.clusterId);
+    this.onMap?.(map);
     if (!discovery) return;
     this.#topology.learn(map);
     this.#pool.learn(this.#topology.endpoints);
@@ -136,6 +147,8 @@ export class Topology {
   #ranges = TokenRanges.even(1);
   /** The number of each shard's leader, or 0 if it is unknown. */
   #leaders: number[] = [];
+  /** The addresses of each shard's replicas. */
+  #replicas: readonly (readonly string[])[] = [];
   /** The endpoint of each node, by its number. */
   #nodes: ReadonlyMap<number, Endpoint> = new Map();
 
@@ -155,6 +168,9 @@ export class Topology {
     this.#epoch = map.epoch;
     this.#ranges = ranges;
     this.#nodes = new Map(nodes);
+    this.#replicas = map.shards.map(({ replicas }) =>
+      replicas.flatMap(({ nodeNumber }) => this.#nodes.get(nodeNumber)?.address ?? []),
+    );
     // If the answering node does not know a leader, the one known here stays.
     this.#leaders = map.shards.map(({ leader }, shard) => {
       const before = this.#leaders[shard] ?? 0;
@@ -166,6 +182,10 @@ export class Topology {
   leaderOf(key: Uint8Array): Endpoint | undefined {
     if (this.#nodes.size < 2) return undefined;
     return this.#nodes.get(this.#leaders[this.#ranges.rangeOf(key)] ?? 0);
+  }
+
+  replicasOf(key: Uint8Array): readonly string[] {
+    return this.#nodes.size < 2 ? [] : (this.#replicas[this.#ranges.rangeOf(key)] ?? []);
   }
 
   /** Notes a shard's leader. @returns false if the map lacks that shard or node */

@@ -1,5 +1,5 @@
 /** The failures and delays that a test has asked for. */
-import { CALLS, type ErrorReason } from "@titan/proto";
+import { CALLS, type ErrorReason, type QuorumReason } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { RpcFailure } from "../ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
@@ -25,6 +25,11 @@ export interface TestFailure {
   readonly times?: number | undefined;
 }
 
+/** A failure of a call on a quorum keyspace, such as `QUORUM_UNAVAILABLE`. */
+export interface QuorumTestFailure extends Omit<TestFailure, "reason"> {
+  readonly reason: QuorumReason;
+}
+
 export function isWrite(method: TestMethod): boolean {
   return CALLS[method].kind !== "read";
 }
@@ -36,11 +41,11 @@ export interface MetFailure {
 }
 
 export class FaultPlan {
-  #planned: { readonly failure: TestFailure; left: number }[] = [];
+  #planned: { readonly failure: TestFailure | QuorumTestFailure; left: number }[] = [];
   /** Every answer comes this much later. */
   delayMs = 0;
 
-  add(failure: TestFailure): void {
+  add(failure: TestFailure | QuorumTestFailure): void {
     this.#planned.push({ failure, left: failure.times ?? 1 });
   }
 

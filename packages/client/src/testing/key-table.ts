@@ -10,6 +10,13 @@ export interface StoredEntry {
   readonly revision: number;
   /** When the entry expires by the server's clock, if ever. */
   readonly expiresAtMs: number | undefined;
+  /** Only in a quorum keyspace. The newest comes first, and the entry expires with the last. */
+  readonly siblings?: readonly StoredSibling[] | undefined;
+}
+
+export interface StoredSibling extends Pick<StoredEntry, "value" | "revision" | "expiresAtMs"> {
+  readonly requestId: string;
+  readonly writtenAtMs: number;
 }
 
 export class KeyTable {

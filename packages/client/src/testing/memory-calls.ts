@@ -14,10 +14,12 @@ import {
   type WriteOperation,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
+import { toLatin1 } from "../keys.js";
 import type { CallOnKeys } from "../ports.js";
 import type { StoredEntry } from "./key-table.js";
 import { getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
+import { checkCounts, needsConsensus, readVersions, writeVersion } from "./memory-quorum.js";
 import { deleteRange, take } from "./memory-ranges.js";
 import type { MemoryShard, MemoryState, MemoryStore } from "./memory-store.js";
 import { txn } from "./memory-txn.js";
@@ -46,23 +48,31 @@ const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
 
 /** Every call on keys has to be here. Others that are left out fail with `NOT_IMPLEMENTED`. */
 export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
-  get({ store, keyspaces, limits }, { key, keyspace, read }) {
-    const { number } = keyspaces.get(keyspace);
+  get({ store, keyspaces, limits }, { key, keyspace, read, quorum }) {
+    const { number, quorum: settings } = keyspaces.get(keyspace);
     checkRead(read);
     checkKey(key, limits);
     const shard = store.shardOf(key);
+    if (settings !== undefined) {
+      const entry = readVersions(store, number, key, quorum);
+      return { ...entry, found: entry.versions.count > 0, shard: shard.number, shardRevision: 0 };
+    }
     const from = { shard: shard.number, shardRevision: shard.revision, nowMs: store.nowMs() };
     return fromRead(store.table(number).get(key), from);
   },
   put: (state, request) =>
-    writeKey(state, request, ({ number, defaultTtlMs }) => {
+    writeKey(state, request, (keyspace) => {
+      const { number, defaultTtlMs, quorum } = keyspace;
+      if (quorum) return writeVersion(state, keyspace, request);
       state.store.put(number, request.key, request.value, request.ttlMs || defaultTtlMs);
       return {};
     }),
   delete: (state, request) =>
-    writeKey(state, request, ({ number }) => ({
-      existed: state.store.remove(number, request.key),
-    })),
+    writeKey(state, request, (keyspace) =>
+      keyspace.quorum
+        ? writeVersion(state, keyspace, request)
+        : { existed: state.store.remove(keyspace.number, request.key) },
+    ),
   increment: (state, request) =>
     writeKey(state, request, ({ number, defaultTtlMs }, entry) => {
       const { key, delta, keepTtl = false } = request;
@@ -98,9 +108,13 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     for (const { sessions } of store.shards) sessions.close(sessionId);
     return {};
   },
-  listKeyspaces: ({ keyspaces }) => ({
-    keyspaces: keyspaces.list().map(({ name, defaultTtlMs }) => ({ name, defaultTtlMs })),
-  }),
+  listKeyspaces: ({ keyspaces }) => ({ keyspaces: [...keyspaces.list()] }),
+  createQuorumKeyspace({ keyspaces }, { keyspace }) {
+    const quorum = keyspace?.quorum ?? { r: 0, w: 0, sloppy: false, savedRules: false };
+    checkCounts(quorum);
+    keyspaces.create(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0, quorum);
+    return {};
+  },
   createKeyspace({ keyspaces }, { keyspace }) {
     keyspaces.create(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
     return {};
@@ -139,7 +153,7 @@ function writeKey<Result>(
   const shard = store.shardOf(request.key);
   return shard.write(request.writeId, (revision) => {
     const result = write(keyspace, store.table(keyspace.number).get(request.key));
-    return { ...result, revision, shard: shard.number };
+    return { revision, ...result, shard: shard.number };
   });
 }
 
@@ -150,18 +164,22 @@ function batch(state: MemoryState, request: BatchRequest): BatchResponse {
     if (operation === undefined) throw invalidField(`operations[${at}].operation`, "is not set");
     return operation;
   });
-  const { number, defaultTtlMs } = keyspaces.get(request.keyspace);
+  const keyspace = keyspaces.get(request.keyspace);
+  const { number, defaultTtlMs, quorum } = keyspace;
   const writes = operations.map(({ value }) => value);
   checkTogether(writes, limits);
+  const keys = new Set(quorum && writes.map(({ key }) => toLatin1(key)));
+  if (keys.size > 1 && !request.allowNonAtomic) throw needsConsensus("an atomic batch", keyspace);
   const parts = partsOf(operations, store);
   if (parts.size > 1 && !request.allowNonAtomic) throw crossShard("the batch", parts.keys());
   const revisions = [...parts].map(([shard, part]) =>
     shard.write(request.writeId, (revision) => {
       for (const { $case, value } of part) {
-        if ($case === "delete") store.remove(number, value.key);
+        if (quorum) writeVersion(state, keyspace, value);
+        else if ($case === "delete") store.remove(number, value.key);
         else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
       }
-      return { shard: shard.number, revision };
+      return { shard: shard.number, revision: quorum ? 0 : revision };
     }),
   );
   return { revisions: revisions.sort((a, b) => a.shard - b.shard) };

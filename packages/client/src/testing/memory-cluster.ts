@@ -47,7 +47,7 @@ export function getClusterMap(state: MemoryState): GetClusterMapResponse {
   return {
     clusterId,
     epoch,
-    keyspaces: [],
+    keyspaces: [...state.keyspaces.list()],
     nodes: nodes.flatMap(({ node }) => (node === undefined ? [] : [node])),
     shards: shards.map(({ number: shard }) => ({
       shard,

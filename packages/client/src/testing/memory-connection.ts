@@ -2,6 +2,7 @@
 
 import { onAbort } from "@titan/platform";
 import {
+  CALLS,
   METHODS,
   type MessageType,
   type ScanRequest,
@@ -14,6 +15,7 @@ import type { Connection } from "../ports.js";
 import { throwIfAborted } from "../retry/call-scope.js";
 import { isWrite, type TestMethod } from "./fault-plan.js";
 import { HANDLERS, type Handlers } from "./memory-calls.js";
+import { checkKind } from "./memory-quorum.js";
 import { scanPage } from "./memory-ranges.js";
 import type { MemoryState } from "./memory-store.js";
 import { watchFrames } from "./memory-watch.js";
@@ -51,7 +53,9 @@ export class MemoryConnection implements Connection {
     // The call is done before any delay, so calls take effect in the order that they are made.
     const answer =
       failure === undefined || failure.isApplied
-        ? this.#serve(method, () => call(this.#state, this.#received(requestType, request)))
+        ? this.#serve(method, request, () =>
+            call(this.#state, this.#received(requestType, request)),
+          )
         : undefined;
     await this.#delay(signal);
     if (failure !== undefined) throw failure.error;
@@ -63,7 +67,7 @@ export class MemoryConnection implements Connection {
     this.#begin("scan", signal);
     const received = this.#received(METHODS.scan.requestType, request);
     for (;;) {
-      const page = this.#serve("scan", () => scanPage(this.#state, received));
+      const page = this.#serve("scan", request, () => scanPage(this.#state, received));
       await this.#delay(signal);
       yield copyOf(METHODS.scan.responseType, page);
       const isLast = received.limit > 0 && page.entries.length >= received.limit;
@@ -80,6 +84,7 @@ export class MemoryConnection implements Connection {
     const ends = new AbortController();
     const forgets = [signal, this.#stopped].map((one) => onAbort(one, () => ends.abort()));
     try {
+      checkKind(this.#state, "watch", request);
       for await (const frame of watchFrames(this.#state, received, ends.signal)) {
         yield copyOf(METHODS.watch.responseType, frame);
       }
@@ -102,9 +107,10 @@ export class MemoryConnection implements Connection {
     if (!this.isUp()) throw disconnected(true);
   }
 
-  #serve<Answer>(method: TestMethod, call: () => Answer): Answer {
+  #serve<Answer>(method: TestMethod, request: object, call: () => Answer): Answer {
     try {
       this.#state.store.expire();
+      if (CALLS[method].isOnKeys) checkKind(this.#state, method, request);
       return call();
     } catch (error) {
       throw toFailure(error, method);
@@ -124,13 +130,13 @@ export class MemoryConnection implements Connection {
     await new Promise<void>((resolve, reject) => {
       const end = (): void => {
         cancel();
-        for (const one of [signal, this.#stopped]) one.removeEventListener("abort", end);
+        for (const forget of forgets) forget();
         if (signal.aborted) reject(signal.reason as Error);
         else if (this.#stopped.aborted) reject(disconnected(false));
         else resolve();
       };
       const cancel = clock.schedule(faults.delayMs, end);
-      for (const one of [signal, this.#stopped]) one.addEventListener("abort", end, { once: true });
+      const forgets = [signal, this.#stopped].map((one) => onAbort(one, end));
     });
   }
 }

@@ -1,4 +1,5 @@
 /** The keyspaces of a test server. */
+import type { QuorumSettings } from "@titan/proto";
 import { checkTtl, invalidField, Refusal } from "./refusal.js";
 
 export interface MemoryKeyspace {
@@ -7,6 +8,7 @@ export interface MemoryKeyspace {
   readonly number: number;
   /** With 0, values do not expire. */
   readonly defaultTtlMs: number;
+  readonly quorum?: QuorumSettings | undefined;
 }
 
 const NAME = /^[a-z][a-z0-9_-]{0,63}$/;
@@ -31,7 +33,7 @@ export class MemoryKeyspaces {
   }
 
   /** @throws Refusal `FIELD_INVALID`, `KEYSPACE_EXISTS`, `CLUSTER_STATE` */
-  create(name: string, defaultTtlMs: number): void {
+  create(name: string, defaultTtlMs: number, quorum?: QuorumSettings): void {
     checkTtl(defaultTtlMs);
     if (!NAME.test(name)) {
       const problem = 'must be 1 to 64 characters from a-z, 0-9, "-", "_", starting with a letter';
@@ -44,7 +46,7 @@ export class MemoryKeyspaces {
     if (this.#byName.size >= MOST) {
       throw new Refusal("CLUSTER_STATE", `the maximum of ${MOST} keyspaces has been reached`);
     }
-    this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs });
+    this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs, quorum });
     this.#nextNumber += 1;
   }
 

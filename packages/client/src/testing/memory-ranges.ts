@@ -12,6 +12,7 @@ import type {
 } from "@titan/proto";
 import { keyAfter, NO_BYTES } from "../keys.js";
 import type { StoredEntry } from "./key-table.js";
+import { readVersions } from "./memory-quorum.js";
 import type { MemoryState } from "./memory-store.js";
 import { checkTtl, invalidField } from "./refusal.js";
 
@@ -84,9 +85,12 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
     const last = entries.at(-1);
     const isFull = entries.length >= most || bytes >= PAGE_BYTES;
     if (last !== undefined && isFull) return { entries, cursor: last.key };
-    const entry = fromEntry(stored.key, stored, nowMs);
+    const entry: KeyValue = stored.siblings
+      ? readVersions(store, number, stored.key, request.quorum)
+      : fromEntry(stored.key, stored, nowMs);
     if (request.keysOnly) entry.value = NO_BYTES;
     entries.push(entry);
+    for (const { value } of entry.versions?.siblings ?? []) bytes += value.length;
     bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
   }
   return { entries, cursor: NO_BYTES };

@@ -106,11 +106,12 @@ export class MemoryStore {
     key: Uint8Array,
     value: Uint8Array,
     expiresAtMs: number | undefined,
+    siblings?: StoredEntry["siblings"],
   ): void {
     const { number: shard, revision, log } = this.shardOf(key);
     const before = this.table(keyspace).get(key);
     if (before !== undefined) this.#expiring.delete({ keyspace, entry: before });
-    const entry = { key, value, shard, revision, expiresAtMs };
+    const entry = { key, value, shard, revision, expiresAtMs, siblings };
     this.table(keyspace).set(entry);
     if (expiresAtMs !== undefined) this.#expiring.set({ keyspace, entry }, expiresAtMs);
     log.add({ kind: ChangeKind.PUT, keyspace, key, value, revision, expiresAtMs });

@@ -1,18 +1,19 @@
 /** The limits of the test server, and how it refuses a request: as a real node does. */
-import type { ErrorReason } from "@titan/proto";
+import type { ErrorReason, QuorumReason } from "@titan/proto";
 import type { Outcome } from "../errors.js";
 import { RpcFailure } from "../ports.js";
 import { connectionLost, STATUS_OF_REASON } from "../retry/failure-mapping.js";
 import type { TestServerOptions } from "./test-server.js";
 
 /** How long a server asks a client to wait after these reasons. */
-const RETRY_AFTER_MS: Partial<Record<ErrorReason, number>> = {
+const RETRY_AFTER_MS: Partial<Record<ErrorReason | QuorumReason, number>> = {
   OVERLOADED: 50,
   DISK_FULL: 5_000,
   NOT_SERVING: 1_000,
   NO_LEADER: 200,
   NOT_LEADER: 50,
   PEER_UNREACHABLE: 100,
+  QUORUM_UNAVAILABLE: 100,
   READ_FAILED: 1_000,
 };
 
@@ -21,7 +22,7 @@ export class Refusal extends Error {
   override readonly name: string = "Refusal";
 
   constructor(
-    readonly reason: ErrorReason,
+    readonly reason: ErrorReason | QuorumReason,
     message: string,
     readonly metadata: Readonly<Record<string, string>> = {},
     readonly outcome: Outcome = "not-applied",

@@ -6,7 +6,7 @@ import type { KeyOf, KeysOption } from "../keys.js";
 import { type ClientOptions, checkInteger } from "../options.js";
 import { type ClientPorts, type Clock, type Connection, systemRandom } from "../ports.js";
 import { TitanClient } from "../titan-client.js";
-import { FaultPlan, type TestFailure } from "./fault-plan.js";
+import { FaultPlan, type QuorumTestFailure, type TestFailure } from "./fault-plan.js";
 import { ENDPOINT } from "./memory-cluster.js";
 import { MemoryConnection } from "./memory-connection.js";
 import { MemoryKeyspaces } from "./memory-keyspaces.js";
@@ -58,7 +58,7 @@ export interface TestServer extends AsyncDisposable {
    * Makes the next call or calls fail. Repeated requests queue up.
    * @throws RangeError if `times` is below 1
    */
-  failNext(failure?: TestFailure): void;
+  failNext(failure?: TestFailure | QuorumTestFailure): void;
   /** Delays every answer, though not the effects of calls or the events of watches. 0 ends it. */
   delay(ms: number): void;
   /** Makes the server unreachable and breaks its connections. It keeps its data. Idempotent. */
@@ -134,7 +134,7 @@ class MemoryServer implements TestServer {
     await this.#clock.advance(checkInteger(ms, "ms", 0));
   }
 
-  failNext(failure: TestFailure = {}): void {
+  failNext(failure: TestFailure | QuorumTestFailure = {}): void {
     const { times = 1 } = failure;
     if (times !== Number.POSITIVE_INFINITY) checkInteger(times, "times", 1);
     this.#state.faults.add(failure);

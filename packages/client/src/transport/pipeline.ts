@@ -310,9 +310,10 @@ function bytesOnTheWire({ $case, value }: PipelinedCall): number {
   const bytes = CALL_BYTES + value.keyspace.length + (traceparentOf(value)?.length ?? 0);
   switch ($case) {
     case "put":
-      return bytes + value.key.length + value.value.length;
-    case "get":
+      return bytes + value.key.length + value.value.length + (value.quorum?.context?.length ?? 0);
     case "delete":
+      return bytes + value.key.length + (value.quorum?.context?.length ?? 0);
+    case "get":
     case "increment":
       return bytes + value.key.length;
     case "compareAndSet": {

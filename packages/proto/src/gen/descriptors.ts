@@ -314,55 +314,59 @@ export const DESCRIPTORS_BASE64 =
   "IAEoCVIHbWVzc2FnZRIWCgZyZWFzb24YAyABKAlSBnJlYXNvbhIzCghtZXRhZGF0YRgEIAMoCzIXLnRpdGFuLnYxLkZhaWx1" +
   "cmVEZXRhaWxSCG1ldGFkYXRhEiQKDnJldHJ5X2FmdGVyX21zGAUgASgEUgxyZXRyeUFmdGVyTXMiOQoNRmFpbHVyZURldGFp" +
   "bBISCgRuYW1lGAEgASgJUgRuYW1lEhQKBXZhbHVlGAIgASgJUgV2YWx1ZTJYCg9QaXBlbGluZVNlcnZpY2USRQoIUGlwZWxp" +
-  "bmUSGS50aXRhbi52MS5QaXBlbGluZVJlcXVlc3QaGi50aXRhbi52MS5QaXBlbGluZVJlc3BvbnNlKAEwAWIGcHJvdG8zCvIF" +
-  "ChR0aXRhbi92MS9xdW90YS5wcm90bxIIdGl0YW4udjEitwEKD1NldFF1b3RhUmVxdWVzdBIaCghrZXlzcGFjZRgBIAEoCVII" +
-  "a2V5c3BhY2USIAoJbWF4X2J5dGVzGAIgASgESABSCG1heEJ5dGVziAEBEh4KCG1heF9rZXlzGAMgASgESAFSB21heEtleXOI" +
-  "AQESHgoIbWF4X3JhdGUYBCABKARIAlIHbWF4UmF0ZYgBAUIMCgpfbWF4X2J5dGVzQgsKCV9tYXhfa2V5c0ILCglfbWF4X3Jh" +
-  "dGUiEgoQU2V0UXVvdGFSZXNwb25zZSITChFMaXN0UXVvdGFzUmVxdWVzdCJFChJMaXN0UXVvdGFzUmVzcG9uc2USLwoGcXVv" +
-  "dGFzGAEgAygLMhcudGl0YW4udjEuS2V5c3BhY2VRdW90YVIGcXVvdGFzIvYBCg1LZXlzcGFjZVF1b3RhEhoKCGtleXNwYWNl" +
-  "GAEgASgJUghrZXlzcGFjZRIbCgltYXhfYnl0ZXMYAiABKARSCG1heEJ5dGVzEhkKCG1heF9rZXlzGAMgASgEUgdtYXhLZXlz" +
-  "EhkKCG1heF9yYXRlGAQgASgEUgdtYXhSYXRlEh0KCnVzZWRfYnl0ZXMYBSABKARSCXVzZWRCeXRlcxIbCgl1c2VkX2tleXMY" +
-  "BiABKARSCHVzZWRLZXlzEhsKCXVzZWRfcmF0ZRgHIAEoBFIIdXNlZFJhdGUSHQoKaXNfY291bnRlZBgIIAEoCFIJaXNDb3Vu" +
-  "dGVkMqQBCgxRdW90YVNlcnZpY2USRgoIU2V0UXVvdGESGS50aXRhbi52MS5TZXRRdW90YVJlcXVlc3QaGi50aXRhbi52MS5T" +
-  "ZXRRdW90YVJlc3BvbnNlIgOQAgISTAoKTGlzdFF1b3RhcxIbLnRpdGFuLnYxLkxpc3RRdW90YXNSZXF1ZXN0GhwudGl0YW4u" +
-  "djEuTGlzdFF1b3Rhc1Jlc3BvbnNlIgOQAgFiBnByb3RvMwr7AQoeZ29vZ2xlL3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9n" +
-  "b29nbGUucHJvdG9idWYiOgoIRHVyYXRpb24SGAoHc2Vjb25kcxgBIAEoA1IHc2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFu" +
-  "b3NCgwEKE2NvbS5nb29nbGUucHJvdG9idWZCDUR1cmF0aW9uUHJvdG9QAVoxZ29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYv" +
-  "dHlwZXMva25vd24vZHVyYXRpb25wYvgBAaICA0dQQqoCHkdvb2dsZS5Qcm90b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8z" +
-  "CtkCCh5nb29nbGUvcnBjL2Vycm9yX2RldGFpbHMucHJvdG8SCmdvb2dsZS5ycGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlv" +
-  "bi5wcm90byK5AQoJRXJyb3JJbmZvEhYKBnJlYXNvbhgBIAEoCVIGcmVhc29uEhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8K" +
-  "CG1ldGFkYXRhGAMgAygLMiMuZ29vZ2xlLnJwYy5FcnJvckluZm8uTWV0YWRhdGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRh" +
-  "dGFFbnRyeRIQCgNrZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRy" +
-  "eV9kZWxheRgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvblIKcmV0cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hl" +
-  "YWx0aC92MS9oZWFsdGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIi4KEkhlYWx0aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEg" +
-  "ASgJUgdzZXJ2aWNlIrEBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkkKBnN0YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhl" +
-  "YWx0aENoZWNrUmVzcG9uc2UuU2VydmluZ1N0YXR1c1IGc3RhdHVzIk8KDVNlcnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsK" +
-  "B1NFUlZJTkcQARIPCgtOT1RfU0VSVklORxACEhMKD1NFUlZJQ0VfVU5LTk9XThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5n" +
-  "cnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIK" +
-  "BVdhdGNoEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tS" +
-  "ZXNwb25zZTABYgZwcm90bzMKvQwKI2dycGMvcmVmbGVjdGlvbi92MS9yZWZsZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rp" +
-  "b24udjEi8wIKF1NlcnZlclJlZmxlY3Rpb25SZXF1ZXN0EhIKBGhvc3QYASABKAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFt" +
-  "ZRgDIAEoCUgAUg5maWxlQnlGaWxlbmFtZRI2ChZmaWxlX2NvbnRhaW5pbmdfc3ltYm9sGAQgASgJSABSFGZpbGVDb250YWlu" +
-  "aW5nU3ltYm9sEmIKGWZpbGVfY29udGFpbmluZ19leHRlbnNpb24YBSABKAsyJC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5z" +
-  "aW9uUmVxdWVzdEgAUhdmaWxlQ29udGFpbmluZ0V4dGVuc2lvbhJCCh1hbGxfZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgG" +
-  "IAEoCUgAUhlhbGxFeHRlbnNpb25OdW1iZXJzT2ZUeXBlEiUKDWxpc3Rfc2VydmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2Vz" +
-  "QhEKD21lc3NhZ2VfcmVxdWVzdCJmChBFeHRlbnNpb25SZXF1ZXN0EicKD2NvbnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFp" +
-  "bmluZ1R5cGUSKQoQZXh0ZW5zaW9uX251bWJlchgCIAEoBVIPZXh0ZW5zaW9uTnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9u" +
-  "UmVzcG9uc2USHQoKdmFsaWRfaG9zdBgBIAEoCVIJdmFsaWRIb3N0ElYKEG9yaWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBj" +
-  "LnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3RSD29yaWdpbmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0" +
-  "b3JfcmVzcG9uc2UYBCABKAsyKi5ncnBjLnJlZmxlY3Rpb24udjEuRmlsZURlc2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVz" +
-  "Y3JpcHRvclJlc3BvbnNlEnIKHmFsbF9leHRlbnNpb25fbnVtYmVyc19yZXNwb25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlv" +
-  "bi52MS5FeHRlbnNpb25OdW1iZXJSZXNwb25zZUgAUhthbGxFeHRlbnNpb25OdW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2" +
-  "aWNlc19yZXNwb25zZRgGIAEoCzInLmdycGMucmVmbGVjdGlvbi52MS5MaXN0U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2" +
-  "aWNlc1Jlc3BvbnNlEkoKDmVycm9yX3Jlc3BvbnNlGAcgASgLMiEuZ3JwYy5yZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VI" +
-  "AFINZXJyb3JSZXNwb25zZUISChBtZXNzYWdlX3Jlc3BvbnNlIkwKFkZpbGVEZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9k" +
-  "ZXNjcmlwdG9yX3Byb3RvGAEgAygMUhNmaWxlRGVzY3JpcHRvclByb3RvIj8KF0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQK" +
-  "DmJhc2VfdHlwZV9uYW1lGAEgASgJUgxiYXNlVHlwZU5hbWUiVAoTTGlzdFNlcnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEg" +
-  "AygLMiMuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZpY2VSZXNwb25zZVIHc2VydmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoE" +
-  "bmFtZRgBIAEoCVIEbmFtZSJTCg1FcnJvclJlc3BvbnNlEh0KCmVycm9yX2NvZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJv" +
-  "cl9tZXNzYWdlGAIgASgJUgxlcnJvck1lc3NhZ2UyiQEKEFNlcnZlclJlZmxlY3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbklu" +
-  "Zm8SKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2Vy" +
-  "dmVyUmVmbGVjdGlvblJlc3BvbnNlKAEwAWIGcHJvdG8z";
+  "bmUSGS50aXRhbi52MS5QaXBlbGluZVJlcXVlc3QaGi50aXRhbi52MS5QaXBlbGluZVJlc3BvbnNlKAEwAWIGcHJvdG8zCqgC" +
+  "ChV0aXRhbi92MS9xdW9ydW0ucHJvdG8SCHRpdGFuLnYxGhZ0aXRhbi92MS9jbHVzdGVyLnByb3RvIk0KG0NyZWF0ZVF1b3J1" +
+  "bUtleXNwYWNlUmVxdWVzdBIuCghrZXlzcGFjZRgBIAEoCzISLnRpdGFuLnYxLktleXNwYWNlUghrZXlzcGFjZSIeChxDcmVh" +
+  "dGVRdW9ydW1LZXlzcGFjZVJlc3BvbnNlMnYKDVF1b3J1bVNlcnZpY2USZQoUQ3JlYXRlUXVvcnVtS2V5c3BhY2USJS50aXRh" +
+  "bi52MS5DcmVhdGVRdW9ydW1LZXlzcGFjZVJlcXVlc3QaJi50aXRhbi52MS5DcmVhdGVRdW9ydW1LZXlzcGFjZVJlc3BvbnNl" +
+  "YgZwcm90bzMK8gUKFHRpdGFuL3YxL3F1b3RhLnByb3RvEgh0aXRhbi52MSK3AQoPU2V0UXVvdGFSZXF1ZXN0EhoKCGtleXNw" +
+  "YWNlGAEgASgJUghrZXlzcGFjZRIgCgltYXhfYnl0ZXMYAiABKARIAFIIbWF4Qnl0ZXOIAQESHgoIbWF4X2tleXMYAyABKARI" +
+  "AVIHbWF4S2V5c4gBARIeCghtYXhfcmF0ZRgEIAEoBEgCUgdtYXhSYXRliAEBQgwKCl9tYXhfYnl0ZXNCCwoJX21heF9rZXlz" +
+  "QgsKCV9tYXhfcmF0ZSISChBTZXRRdW90YVJlc3BvbnNlIhMKEUxpc3RRdW90YXNSZXF1ZXN0IkUKEkxpc3RRdW90YXNSZXNw" +
+  "b25zZRIvCgZxdW90YXMYASADKAsyFy50aXRhbi52MS5LZXlzcGFjZVF1b3RhUgZxdW90YXMi9gEKDUtleXNwYWNlUXVvdGES" +
+  "GgoIa2V5c3BhY2UYASABKAlSCGtleXNwYWNlEhsKCW1heF9ieXRlcxgCIAEoBFIIbWF4Qnl0ZXMSGQoIbWF4X2tleXMYAyAB" +
+  "KARSB21heEtleXMSGQoIbWF4X3JhdGUYBCABKARSB21heFJhdGUSHQoKdXNlZF9ieXRlcxgFIAEoBFIJdXNlZEJ5dGVzEhsK" +
+  "CXVzZWRfa2V5cxgGIAEoBFIIdXNlZEtleXMSGwoJdXNlZF9yYXRlGAcgASgEUgh1c2VkUmF0ZRIdCgppc19jb3VudGVkGAgg" +
+  "ASgIUglpc0NvdW50ZWQypAEKDFF1b3RhU2VydmljZRJGCghTZXRRdW90YRIZLnRpdGFuLnYxLlNldFF1b3RhUmVxdWVzdBoa" +
+  "LnRpdGFuLnYxLlNldFF1b3RhUmVzcG9uc2UiA5ACAhJMCgpMaXN0UXVvdGFzEhsudGl0YW4udjEuTGlzdFF1b3Rhc1JlcXVl" +
+  "c3QaHC50aXRhbi52MS5MaXN0UXVvdGFzUmVzcG9uc2UiA5ACAWIGcHJvdG8zCvsBCh5nb29nbGUvcHJvdG9idWYvZHVyYXRp" +
+  "b24ucHJvdG8SD2dvb2dsZS5wcm90b2J1ZiI6CghEdXJhdGlvbhIYCgdzZWNvbmRzGAEgASgDUgdzZWNvbmRzEhQKBW5hbm9z" +
+  "GAIgASgFUgVuYW5vc0KDAQoTY29tLmdvb2dsZS5wcm90b2J1ZkINRHVyYXRpb25Qcm90b1ABWjFnb29nbGUuZ29sYW5nLm9y" +
+  "Zy9wcm90b2J1Zi90eXBlcy9rbm93bi9kdXJhdGlvbnBi+AEBogIDR1BCqgIeR29vZ2xlLlByb3RvYnVmLldlbGxLbm93blR5" +
+  "cGVzYgZwcm90bzMK2QIKHmdvb2dsZS9ycGMvZXJyb3JfZGV0YWlscy5wcm90bxIKZ29vZ2xlLnJwYxoeZ29vZ2xlL3Byb3Rv" +
+  "YnVmL2R1cmF0aW9uLnByb3RvIrkBCglFcnJvckluZm8SFgoGcmVhc29uGAEgASgJUgZyZWFzb24SFgoGZG9tYWluGAIgASgJ" +
+  "UgZkb21haW4SPwoIbWV0YWRhdGEYAyADKAsyIy5nb29nbGUucnBjLkVycm9ySW5mby5NZXRhZGF0YUVudHJ5UghtZXRhZGF0" +
+  "YRo7Cg1NZXRhZGF0YUVudHJ5EhAKA2tleRgBIAEoCVIDa2V5EhQKBXZhbHVlGAIgASgJUgV2YWx1ZToCOAEiRwoJUmV0cnlJ" +
+  "bmZvEjoKC3JldHJ5X2RlbGF5GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uUgpyZXRyeURlbGF5YgZwcm90bzMK" +
+  "ygMKG2dycGMvaGVhbHRoL3YxL2hlYWx0aC5wcm90bxIOZ3JwYy5oZWFsdGgudjEiLgoSSGVhbHRoQ2hlY2tSZXF1ZXN0EhgK" +
+  "B3NlcnZpY2UYASABKAlSB3NlcnZpY2UisQEKE0hlYWx0aENoZWNrUmVzcG9uc2USSQoGc3RhdHVzGAEgASgOMjEuZ3JwYy5o" +
+  "ZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZS5TZXJ2aW5nU3RhdHVzUgZzdGF0dXMiTwoNU2VydmluZ1N0YXR1cxILCgdV" +
+  "TktOT1dOEAASCwoHU0VSVklORxABEg8KC05PVF9TRVJWSU5HEAISEwoPU0VSVklDRV9VTktOT1dOEAMyrgEKBkhlYWx0aBJQ" +
+  "CgVDaGVjaxIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNr" +
+  "UmVzcG9uc2USUgoFV2F0Y2gSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhlYWx0aC52MS5I" +
+  "ZWFsdGhDaGVja1Jlc3BvbnNlMAFiBnByb3RvMwq9DAojZ3JwYy9yZWZsZWN0aW9uL3YxL3JlZmxlY3Rpb24ucHJvdG8SEmdy" +
+  "cGMucmVmbGVjdGlvbi52MSLzAgoXU2VydmVyUmVmbGVjdGlvblJlcXVlc3QSEgoEaG9zdBgBIAEoCVIEaG9zdBIqChBmaWxl" +
+  "X2J5X2ZpbGVuYW1lGAMgASgJSABSDmZpbGVCeUZpbGVuYW1lEjYKFmZpbGVfY29udGFpbmluZ19zeW1ib2wYBCABKAlIAFIU" +
+  "ZmlsZUNvbnRhaW5pbmdTeW1ib2wSYgoZZmlsZV9jb250YWluaW5nX2V4dGVuc2lvbhgFIAEoCzIkLmdycGMucmVmbGVjdGlv" +
+  "bi52MS5FeHRlbnNpb25SZXF1ZXN0SABSF2ZpbGVDb250YWluaW5nRXh0ZW5zaW9uEkIKHWFsbF9leHRlbnNpb25fbnVtYmVy" +
+  "c19vZl90eXBlGAYgASgJSABSGWFsbEV4dGVuc2lvbk51bWJlcnNPZlR5cGUSJQoNbGlzdF9zZXJ2aWNlcxgHIAEoCUgAUgxs" +
+  "aXN0U2VydmljZXNCEQoPbWVzc2FnZV9yZXF1ZXN0ImYKEEV4dGVuc2lvblJlcXVlc3QSJwoPY29udGFpbmluZ190eXBlGAEg" +
+  "ASgJUg5jb250YWluaW5nVHlwZRIpChBleHRlbnNpb25fbnVtYmVyGAIgASgFUg9leHRlbnNpb25OdW1iZXIirgQKGFNlcnZl" +
+  "clJlZmxlY3Rpb25SZXNwb25zZRIdCgp2YWxpZF9ob3N0GAEgASgJUgl2YWxpZEhvc3QSVgoQb3JpZ2luYWxfcmVxdWVzdBgC" +
+  "IAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdFIPb3JpZ2luYWxSZXF1ZXN0EmYKGGZp" +
+  "bGVfZGVzY3JpcHRvcl9yZXNwb25zZRgEIAEoCzIqLmdycGMucmVmbGVjdGlvbi52MS5GaWxlRGVzY3JpcHRvclJlc3BvbnNl" +
+  "SABSFmZpbGVEZXNjcmlwdG9yUmVzcG9uc2UScgoeYWxsX2V4dGVuc2lvbl9udW1iZXJzX3Jlc3BvbnNlGAUgASgLMisuZ3Jw" +
+  "Yy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvbk51bWJlclJlc3BvbnNlSABSG2FsbEV4dGVuc2lvbk51bWJlcnNSZXNwb25zZRJf" +
+  "ChZsaXN0X3NlcnZpY2VzX3Jlc3BvbnNlGAYgASgLMicuZ3JwYy5yZWZsZWN0aW9uLnYxLkxpc3RTZXJ2aWNlUmVzcG9uc2VI" +
+  "AFIUbGlzdFNlcnZpY2VzUmVzcG9uc2USSgoOZXJyb3JfcmVzcG9uc2UYByABKAsyIS5ncnBjLnJlZmxlY3Rpb24udjEuRXJy" +
+  "b3JSZXNwb25zZUgAUg1lcnJvclJlc3BvbnNlQhIKEG1lc3NhZ2VfcmVzcG9uc2UiTAoWRmlsZURlc2NyaXB0b3JSZXNwb25z" +
+  "ZRIyChVmaWxlX2Rlc2NyaXB0b3JfcHJvdG8YASADKAxSE2ZpbGVEZXNjcmlwdG9yUHJvdG8iPwoXRXh0ZW5zaW9uTnVtYmVy" +
+  "UmVzcG9uc2USJAoOYmFzZV90eXBlX25hbWUYASABKAlSDGJhc2VUeXBlTmFtZSJUChNMaXN0U2VydmljZVJlc3BvbnNlEj0K" +
+  "B3NlcnZpY2UYASADKAsyIy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmljZVJlc3BvbnNlUgdzZXJ2aWNlIiUKD1NlcnZpY2VS" +
+  "ZXNwb25zZRISCgRuYW1lGAEgASgJUgRuYW1lIlMKDUVycm9yUmVzcG9uc2USHQoKZXJyb3JfY29kZRgBIAEoBVIJZXJyb3JD" +
+  "b2RlEiMKDWVycm9yX21lc3NhZ2UYAiABKAlSDGVycm9yTWVzc2FnZTKJAQoQU2VydmVyUmVmbGVjdGlvbhJ1ChRTZXJ2ZXJS" +
+  "ZWZsZWN0aW9uSW5mbxIrLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdBosLmdycGMucmVmbGVj" +
+  "dGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2UoATABYgZwcm90bzM=";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
@@ -373,11 +377,12 @@ export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE_
   ["titan/v1/error.proto", [18646, 20154]],
   ["titan/v1/monitoring.proto", [20157, 20866]],
   ["titan/v1/pipeline.proto", [20869, 22533]],
-  ["titan/v1/quota.proto", [22536, 23290]],
-  ["google/protobuf/duration.proto", [23293, 23544]],
-  ["google/rpc/error_details.proto", [23547, 23892]],
-  ["grpc/health/v1/health.proto", [23895, 24353]],
-  ["grpc/reflection/v1/reflection.proto", [24356, 25953]],
+  ["titan/v1/quorum.proto", [22536, 22832]],
+  ["titan/v1/quota.proto", [22835, 23589]],
+  ["google/protobuf/duration.proto", [23592, 23843]],
+  ["google/rpc/error_details.proto", [23846, 24191]],
+  ["grpc/health/v1/health.proto", [24194, 24652]],
+  ["grpc/reflection/v1/reflection.proto", [24655, 26252]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -569,6 +574,10 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.FailureDetail", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineService", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineService.Pipeline", "titan/v1/pipeline.proto"],
+  ["titan.v1.CreateQuorumKeyspaceRequest", "titan/v1/quorum.proto"],
+  ["titan.v1.CreateQuorumKeyspaceResponse", "titan/v1/quorum.proto"],
+  ["titan.v1.QuorumService", "titan/v1/quorum.proto"],
+  ["titan.v1.QuorumService.CreateQuorumKeyspace", "titan/v1/quorum.proto"],
   ["titan.v1.SetQuotaRequest", "titan/v1/quota.proto"],
   ["titan.v1.SetQuotaResponse", "titan/v1/quota.proto"],
   ["titan.v1.ListQuotasRequest", "titan/v1/quota.proto"],

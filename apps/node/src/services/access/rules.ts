@@ -107,6 +107,13 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   getClusterMap: STATUS,
   listKeyspaces: ANY_USER,
   createKeyspace: keyspaceAdmin(({ keyspace }) => keyspace?.name ?? ""),
+  createQuorumKeyspace: {
+    callers: "users",
+    needs: "admin on the whole keyspace, and for saved rules the role admin",
+    allows: (rights, { keyspace }) =>
+      keyspace?.quorum?.savedRules ? rights.isAdmin : rights.in(keyspace?.name ?? "").admin.isAll,
+    isAudited: true,
+  },
   dropKeyspace: keyspaceAdmin(({ name }) => name),
   leave: ADMIN,
   setBalancer: ADMIN,

@@ -26,6 +26,7 @@ import {
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { Cluster, ClusterParts } from "../admin/cluster.js";
 import type { NodeReport } from "../cluster/node-report.js";
+import { toKeyspaceMessage } from "./quorum-codec.js";
 
 /** What this node knows of the cluster without asking anybody. */
 export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
@@ -42,7 +43,7 @@ export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
       replicas: replicas.map((nodeNumber) => ({ nodeNumber })),
     })),
     keyspaces: map.keyspaces
-      .map(({ name, defaultTtlMs }) => ({ name, defaultTtlMs }))
+      .map((keyspace) => toKeyspaceMessage(keyspace, map.replicationFactor))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
 }

@@ -1,14 +1,17 @@
-/** ClusterService: the status of the node and its cluster, and their administration. */
+/** ClusterService and QuorumService: the status of a node and its cluster, and their administration. */
 import type {
   ClusterServiceImplementation,
   GetStatusResponse,
   HelloRequest,
   HelloResponse,
+  QuorumServiceImplementation,
 } from "@titan/proto";
+import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, admitNode, leave, transferLeader } from "../admin/cluster-admin.js";
+import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
@@ -28,7 +31,7 @@ interface ClusterServiceDeps {
 export function createClusterService(
   { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
   calls: Calls,
-): ClusterServiceImplementation {
+): ClusterServiceImplementation & QuorumServiceImplementation {
   const change = async (command: MapCommand) => {
     await cluster().meta.change(command, ADMIN_CHANGE);
     return {};
@@ -38,8 +41,15 @@ export function createClusterService(
     listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(cluster()).keyspaces })),
     createKeyspace: calls.write(({ keyspace }) => {
       const { name = "", defaultTtlMs = 0 } = keyspace ?? {};
+      if (keyspace?.quorum) throw invalidField("keyspace.quorum", "use CreateQuorumKeyspace");
       checkTtl(defaultTtlMs);
       return change({ type: "create-keyspace", name, defaultTtlMs });
+    }),
+    createQuorumKeyspace: calls.write(async ({ keyspace }) => {
+      const { name = "", defaultTtlMs = 0, quorum } = keyspace ?? {};
+      const levels = { r: quorum?.r || undefined, w: quorum?.w || undefined };
+      await createQuorumKeyspace(cluster(), { name, defaultTtlMs, ...quorum, ...levels });
+      return {};
     }),
     dropKeyspace: calls.write(({ name }) => change({ type: "drop-keyspace", name })),
     getClusterMap: calls.write(async ({ knownEpoch, waitMs }) => {

@@ -3,6 +3,7 @@
 import { fromEntry, fromRead, fromTxnResult } from "@titan/platform";
 import type {
   CompareAndSetRequest,
+  GetResponse,
   KeyRange,
   PipelineAnswer,
   PutRequest,
@@ -19,11 +20,12 @@ import {
   checkSessionId,
   toBounds,
   toCompareAndSet,
-  toReadLevel,
   toTxn,
   toWriteId,
   toWriteOperation,
 } from "./kv-codec.js";
+import { quorumDelete, quorumPut } from "./quorum-calls.js";
+import { fromQuorumRead, needsRaft, toKeyspaceLevel, toLevels } from "./quorum-codec.js";
 
 /** The way to the shards, once the node is part of a cluster. */
 export interface Shards {
@@ -42,7 +44,7 @@ export interface KvCall<Request, Response> {
 /** A service that is added to the contract counts as one on keys until it is named here. */
 type KeyServices = Omit<
   typeof SERVICES,
-  "access" | "backup" | "cluster" | "monitoring" | "pipeline" | "quota"
+  "access" | "backup" | "cluster" | "monitoring" | "pipeline" | "quorum" | "quota"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
 export type KvMethod = Exclude<MethodsOf<KeyServices[keyof KeyServices]>, "scan" | "watch">;
@@ -66,7 +68,9 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: ({ key, value }) => key.length + value.length,
     serve: async (request, limits) => {
-      const { revision, shard } = await this.#router.put(request, this.#call(request, limits));
+      const call = this.#call(request, limits);
+      if (call.keyspace.quorum) return quorumPut(this.#router, request, call);
+      const { revision, shard } = await this.#router.put(request, call);
       return { revision, shard };
     },
   };
@@ -77,7 +81,11 @@ export class KvCalls implements KvCallTable {
     serve: async (request, limits) => {
       const router = this.#router;
       const keyspace = router.keyspace(request.keyspace);
-      const level = toReadLevel(request.read, router);
+      const level = toKeyspaceLevel(request, keyspace, router);
+      if (keyspace.quorum) {
+        const versions = await router.quorum.get(keyspace, request.key, level, limits);
+        return fromQuorumRead(versions, request.quorum);
+      }
       const { entry, shard, shardRevision, nowMs } = await router.get(
         keyspace,
         request.key,
@@ -93,6 +101,7 @@ export class KvCalls implements KvCallTable {
     weigh: bytesOfKey,
     serve: async (request, limits) => {
       const call = this.#call(request, limits);
+      if (call.keyspace.quorum) return quorumDelete(this.#router, request, call);
       const { existed, revision, shard } = await this.#router.delete(request.key, call);
       return { existed, revision, shard };
     },
@@ -102,6 +111,7 @@ export class KvCalls implements KvCallTable {
     kind: "write",
     weigh: ({ operations }) => bytesOfSteps(operations),
     serve: async (request, limits) => {
+      refuseContext(request.quorum);
       const operations = request.operations.map(toWriteOperation);
       const call = this.#call(request, limits);
       const positions = await this.#router.batch(operations, request.allowNonAtomic, call);
@@ -165,8 +175,9 @@ export class KvCalls implements KvCallTable {
   readonly deleteRange: Call<"deleteRange"> = {
     kind: "write",
     weigh: bytesOfRange,
-    serve: ({ range, cursor, keyspace }, limits) => {
-      const call = this.#call({ keyspace, writeId: undefined }, limits);
+    serve: ({ range, cursor, keyspace, quorum }, limits) => {
+      refuseContext(quorum);
+      const call = this.#call({ keyspace, writeId: undefined, quorum }, limits);
       return this.#router.deleteRange({ ...toBounds(range), cursor }, call);
     },
   };
@@ -199,10 +210,21 @@ export class KvCalls implements KvCallTable {
     return Math.max(shardMs, this.#shards().clusterClock.nowMs());
   }
 
-  /** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID` (write_id) */
-  #call(request: Pick<PutRequest, "keyspace" | "writeId">, limits: RequestScope): WriteCall {
+  /** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID`, or for the wrong kind of keyspace */
+  #call(
+    request: Pick<PutRequest, "keyspace" | "writeId" | "quorum">,
+    limits: RequestScope,
+  ): WriteCall {
     const keyspace = this.#router.keyspace(request.keyspace);
-    return { keyspace, writeId: toWriteId(request.writeId), limits };
+    const { r, w } = toLevels(request.quorum, keyspace);
+    if (keyspace.quorum && request.writeId) {
+      throw needsRaft(
+        "an exactly-once write",
+        keyspace,
+        "turn off exactlyOnce, or upgrade the SDK",
+      );
+    }
+    return { keyspace, writeId: toWriteId(request.writeId), limits, r, w };
   }
 }
 
@@ -210,7 +232,7 @@ export class KvCalls implements KvCallTable {
 export function bytesOfAnswer(answer: PipelineAnswer["answer"]): number {
   switch (answer?.$case) {
     case "get":
-      return answer.value.value.length;
+      return answer.value.value.length + bytesOfSiblings(answer.value);
     case "compareAndSet":
       return answer.value.current?.value.length ?? 0;
     case "txn":
@@ -227,6 +249,15 @@ export function bytesOfAnswer(answer: PipelineAnswer["answer"]): number {
     case undefined:
       return 0;
   }
+}
+
+function bytesOfSiblings({ versions }: GetResponse): number {
+  return versions?.siblings.reduce((bytes, { value }) => bytes + value.length, 0) ?? 0;
+}
+
+/** Ignoring it would replace values that the caller meant to keep. */
+function refuseContext(quorum: PutRequest["quorum"]): void {
+  if (quorum?.context) throw invalidField("quorum.context", "applies only to Put and Delete");
 }
 
 function toIdleTimeout(askedMs: number): number {

@@ -16,7 +16,8 @@ import { traceOf } from "./call-monitor.js";
 import type { Calls, RequestOf, ResponseOf, Unary } from "./calls.js";
 import type { ContractHandlers } from "./grpc-server.js";
 import type { KvCall, KvCallTable, KvMethod, Shards } from "./kv-calls.js";
-import { toBounds, toPositions, toReadLevel } from "./kv-codec.js";
+import { toBounds, toPositions } from "./kv-codec.js";
+import { toKeyspaceLevel, withVersions } from "./quorum-codec.js";
 
 const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
   put: ChangeKind.PUT,
@@ -55,13 +56,17 @@ async function* scanResponses(
   request: RequestOf<"scan">,
   limits: RequestScope,
 ): AsyncGenerator<ResponseOf<"scan">, void, undefined> {
-  const keyspace = router.keyspace(request.keyspace).number;
-  const level = toReadLevel(request.read, router);
-  const scan = { ...request, ...toBounds(request.range), keyspace };
+  const keyspace = router.keyspace(request.keyspace);
+  const level = toKeyspaceLevel(request, keyspace, router);
+  if (request.keysOnly && request.quorum?.siblings) {
+    throw invalidField("quorum.siblings", "cannot be combined with keys_only");
+  }
+  const scan = { ...request, ...toBounds(request.range), keyspace: keyspace.number };
   for await (const page of router.scan(scan, level, limits)) {
-    const entries = page.entries.map((entry) =>
-      fromEntry(entry.key, entry, Math.max(entry.nowMs, clusterClock.nowMs())),
-    );
+    const entries = page.entries.map((entry) => {
+      const message = fromEntry(entry.key, entry, Math.max(entry.nowMs, clusterClock.nowMs()));
+      return entry.versions ? withVersions(message, entry.versions, request.quorum) : message;
+    });
     yield { entries, cursor: page.cursor };
   }
 }

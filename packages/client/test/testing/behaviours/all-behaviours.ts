@@ -1,6 +1,7 @@
 import type { Behaviour } from "./behaviour.js";
 import { ONE_KEY } from "./one-key.js";
 import { ONE_STEP } from "./one-step.js";
+import { QUORUM } from "./quorum.js";
 import { RANGES } from "./ranges.js";
 import { REFUSALS } from "./refusals.js";
 import { TOGETHER } from "./together.js";
@@ -13,5 +14,6 @@ export const BEHAVIOURS: ReadonlyMap<string, readonly Behaviour[]> = new Map([
   ["scans", RANGES],
   ["changes in one step", ONE_STEP],
   ["refusals", REFUSALS],
+  ["quorum keyspaces", QUORUM],
   ["watches and locks", WATCHES],
 ]);

@@ -11,6 +11,7 @@ export const SERVICES = {
   cluster: codec.ClusterServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
+  quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
 } as const;
 
@@ -58,6 +59,7 @@ export type Methods = {
   readonly getLogLevels: codec.MonitoringServiceDefinition["methods"]["getLogLevels"];
   readonly setLogLevel: codec.MonitoringServiceDefinition["methods"]["setLogLevel"];
   readonly pipeline: codec.PipelineServiceDefinition["methods"]["pipeline"];
+  readonly createQuorumKeyspace: codec.QuorumServiceDefinition["methods"]["createQuorumKeyspace"];
   readonly setQuota: codec.QuotaServiceDefinition["methods"]["setQuota"];
   readonly listQuotas: codec.QuotaServiceDefinition["methods"]["listQuotas"];
 };
@@ -71,6 +73,7 @@ export const METHODS: Methods = {
   ...codec.ClusterServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
+  ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
 };
 
@@ -500,6 +503,16 @@ export const CALLS = {
     service: "pipeline",
     kind: "write",
     isUnary: false,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  createQuorumKeyspace: {
+    service: "quorum",
+    kind: "write",
+    isUnary: true,
     isOnKeys: false,
     hasWriteId: false,
     isPipelined: false,

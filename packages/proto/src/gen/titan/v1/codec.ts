@@ -9,6 +9,7 @@ import type * as backup from "./backup.js";
 import type * as cluster from "./cluster.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
+import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
 
 function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
@@ -6276,6 +6277,66 @@ export const FailureDetail = /* @__PURE__ */ messageType<pipeline.FailureDetail,
   readFailureDetail,
 );
 
+function writeCreateQuorumKeyspaceRequest($w: WireWriter, $m: quorum.DeepPartial<quorum.CreateQuorumKeyspaceRequest>): void {
+  if ($m.keyspace != null) { $w.open(10); writeKeyspace($w, $m.keyspace); $w.close(); }
+}
+
+function readCreateQuorumKeyspaceRequest($r: WireReader, $end: number): quorum.CreateQuorumKeyspaceRequest {
+  let keyspace: quorum.CreateQuorumKeyspaceRequest["keyspace"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        keyspace = readKeyspace($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace };
+}
+
+function completeCreateQuorumKeyspaceRequest($m: quorum.DeepPartial<quorum.CreateQuorumKeyspaceRequest>): quorum.CreateQuorumKeyspaceRequest {
+  return {
+    keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
+  };
+}
+
+export type CreateQuorumKeyspaceRequest = quorum.CreateQuorumKeyspaceRequest;
+export const CreateQuorumKeyspaceRequest = /* @__PURE__ */ messageType<quorum.CreateQuorumKeyspaceRequest, quorum.DeepPartial<quorum.CreateQuorumKeyspaceRequest>>(
+  completeCreateQuorumKeyspaceRequest,
+  writeCreateQuorumKeyspaceRequest,
+  readCreateQuorumKeyspaceRequest,
+);
+
+function writeCreateQuorumKeyspaceResponse(_$w: WireWriter, _$m: quorum.DeepPartial<quorum.CreateQuorumKeyspaceResponse>): void {
+}
+
+function readCreateQuorumKeyspaceResponse($r: WireReader, $end: number): quorum.CreateQuorumKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeCreateQuorumKeyspaceResponse(_$m: quorum.DeepPartial<quorum.CreateQuorumKeyspaceResponse>): quorum.CreateQuorumKeyspaceResponse {
+  return {
+  };
+}
+
+export type CreateQuorumKeyspaceResponse = quorum.CreateQuorumKeyspaceResponse;
+export const CreateQuorumKeyspaceResponse = /* @__PURE__ */ messageType<quorum.CreateQuorumKeyspaceResponse, quorum.DeepPartial<quorum.CreateQuorumKeyspaceResponse>>(
+  completeCreateQuorumKeyspaceResponse,
+  writeCreateQuorumKeyspaceResponse,
+  readCreateQuorumKeyspaceResponse,
+);
+
 function writeSetQuotaRequest($w: WireWriter, $m: quota.DeepPartial<quota.SetQuotaRequest>): void {
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
   if ($m.maxBytes != null) { $w.uint64(16, $m.maxBytes); }
@@ -6883,6 +6944,22 @@ export const PipelineServiceDefinition = {
   },
 } as const;
 export type PipelineServiceDefinition = typeof PipelineServiceDefinition;
+
+export const QuorumServiceDefinition = {
+  name: "QuorumService",
+  fullName: "titan.v1.QuorumService",
+  methods: {
+    createQuorumKeyspace: {
+      name: "CreateQuorumKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(CreateQuorumKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(CreateQuorumKeyspaceResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type QuorumServiceDefinition = typeof QuorumServiceDefinition;
 
 export const QuotaServiceDefinition = {
   name: "QuotaService",

@@ -15,4 +15,5 @@ export type { BackupServiceClient, BackupServiceImplementation } from "./backup.
 export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
 export type { MonitoringServiceClient, MonitoringServiceImplementation } from "./monitoring.js";
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
+export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";

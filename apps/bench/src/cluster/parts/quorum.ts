@@ -1,0 +1,154 @@
+/** A quorum keyspace at R = W = 2 beside a Raft keyspace: their rates, and their pauses in faults. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { QuorumKeyspace } from "@titan/client";
+import { fixed, table } from "../../figures.js";
+import { type Call, KEYS, measure, observe, pick, repeat, VALUE, worksOf } from "../load.js";
+import { Titan, type TitanNode } from "../servers/titan.js";
+import type { Cell, Figures, Part, Stage } from "../stage.js";
+
+const CALLERS = [1, 64, 256];
+const FAULT_CALLERS = 4;
+const FAULT_MS = 1_500;
+/** A slow node alternates between being stopped and running. */
+const SLOW = { stoppedMs: 280, runningMs: 20 };
+/** Lets the client and the nodes return to a recovered node, so that the next fault hits calls. */
+const RECOVERY_MS = 2_500;
+
+type Works = Readonly<Record<string, Call>>;
+type Fault = (node: TitanNode) => Promise<void>;
+
+const FAULTS: Readonly<Record<string, Fault>> = {
+  async Slow(node) {
+    for (let ms = 0; ms < FAULT_MS; ms += SLOW.stoppedMs + SLOW.runningMs) {
+      await freeze(node, SLOW.stoppedMs);
+      await sleep(SLOW.runningMs);
+    }
+  },
+  Frozen: (node) => freeze(node, FAULT_MS),
+  async Killed(node) {
+    await node.process.kill();
+    await sleep(FAULT_MS);
+  },
+};
+
+export const quorum: Part = async (stage) => {
+  const hasQuorum = (checkout: string) => existsSync(join(checkout, "proto/titan/v1/quorum.proto"));
+  if (!stage.settings.checkouts.every(hasQuorum)) return "A checkout has no quorum keyspaces.";
+  const titan = await Titan.start(stage);
+  await titan.leaders();
+  const client = await titan.connect();
+  for (const name of ["plain", "causal", "retried"]) {
+    await client.admin.createKeyspace(name, { quorum: { r: 2, w: 2 } });
+  }
+  const raft = worksOf(client);
+  const plain = worksOf(client.keyspace("plain"));
+  const rates = await measureRates(stage, {
+    "Raft put": raft.put,
+    "Quorum put with a context": putWithContext(client.quorum("causal")),
+    "Quorum put": plain.put,
+    "Raft get": raft.get,
+    "Quorum get": plain.get,
+  });
+  const pauses = await measurePauses(stage, titan, {
+    "Raft put, `retryUnknown`": (at) => client.put(pick(KEYS, at), VALUE, { retryUnknown: true }),
+    "Quorum put with a context, `retryUnknown`": putWithContext(
+      client.quorum("retried", { retryUnknown: true }),
+    ),
+    "Quorum put, no retry": plain.put,
+    "Quorum get": plain.get,
+  });
+  return `${rates}\n\n${pauses}`;
+};
+
+/** Each put passes the context of the key's previous put. */
+function putWithContext(keyspace: QuorumKeyspace<Uint8Array>): Call {
+  const states = KEYS.map((key) => ({ key, context: "" }));
+  return async (sequence) => {
+    const state = pick(states, sequence);
+    const result = await keyspace.put(state.key, VALUE, { context: state.context });
+    state.context = (result.siblings > 1 ? await keyspace.get(state.key) : result).context;
+  };
+}
+
+async function measureRates(stage: Stage, works: Works): Promise<string> {
+  const { ms, rounds } = stage.settings;
+  for (const call of Object.values(works)) {
+    await repeat(call, 256, KEYS.length);
+    await measure(call, 16, ms);
+  }
+  // The cells of one round share two measurements' time per call.
+  const cellMs = (2 * ms) / CALLERS.length;
+  const cells = CALLERS.flatMap((callers) =>
+    Object.entries(works).map(
+      ([name, call]): Cell => [`${name}, ${callers}`, () => measure(call, callers, cellMs)],
+    ),
+  );
+  await stage.interleave(cells, rounds);
+  const rows = Object.keys(works).map((name) => [
+    name,
+    ...CALLERS.map((callers) => stage.describe(`${name}, ${callers}`)),
+  ]);
+  const ratios = CALLERS.map((callers) =>
+    fixed(
+      stage.median(`Quorum put with a context, ${callers}`) / stage.median(`Raft put, ${callers}`),
+      2,
+    ),
+  );
+  const head = ["Calls per second (p50 / p99, ms)", ...CALLERS.map((count) => `${count} at once`)];
+  return table(head, [...rows, ["Put with a context, relative to Raft", ...ratios]]);
+}
+
+/** Each fault hits another node in each round. The works run at the same time. */
+async function measurePauses(stage: Stage, titan: Titan, works: Works): Promise<string> {
+  const everyWork: Call = (at) => Promise.allSettled(Object.values(works).map((call) => call(at)));
+  for (let round = 0; round < Math.min(stage.settings.rounds, stage.settings.trials); round += 1) {
+    const node = pick(titan.nodes, round);
+    for (const [name, fault] of Object.entries(FAULTS)) {
+      await measure(everyWork, FAULT_CALLERS, RECOVERY_MS);
+      await stage.sample(name, () =>
+        longestCalls(
+          works,
+          sleep(100).then(() => fault(node)),
+        ),
+      );
+    }
+    node.process.start();
+    await node.process.listening();
+  }
+  const rows = Object.keys(works).map((work) => [
+    work,
+    ...Object.keys(FAULTS).map((fault) => {
+      const failed = stage.all(fault, `${work}: failed`).reduce((sum, count) => sum + count);
+      return `${fixed(Math.max(...stage.all(fault, work)))} (${failed})`;
+    }),
+  ]);
+  const faults = Object.keys(FAULTS).map((name) => `${name} node`);
+  return table(["Longest pause, ms (failed calls)", ...faults], rows);
+}
+
+/** A pause is the duration of one call, or a time in which no call succeeds. */
+async function longestCalls(works: Works, fault: Promise<void>): Promise<Figures> {
+  const figures: Record<string, number> = {};
+  const run = async ([name, call]: [string, Call]): Promise<void> => {
+    let longestMs = 0;
+    const timed: Call = (sequence) => {
+      const startMs = performance.now();
+      return call(sequence).finally(() => {
+        longestMs = Math.max(longestMs, performance.now() - startMs);
+      });
+    };
+    const { failures, longestGapMs } = await observe(timed, FAULT_CALLERS, () => fault);
+    figures[name] = Math.max(longestMs, longestGapMs);
+    figures[`${name}: failed`] = failures;
+  };
+  await Promise.all(Object.entries(works).map(run));
+  return figures;
+}
+
+async function freeze({ process }: TitanNode, ms: number): Promise<void> {
+  process.pause();
+  await sleep(ms);
+  process.resume();
+}

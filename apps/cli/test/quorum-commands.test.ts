@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+async function start() {
+  const client = testClient();
+  const run = (line: string) => titan(line.split(" "), { client });
+  await run("keyspace create carts --quorum --w 1 --sloppy");
+  return { run, carts: (line: string) => run(`${line} --keyspace carts`) };
+}
+
+test("keyspaces shows the kind and its settings", async () => {
+  const { stdout } = await (await start()).run("keyspaces");
+  expect(stdout).toMatch(/carts .* quorum, R=majority, W=1, sloppy\ndefault .* raft\n/);
+});
+
+test("concurrent puts are siblings until a write has their context", async () => {
+  const { carts } = await start();
+  const missing = await carts("get k --siblings --json");
+  expect(missing.code).toBe(3);
+  const { context } = JSON.parse(missing.stdout) as { context: string };
+  await carts(`put k tea --context ${context}`);
+  expect((await carts(`put k jam --context ${context}`)).stdout).toContain(
+    "kept 1 concurrent value",
+  );
+  expect((await carts(`delete k --context ${context}`)).stdout).toContain(
+    "kept 2 concurrent values",
+  );
+  expect(await carts("get k --consistency all")).toMatchObject({
+    stdout: "jam",
+    stderr: "titan: the newest of 2 concurrent values; --siblings prints all\n",
+  });
+  const { stdout } = await carts("get k --siblings --r 2");
+  const both = /^value\tjam\nvalue\ttea\ncontext\t(\S+)\n$/.exec(stdout)?.[1];
+  await carts(`put k both --context ${both} --consistency quorum`);
+  expect(JSON.parse((await carts("get k --json")).stdout)).toMatchObject({
+    value: "both",
+    siblings: 1,
+  });
+  expect((await carts("scan --consistency one")).stdout).toBe("k\tboth\n");
+  expect((await carts("delete k --consistency one")).code).toBe(0);
+});
+
+test("a named Raft keyspace still takes one, quorum and all for reads", async () => {
+  const { run } = await start();
+  await run("put k v");
+  expect((await run("scan --keyspace default --consistency one")).stdout).toBe("k\tv\n");
+  const { stdout, stderr } = await run("get k --keyspace default --consistency all");
+  expect([stdout, stderr]).toEqual(["v", expect.stringContaining("only a majority")]);
+});
+
+test.each([
+  ["keyspace create other --w 2", 2, "only to create --quorum"],
+  ["keyspace drop carts --quorum", 2, "only to create"],
+  ["get k --r 1 --consistency stale", 2, "not stale"],
+  ["put k v --w 0", 2, "--w"],
+  ["put k v --consistency all", 1, "is a Raft keyspace"],
+  ["get k --siblings", 1, "--keyspace"],
+  ["put k v --keyspace carts --w 4", 1, "replication factor"],
+  ["put k v --keyspace carts --context -x", 1, "get --siblings"],
+  ["increment k --keyspace carts", 1, "needs consensus"],
+])("%s is refused", async (line, code, text) => {
+  const result = await (await start()).run(line);
+  expect([result.code, result.stderr]).toEqual([code, expect.stringContaining(text)]);
+});

@@ -1,0 +1,27 @@
+/** Serves puts and deletes in a quorum keyspace. */
+
+import type { DeleteRequest, DeleteResponse, PutRequest, PutResponse } from "@titan/proto";
+import type { WriteCall } from "../../routing/replication.js";
+import type { Router } from "../../routing/router.js";
+import { fromQuorumWrite } from "./quorum-codec.js";
+
+export async function quorumPut(
+  router: Router,
+  { key, value, ttlMs, quorum }: PutRequest,
+  { keyspace, limits, r, w }: WriteCall,
+): Promise<PutResponse> {
+  const put = { key, value, ttlMs, r, w, context: quorum?.context, writeId: quorum?.requestId };
+  const result = await router.quorum.put(keyspace, put, limits);
+  return { revision: 0, shard: result.shard, versions: fromQuorumWrite(result, quorum, value) };
+}
+
+export async function quorumDelete(
+  router: Router,
+  { key, quorum }: DeleteRequest,
+  { keyspace, limits, r, w }: WriteCall,
+): Promise<DeleteResponse> {
+  const request = { key, r, w, context: quorum?.context };
+  const result = await router.quorum.delete(keyspace, request, limits);
+  const { existed, shard } = result;
+  return { existed, revision: 0, shard, versions: fromQuorumWrite(result, quorum) };
+}

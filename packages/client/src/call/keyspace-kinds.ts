@@ -1,0 +1,137 @@
+/**
+ * Sends each call on keys as its kind of keyspace requires. Calls on a quorum keyspace go to any
+ * replica, and never use a session, since opening one needs the leaders of all shards.
+ *
+ * Kinds are learned from maps and answers. A call waits for the map only if a wrong guess would
+ * matter: it would use a session or a lease, or it has quorum options, which an old server ignores.
+ */
+
+import type { GetClusterMapResponse, GetRequest } from "@titan/proto";
+import { ClientError, isClientError, notApplied, type Outcome } from "../errors.js";
+import type { Clock } from "../ports.js";
+import type { CallOptions } from "../requests.js";
+import { type CallScope, nothing, wholeMs } from "../retry/call-scope.js";
+
+/** Twice the number of keyspaces that a cluster can have. */
+const MAX_KNOWN = 2048;
+
+export type KeyspaceRequest = Pick<GetRequest, "keyspace" | "quorum">;
+type Send<Result> = (isQuorum: boolean, options: CallOptions | undefined) => Promise<Result>;
+
+interface KeyspaceKindsDeps {
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly openScope: (options: CallOptions | undefined) => CallScope;
+  readonly fetchMap: (options: CallOptions | undefined) => Promise<GetClusterMapResponse>;
+}
+
+export class KeyspaceKinds {
+  readonly #deps: KeyspaceKindsDeps;
+  readonly #isQuorum = new Map<string, boolean>();
+  #lookup: Promise<void> | undefined;
+
+  constructor(deps: KeyspaceKindsDeps) {
+    this.#deps = deps;
+  }
+
+  learn({ keyspaces }: GetClusterMapResponse): void {
+    for (const { name, quorum } of keyspaces) this.#note(name, quorum !== undefined);
+  }
+
+  /** @param needsKind whether the call must not reach a quorum keyspace as it would a Raft one */
+  call<Result extends { readonly answer: object }>(
+    request: KeyspaceRequest,
+    needsKind: boolean,
+    options: CallOptions | undefined,
+    send: Send<Result>,
+  ): Promise<Result> {
+    const { keyspace, quorum } = request;
+    const isQuorum = this.#isQuorum.get(keyspace);
+    if (needsKind || (quorum !== undefined && isQuorum !== true)) {
+      return this.#checkAndSend(request, options, send);
+    }
+    if (isQuorum !== undefined) return send(isQuorum, options);
+    return send(false, options).then((result) => this.#observe(keyspace, result));
+  }
+
+  /** Also forgets the kind, since no answer will show if the keyspace is recreated. */
+  refuse(feature: string, keyspace: string): ClientError {
+    this.#isQuorum.delete(keyspace);
+    const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
+    return notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NEEDS_CONSENSUS" });
+  }
+
+  async #checkAndSend<Result extends { readonly answer: object }>(
+    request: KeyspaceRequest,
+    given: CallOptions | undefined,
+    send: Send<Result>,
+  ): Promise<Result> {
+    const { clock, timeoutMs } = this.#deps;
+    const { keyspace, quorum } = request;
+    const deadlineMs = clock.monotonicMs() + (given?.timeoutMs ?? timeoutMs);
+    const rest = () => ({ ...given, timeoutMs: wholeMs(deadlineMs - clock.monotonicMs()) });
+    let options = given;
+    if (this.#lookup !== undefined && this.#needsLookup(request)) {
+      const scope = this.#deps.openScope(options);
+      await scope.race(this.#lookup).catch(nothing);
+      scope.finish();
+      options = rest();
+    }
+    if (this.#needsLookup(request)) {
+      this.#lookup = this.#lookUp(request, options).finally(() => {
+        this.#lookup = undefined;
+      });
+      await this.#lookup;
+      options = rest();
+    }
+    const isQuorum = quorum !== undefined || this.#isQuorum.get(keyspace) === true;
+    try {
+      return this.#observe(keyspace, await send(isQuorum, options));
+    } catch (error) {
+      const isRefused = isClientError(error) && error.outcome === "not-applied";
+      if (isQuorum || !isRefused || error.reason !== "NEEDS_CONSENSUS") throw error;
+      // The keyspace has been created since its kind was learned.
+      this.#note(keyspace, true);
+      return send(true, rest());
+    }
+  }
+
+  #needsLookup({ keyspace, quorum }: KeyspaceRequest): boolean {
+    const isQuorum = this.#isQuorum.get(keyspace);
+    return quorum === undefined ? isQuorum === undefined : isQuorum !== true;
+  }
+
+  async #lookUp(request: KeyspaceRequest, options: CallOptions | undefined): Promise<void> {
+    const { keyspace, quorum } = request;
+    const map = await this.#deps.fetchMap(options).catch((error: unknown) => {
+      const code = isClientError(error) ? error.code : undefined;
+      // A gateway may withhold the map.
+      if (code === "CLIENT_PERMISSION_DENIED" || code === "CLIENT_UNIMPLEMENTED") return undefined;
+      throw error;
+    });
+    const found = map?.keyspaces.find(({ name }) => name === (keyspace || "default"));
+    this.#note(keyspace, found?.quorum !== undefined);
+    if (quorum && found && !found.quorum) throw notQuorumKeyspace(found.name, "not-applied");
+  }
+
+  #observe<Result extends { readonly answer: object }>(keyspace: string, result: Result): Result {
+    const { answer } = result;
+    if ("versions" in answer) this.#note(keyspace, answer.versions !== undefined);
+    return result;
+  }
+
+  #note(keyspace: string, isQuorum: boolean): void {
+    if (this.#isQuorum.size >= MAX_KNOWN) this.#isQuorum.clear();
+    this.#isQuorum.set(keyspace, isQuorum);
+  }
+}
+
+export function notQuorumKeyspace(keyspace: string, outcome: Outcome): ClientError {
+  return new ClientError({
+    code: "CLIENT_FAILED_PRECONDITION",
+    reason: "NOT_QUORUM_KEYSPACE",
+    outcome,
+    metadata: { keyspace },
+    message: `keyspace ${keyspace} is a Raft keyspace: R, W, siblings and contexts need a quorum keyspace`,
+  });
+}
