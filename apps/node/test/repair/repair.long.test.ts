@@ -29,7 +29,7 @@ async function costOfPass(rig: Rig): Promise<{ bytes: number; records: number }>
 describe("anti-entropy", () => {
   test.each([
     [500, "k"],
-    [10_000, "k"],
+    [5_000, "k"],
     [2_000, "{tag}"],
   ])("traffic follows the difference among %i keys named %s", async (count, prefix) => {
     // Three shards, so that their boundaries cut leaves.

@@ -3,7 +3,7 @@
  * token, and "" is the root. Hashes are sums, so a write updates them without reading other records.
  */
 
-import type { RecordSummary } from "./local-records.js";
+import { HASH_MODULUS, type TreeEntry } from "./tree-entry.js";
 
 export interface BranchSummary {
   hash: number;
@@ -15,8 +15,6 @@ export interface BranchSummary {
 
 export const LEAF_DIGITS = 4;
 const DIGITS = Array.from("0123456789abcdef");
-const HASH_DIGITS = 13;
-const MODULUS = 16 ** HASH_DIGITS;
 /** Reading this many records is cheaper than descending further. */
 const SMALL_BRANCH = 16;
 const EMPTY: Readonly<BranchSummary> = {
@@ -42,9 +40,9 @@ export class HashTree {
     return branch.length === LEAF_DIGITS || this.get(branch).records <= SMALL_BRANCH;
   }
 
-  update(key: string, before: RecordSummary | undefined, after: RecordSummary | undefined): void {
+  update(key: string, before: TreeEntry | undefined, after: TreeEntry | undefined): void {
     const delta: BranchSummary = {
-      hash: (hashOf(after) - hashOf(before) + MODULUS) % MODULUS,
+      hash: ((after?.hash ?? 0) - (before?.hash ?? 0) + HASH_MODULUS) % HASH_MODULUS,
       records: Number(after !== undefined) - Number(before !== undefined),
       tombstones: Number(after?.isTombstone === true) - Number(before?.isTombstone === true),
       expiresAtMs: after?.expiresAtMs ?? Infinity,
@@ -76,7 +74,7 @@ export class HashTree {
       sum = { ...EMPTY };
       this.#branches.set(branch, sum);
     }
-    sum.hash = (sum.hash + delta.hash) % MODULUS;
+    sum.hash = (sum.hash + delta.hash) % HASH_MODULUS;
     sum.records += delta.records;
     sum.tombstones += delta.tombstones;
     sum.expiresAtMs = Math.min(sum.expiresAtMs, delta.expiresAtMs);
@@ -86,8 +84,4 @@ export class HashTree {
   #clear(branch: string): void {
     if (this.#branches.delete(branch)) for (const child of childrenOf(branch)) this.#clear(child);
   }
-}
-
-function hashOf(record: RecordSummary | undefined): number {
-  return record === undefined ? 0 : Number.parseInt(record.digest.slice(0, HASH_DIGITS), 16);
 }

@@ -11,9 +11,11 @@ import {
   type QuorumRecord,
   readRecord,
   sizeOfRecord,
+  valueBytesOf,
   writeRecord,
 } from "../../routing/quorum/record-codec.js";
 import { END, fromHex, type KeyRange, successorOf, toHex } from "./key-range.js";
+import { type TreeEntry, treeEntryOf } from "./tree-entry.js";
 
 export interface RecordVersion {
   readonly key: string;
@@ -21,10 +23,7 @@ export interface RecordVersion {
   readonly digest: string;
 }
 
-export interface RecordSummary extends RecordVersion {
-  readonly isTombstone: boolean;
-  /** When the first sibling expires; Infinity if none does. */
-  readonly expiresAtMs: number;
+export interface RecordSummary extends RecordVersion, TreeEntry {
   readonly bytes: number;
 }
 
@@ -33,8 +32,8 @@ export type Run = readonly RecordSummary[];
 
 type ChangeListener = (
   key: string,
-  before: RecordSummary | undefined,
-  after: RecordSummary | undefined,
+  before: TreeEntry | undefined,
+  after: TreeEntry | undefined,
 ) => void;
 
 export const PAGE_RECORDS = 256;
@@ -64,7 +63,7 @@ export class LocalRecords {
   onChange(listener: ChangeListener): void {
     this.#store.onChange((storeKey, before, after) => {
       const key = toHex(storeKey);
-      listener(key, before && summarize(key, before), after && summarize(key, after));
+      listener(key, before && treeEntryOf(key, before), after && treeEntryOf(key, after));
     });
   }
 
@@ -206,17 +205,11 @@ function splitByActor({ context, siblings }: QuorumRecord): QuorumRecord[] {
 }
 
 function summarize(key: string, record: QuorumRecord): RecordSummary {
-  let expiresAtMs = Infinity;
-  let bytes = key.length;
-  for (const { value } of record.siblings) {
-    expiresAtMs = Math.min(expiresAtMs, value.expiresAtMs ?? Infinity);
-    bytes += value.value.length;
-  }
   const version = encodeVersioned(record, () => NO_BYTES);
   const digest = createHash("sha256")
     .update(version)
     .update(key)
     .digest("hex")
     .slice(0, DIGEST_DIGITS);
-  return { key, digest, isTombstone: record.siblings.length === 0, expiresAtMs, bytes };
+  return { key, digest, bytes: key.length + valueBytesOf(record), ...treeEntryOf(key, record) };
 }

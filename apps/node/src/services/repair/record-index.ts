@@ -6,7 +6,8 @@
 import type { MapView } from "../../model/map/map-source.js";
 import { HashTree, LEAF_DIGITS } from "./hash-tree.js";
 import { keyspaceOfKey, rangeOf, shardOfKey } from "./key-range.js";
-import type { LocalRecords, RecordSummary } from "./local-records.js";
+import type { LocalRecords } from "./local-records.js";
+import type { TreeEntry } from "./tree-entry.js";
 
 /** A branch that is being read while writes continue. */
 interface Rebuild {
@@ -93,7 +94,7 @@ export class RecordIndex {
     this.#shard(shard).tree.replace(branch, tree);
   }
 
-  #update(key: string, before: RecordSummary | undefined, after: RecordSummary | undefined): void {
+  #update(key: string, before: TreeEntry | undefined, after: TreeEntry | undefined): void {
     if (after !== undefined) this.keyspaces.add(keyspaceOfKey(key));
     this.#shard(shardOfKey(this.#map.current, key)).tree.update(key, before, after);
     const rebuild = this.#rebuild;
