@@ -274,3 +274,22 @@ it("reads many large values at once", async () => {
     values,
   );
 });
+
+it("defers the slowest holder under load, until another one freezes", async () => {
+  const world = await QuorumNodes.start();
+  const burst = (value: string) =>
+    Promise.all(Array.from({ length: 16 }, (_, at) => world.node(1).put(`k${at}`, value, BLIND)));
+  await burst("a");
+  await turns();
+  const before = world.callCount;
+  for (const value of ["b", "c", "d"]) await burst(value);
+  await world.pass(20);
+  expect([world.callCount - before, world.node(3).stored("k0")]).toEqual([
+    3 + 1,
+    ["a", "b", "c", "d"],
+  ]);
+  world.frozen = [2];
+  await Promise.all([burst("e"), world.pass(20)]);
+  await burst("f");
+  expect(world.node(3).stored("k0")).toHaveLength(6);
+});

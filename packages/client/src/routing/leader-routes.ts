@@ -184,8 +184,13 @@ export class Topology {
     return this.#nodes.get(this.#leaders[this.#ranges.rangeOf(key)] ?? 0);
   }
 
+  /** The leader comes first: leaders are placed so that requests form large batches. */
   replicasOf(key: Uint8Array): readonly string[] {
-    return this.#nodes.size < 2 ? [] : (this.#replicas[this.#ranges.rangeOf(key)] ?? []);
+    if (this.#nodes.size < 2) return [];
+    const shard = this.#ranges.rangeOf(key);
+    const replicas = this.#replicas[shard] ?? [];
+    const leader = this.#nodes.get(this.#leaders[shard] ?? 0)?.address;
+    return leader === undefined ? replicas : [leader, ...replicas];
   }
 
   /** Notes a shard's leader. @returns false if the map lacks that shard or node */

@@ -41,10 +41,13 @@ export function writeFailure(writer: ByteWriter, error: unknown): void {
 
 export class BatchedCalls {
   readonly #send: Send;
+  readonly #schedule: (run: () => void) => void;
   readonly #collecting = new Map<number, Call>();
   readonly #pendingBytes = new Map<number, number>();
 
-  constructor(send: Send) {
+  /** @param schedule decides how long a call collects operations */
+  constructor(send: Send, schedule: (run: () => void) => void = (run) => void setImmediate(run)) {
+    this.#schedule = schedule;
     this.#send = send;
   }
 
@@ -57,7 +60,7 @@ export class BatchedCalls {
     ) {
       const next: Call = { epoch, operations: [], bytes: 0 };
       this.#collecting.set(to, next);
-      setImmediate(() => void this.#run(to, next));
+      this.#schedule(() => void this.#run(to, next));
       call = next;
     }
     call.operations.push(operation);

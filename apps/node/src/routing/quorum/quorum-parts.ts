@@ -24,6 +24,8 @@ export interface QuorumDeps extends EpochsDeps {
   };
   readonly openEngine: () => Promise<ShardStore>;
   readonly onWriteFailed: (error: unknown) => void;
+  /** Counts a coordinated request toward the shard's load, since clients prefer its leader. */
+  readonly onRequest?: (shard: number) => void;
   /** Runs on the holder that assigns the dot, before a put. @throws KvError to refuse it */
   readonly admit?: (storeKey: Uint8Array, growth: { keys: number; bytes: number }) => void;
   /** Why this node cannot store that many more bytes, if it cannot. */

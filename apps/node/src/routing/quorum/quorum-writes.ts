@@ -70,15 +70,29 @@ class WriteRound {
   run(record: QuorumRecord, synced: Promise<void>, deadline: Deadline): Promise<void> {
     const { calls, clock, peers, self } = this.#parts;
     const tally = new Tally(this.#requirements, this.#covered, clock, deadline.leftMs);
+    const deferred = peers.pacer.begin(this.#requirements, this.#covered);
+    tally.done.then(peers.pacer.end, peers.pacer.end);
     for (const holder of this.#holders) {
       if (!calls.isReachable(holder)) {
         this.#handOff(tally, holder, record, undefined);
         continue;
       }
       const stored =
-        holder === self ? synced : peers.replicate(holder, this.#epoch, this.#storeKey, record);
+        holder === self
+          ? synced
+          : peers.replicate(
+              holder,
+              this.#epoch,
+              this.#storeKey,
+              record,
+              0,
+              deferred.includes(holder),
+            );
       stored.then(
-        () => tally.succeed(holder),
+        () => {
+          if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
+          tally.succeed(holder);
+        },
         (error: unknown) => this.#handOff(tally, holder, record, error),
       );
     }

@@ -14,6 +14,7 @@ import {
   withoutValues,
   writeRecord,
 } from "./record-codec.js";
+import { DEFERRAL_MS, WritePacer } from "./write-pacer.js";
 
 const READ_KIND = { record: 0, versions: 1, probe: 2 } as const;
 const MAX_RECORD_BYTES = DEFAULT_PEER_LIMITS.recordBytes - 4 * MAX_CALL_BYTES;
@@ -33,10 +34,12 @@ export function checkRecordSize(record: QuorumRecord, outcome: Outcome = "not-ap
 }
 
 export class ReplicaCalls {
+  readonly pacer = new WritePacer();
   readonly #parts: LocalParts;
   readonly #local: LocalReplica;
   readonly #reads: BatchedCalls;
   readonly #stores: BatchedCalls;
+  readonly #deferredStores: BatchedCalls;
 
   constructor(parts: LocalParts, local: LocalReplica) {
     this.#parts = parts;
@@ -46,8 +49,12 @@ export class ReplicaCalls {
     this.#reads = new BatchedCalls((to, epoch, body) =>
       epochs.call(to, "quorumRead", epoch, body, scope),
     );
-    this.#stores = new BatchedCalls((to, epoch, body) =>
-      epochs.call(to, "quorumStore", epoch, body, scope),
+    const store = (to: number, epoch: number, body: Uint8Array) =>
+      epochs.call(to, "quorumStore", epoch, body, scope);
+    this.#stores = new BatchedCalls(store);
+    this.#deferredStores = new BatchedCalls(
+      store,
+      (run) => void parts.clock.schedule(DEFERRAL_MS, run),
     );
     epochs.serve("quorumRead", async (_from, body) => this.#serveReads(new ByteReader(body)));
     epochs.serve("quorumStore", (_from, body) => this.#serveStores(new ByteReader(body)));
@@ -63,6 +70,7 @@ export class ReplicaCalls {
     storeKey: Uint8Array,
     record: QuorumRecord,
     hintFor = 0,
+    isDeferred = false,
   ): Promise<void> {
     return new Promise((resolve, reject) => {
       if (to === this.#parts.self) {
@@ -71,7 +79,7 @@ export class ReplicaCalls {
         return;
       }
       checkRecordSize(record);
-      this.#stores.add(to, epoch, {
+      (isDeferred ? this.#deferredStores : this.#stores).add(to, epoch, {
         bytes: storeKey.length + sizeOfRecord(record),
         write(writer) {
           writer.varint(hintFor);

@@ -148,6 +148,10 @@ export class Tally {
     });
   }
 
+  get isSettled(): boolean {
+    return this.#settle === undefined;
+  }
+
   succeed(node: number): void {
     if (this.#settle === undefined) return;
     this.#succeeded.push(node);

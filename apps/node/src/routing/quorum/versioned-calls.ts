@@ -100,12 +100,10 @@ export class VersionedCalls {
     if (!parts.store.isOpen) await this.#open(deadline);
     parts.stats.reads += 1;
     try {
-      return new KeyVersions(
-        parts,
-        this.#contexts,
-        storeKey,
-        await readQuorum(parts, storeKey, levels, deadline),
-      );
+      const record = await readQuorum(parts, storeKey, levels, deadline);
+      const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
+      parts.onRequest?.(versions.shard);
+      return versions;
     } catch (error) {
       throw this.#counted(error);
     }
@@ -214,6 +212,7 @@ export class VersionedCalls {
       );
       const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
       versions.existed = existed;
+      parts.onRequest?.(versions.shard);
       return versions;
     } catch (error) {
       throw this.#counted(error);

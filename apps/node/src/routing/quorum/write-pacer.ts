@@ -1,0 +1,42 @@
+/**
+ * Under load, a holder that the quorum does not wait for receives its writes in fewer, larger calls.
+ * That ends as soon as a write needs its acknowledgement.
+ */
+
+import { type Requirement, unmet } from "./tally.js";
+
+export const DEFERRAL_MS = 20;
+const MIN_WRITES_IN_FLIGHT = 8;
+const NONE: readonly number[] = [];
+
+export class WritePacer {
+  /** The peers whose last acknowledgement arrived after the quorum. */
+  readonly #late = new Set<number>();
+  #inFlight = 0;
+  #wasBusy = false;
+  #isBusy = false;
+
+  /** Call `end` when the write has settled. @returns the holders that can wait */
+  begin(requirements: readonly Requirement[], holders: readonly number[]): readonly number[] {
+    this.#inFlight += 1;
+    this.#isBusy ||= this.#inFlight >= MIN_WRITES_IN_FLIGHT;
+    if (!this.#isBusy && !this.#wasBusy) return NONE;
+    const prompt = holders.filter((node) => !this.#late.has(node));
+    // A write at W = 1 still gets its second copy at once.
+    if (prompt.length < 2 || unmet(requirements, prompt) !== undefined) return NONE;
+    return holders.filter((node) => this.#late.has(node));
+  }
+
+  /** Writes arrive in bursts, so the first ones of a burst are treated as the previous burst was. */
+  readonly end = (): void => {
+    this.#inFlight -= 1;
+    if (this.#inFlight > 0) return;
+    this.#wasBusy = this.#isBusy;
+    this.#isBusy = false;
+  };
+
+  acknowledged(peer: number, wasNeeded: boolean): void {
+    if (wasNeeded) this.#late.delete(peer);
+    else this.#late.add(peer);
+  }
+}
