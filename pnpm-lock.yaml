@@ -380,6 +380,9 @@ importers:
       '@titan/testkit':
         specifier: workspace:^
         version: link:../../packages/testkit
+      '@titan/versions':
+        specifier: workspace:^
+        version: link:../../packages/versions
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

@@ -12,6 +12,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
   pnpm sim --planted        search for every planted bug and print a table
 
+  --quorum                  use quorum scenarios; with --planted, only their bugs
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -35,6 +36,7 @@ const OPTIONS = {
   workloads: TEXT,
   plant: TEXT,
   jobs: TEXT,
+  quorum: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,
@@ -58,14 +60,17 @@ export function parseArguments(args: string[]) {
     throw new Error("specify one of --seed, --seeds, --minutes or --planted");
   }
   const bugNames = PLANTED_BUGS.map(({ name }) => name);
+  const bug =
+    plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))];
   return {
     ...values,
+    isQuorum: values.quorum || bug?.part === "quorum",
     ranges: (seeds ?? `${randomInt(2 ** 31)}..${MAX_SEED}`).split(",").map(toRange),
     minutes: Number(minutes ?? Infinity),
     jobs: jobs === undefined ? availableParallelism() : toWhole("--jobs", jobs, 1, 1_024),
     faults: toList(values.faults)?.map((text) => toWhole("--faults", text, 1, 100)),
     workloads: toList(values.workloads)?.map((name) => oneOf(name, Object.keys(WORKLOADS))),
-    bug: plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))],
+    bug,
   };
 }
 

@@ -8,6 +8,8 @@ import { ROOT, SCRATCH, SIM } from "./folders.js";
 import type { PlantedBug } from "./planted/planted-bug.js";
 
 const ENTRY = join(SIM, "src", "product.ts");
+/** The checks look into quorum stores, which no published function exposes. */
+const INTERNALS = 'export { partsOf } from "../node/src/wiring/running-node.js";';
 
 async function bundle(name: string, options: BuildOptions): Promise<string> {
   const outfile = join(SCRATCH, `${name}.cjs`);
@@ -29,7 +31,7 @@ async function bundle(name: string, options: BuildOptions): Promise<string> {
 /** @returns the path of the bundle */
 export function bundleCheckout(bug?: PlantedBug): Promise<string> {
   return bundle(bug?.name ?? "checkout", {
-    entryPoints: [ENTRY],
+    stdin: { contents: readFileSync(ENTRY, "utf8") + INTERNALS, resolveDir: SIM },
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
     plugins: bug === undefined ? [] : [planting(bug)],

@@ -45,7 +45,7 @@ function names(machines: readonly Machine[]): string {
   return machines.map(({ name }) => name).join(" ");
 }
 
-async function cut(
+export async function cut(
   strike: Strike,
   from: Machine[],
   to: Machine[],
@@ -364,5 +364,3 @@ export const FAULTS = {
   ...DISK_FAULTS,
   ...OPERATIONS,
 } satisfies Record<string, (strike: Strike) => Promise<void>>;
-
-export type FaultName = keyof typeof FAULTS;

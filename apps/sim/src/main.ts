@@ -34,11 +34,18 @@ class Totals {
   }
 }
 
-function* jobsOf({ ranges, minutes, faults, workloads, history }: Arguments): Generator<Job> {
+function* jobsOf({
+  ranges,
+  minutes,
+  faults,
+  workloads,
+  history,
+  isQuorum,
+}: Arguments): Generator<Job> {
   const endMs = performance.now() + minutes * 60_000;
   for (const [first, last] of ranges) {
     for (let seed = first; seed <= last && performance.now() < endMs; seed++) {
-      yield { seed, faults, workloads, isVerbose: history };
+      yield { seed, faults, workloads, isQuorum, isVerbose: history };
     }
   }
 }
@@ -93,7 +100,9 @@ async function main(args: Arguments): Promise<boolean> {
     return true;
   }
   const bug = args.planted ? undefined : args.bug;
-  const bundles = await Promise.all([bundleCheckout(bug), bundleFirstRelease()]);
+  // No quorum scenario starts on the first release.
+  const first = args.isQuorum ? "" : bundleFirstRelease();
+  const bundles = await Promise.all([bundleCheckout(bug), first]);
   return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
 }
 

@@ -3,9 +3,9 @@ import { Dice } from "@titan/testkit/world";
 import { META_GROUP } from "./cluster/replica-checker.js";
 import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
-import { FAULTS } from "./faults.js";
 import { describeGroups, unsettled } from "./placement-check.js";
-import type { PlannedFault, Scenario } from "./scenario.js";
+import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
+import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { WORKLOADS } from "./workloads/all.js";
 
 const HEAL_WITHIN_MS = 120_000;
@@ -17,9 +17,11 @@ const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
   const cluster = new SimCluster(scenario, releases);
   const { world, clients } = cluster;
+  const { quorum } = scenario;
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
+    if (quorum) await createKeyspace(cluster, quorum.sloppy);
     cluster.beganMs = world.nowMs;
     addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
@@ -29,12 +31,15 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     world.note("world", "the faults are over");
     await settle(cluster);
     await finish(cluster, clients);
+    if (quorum?.checksLoneNode) await checkLoneNode(cluster).then(() => settle(cluster));
+    if (quorum) await awaitRepair(cluster);
     const judge = new SimClient(cluster, "judge", { discovery: false });
     for (const verdict of verdicts) judge.run(() => verdict(judge));
     await finish(cluster, [judge]);
     await closeClients(cluster, [...clients, judge]);
     await settle(cluster);
     await probeNodes(cluster);
+    cluster.quorum.countWork();
   });
   if (cluster.time.toleranceMs === Infinity) cluster.count("runs without expiry time checks");
   return cluster;
@@ -42,7 +47,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
 
 function addClients(cluster: SimCluster): void {
   const { dice } = cluster.world;
-  for (const name of ["c1", "c2"]) {
+  for (const name of cluster.scenario.quorum ? ["c1", "c2", "c3"] : ["c1", "c2"]) {
     const options = {
       pipelining: dice.chance(0.8),
       discovery: dice.chance(0.5),
@@ -66,7 +71,7 @@ async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
     cluster.count(`fault: ${fault.name}`);
     world.note(who, `${fault.name}: ${what}`);
   };
-  await FAULTS[fault.name]({ cluster, dice, node, tell, last: () => world.sleep(fault.forMs) });
+  await ALL_FAULTS[fault.name]({ cluster, dice, node, tell, last: () => world.sleep(fault.forMs) });
   world.note(who, "is over");
 }
 

@@ -5,8 +5,12 @@
  */
 import { Dice } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
-import { FAULTS, type FaultName } from "./faults.js";
-import { WORKLOADS, type WorkloadName } from "./workloads/all.js";
+import { FAULTS } from "./faults.js";
+import { QUORUM_FAULTS } from "./quorum/faults.js";
+import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
+
+export const ALL_FAULTS = { ...FAULTS, ...QUORUM_FAULTS };
+export type FaultName = keyof typeof ALL_FAULTS;
 
 export interface PlannedFault {
   /** Its place in the whole schedule, which stays when others are left out. */
@@ -25,11 +29,14 @@ export interface Scenario extends ClusterPlan {
 
 /** The part of a scenario that is run; all of it by default. */
 export interface Selection {
+  /** Whether the seed stands for a scenario with a quorum keyspace. */
+  readonly isQuorum?: boolean;
   readonly faults?: readonly number[] | undefined;
   readonly workloads?: readonly string[] | undefined;
 }
 
 const SPECIAL: readonly FaultName[] = ["upgrade", "frozen leader"];
+const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
 /** Most bugs need a change of members or a restart beside some other fault. */
 const FAVOURED: readonly FaultName[] = [
   "join",
@@ -40,6 +47,7 @@ const FAVOURED: readonly FaultName[] = [
   "stop",
   "crash in a write",
 ];
+const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
 const LONG_EVERY = 20;
 const LONGEST_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
@@ -49,22 +57,92 @@ const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTi
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
 
-export function scenarioOf(seed: number, { faults, workloads }: Selection = {}): Scenario {
+/** Quorum runs draw half of their kinds of faults from these. */
+const QUORUM_FAVOURED: readonly FaultName[] = [
+  "isolation",
+  "isolation",
+  "partition",
+  "broken link",
+  "minority reboot",
+  "minority reboot",
+  "power cut before a sync",
+  "power cut before a sync",
+  "clocks hours apart",
+  "long absence",
+  "full disk",
+  "join",
+  "leave",
+  "leave",
+  "lost machine",
+];
+
+export function scenarioOf(
+  seed: number,
+  { faults, workloads, isQuorum }: Selection = {},
+): Scenario {
   // The world's own dice start from the seed itself.
-  const dice = new Dice(~seed);
+  const whole = (isQuorum ? quorumScenario : raftScenario)(seed, new Dice(~seed));
+  return {
+    ...whole,
+    workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
+    faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
+    burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
+  };
+}
+
+function some<Item>(dice: Dice, items: readonly Item[], most: number): Item[] {
+  return [...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items)))];
+}
+
+function quorumScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const names = [...some(dice, QUORUM_FAVOURED, 3), ...some(dice, USUAL, 2)];
+  const nodes = dice.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
+  return {
+    seed,
+    nodes,
+    founding: "peers",
+    startsEarly: false,
+    isUpgrade: false,
+    isLong: false,
+    quorum: {
+      sloppy: dice.chance(nodes > 3 ? 0.6 : 0.1),
+      hasLateCopies: dice.chance(0.5),
+      checksLoneNode: dice.chance(0.1),
+    },
+    latencyMs: dice.pick([0.3, 2, 20]),
+    settings: {
+      shards: dice.pick([1, 1, 1, 2]),
+      replicationFactor: dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
+      virtualNodes: 4,
+      replaceAfter: dice.pick([4_000, 1_800_000, 1_800_000]),
+      scanPageKeys: dice.pick([3, 1_000]),
+      repairInterval: dice.pick([300, 1_000, 1_000]),
+      maxHintBytes: dice.pick([300, 1_000_000, 1_000_000]),
+      maxSiblings: dice.pick([3, 64, 64]),
+    },
+    ticks: {},
+    cacheBytes: dice.pick([0, 65_536]),
+    log: LOG,
+    store: dice.chance(0.2) ? { dataFileMaxBytes: 4_096 } : {},
+    compaction: {},
+    workloads: [dice.pick(Object.keys(QUORUM_WORKLOADS) as WorkloadName[])],
+    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]),
+  };
+}
+
+function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
   const isUpgrade = dice.chance(0.02);
   const isLong = !isUpgrade && seed % LONG_EVERY === 0;
-  const some = <Item>(items: readonly Item[], most: number): Item[] => [
-    ...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items))),
-  ];
-  const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
   const schedule = scheduleOf(
     dice.fork(),
     isLong,
-    isUpgrade ? UPGRADE_FAULTS : some([...usual, ...FAVOURED], 5),
+    isUpgrade ? UPGRADE_FAULTS : some(dice, [...USUAL, ...FAVOURED], 5),
+    // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
+    [8_000, 8_000, 8_000, 8_000, 20_000, 150_000],
   );
   const chosen = some(
-    isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(WORKLOADS) as WorkloadName[]),
+    dice,
+    isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(RAFT_WORKLOADS) as WorkloadName[]),
     2,
   );
   // A stale read needs a leader that wakes up deposed, which chance alone hardly ever brings about.
@@ -96,16 +174,15 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
     },
     ticks: isLong ? LONG_TICKS : {},
     cacheBytes: dice.pick([0, 0, 65_536]),
-    log: { segmentBytes: 12_288, maxBatchBytes: 8_192 },
+    log: LOG,
     store: dice.chance(0.3) ? { dataFileMaxBytes: 4_096 } : {},
     compaction: dice.pick([
       {},
       { everyEntries, keepEntries },
       { everyEntries: 4 * everyEntries, checkpointEntries: everyEntries, keepEntries },
     ]),
-    workloads: chosen.filter((name) => workloads?.includes(name) ?? true),
-    faults: schedule.filter(({ number }) => faults?.includes(number) ?? true),
-    burstsMs: [0, ...schedule.flatMap(burstsOf)].sort((a, b) => a - b),
+    workloads: chosen,
+    faults: schedule,
   };
 }
 
@@ -114,9 +191,13 @@ function burstsOf({ atMs, forMs }: PlannedFault): number[] {
   return [atMs, atMs + forMs, ...(forMs > 2_500 ? [atMs + forMs - 1_000] : [])];
 }
 
-function scheduleOf(dice: Dice, isLong: boolean, names: readonly FaultName[]): PlannedFault[] {
-  // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
-  const longMs = dice.pick([8_000, 8_000, 8_000, 8_000, 20_000, 150_000]);
+function scheduleOf(
+  dice: Dice,
+  isLong: boolean,
+  names: readonly FaultName[],
+  longestMs: readonly number[],
+): PlannedFault[] {
+  const longMs = dice.pick(longestMs);
   let atMs = 0;
   return Array.from({ length: 2 + dice.nextInt(5) }, (_, index) => {
     atMs += dice.nextInt(dice.pick([50, 1_000, 1_000, 3_000, longMs]));

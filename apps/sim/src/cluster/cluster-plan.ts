@@ -13,6 +13,13 @@ export interface ClusterPlan {
   readonly isUpgrade: boolean;
   /** Whether it lasts for hours, which drifting clocks and slow leaks need to show. */
   readonly isLong: boolean;
+  /** Set if the workloads use a quorum keyspace. */
+  readonly quorum?: {
+    readonly sloppy: boolean;
+    /** Whether copies of replication requests arrive after their tombstone was collected. */
+    readonly hasLateCopies: boolean;
+    readonly checksLoneNode: boolean;
+  };
   readonly latencyMs: number;
   readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
   /** Always set, since the default cache is shared by all stores of a real process. */

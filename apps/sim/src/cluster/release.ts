@@ -5,12 +5,17 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import type { RunningNode } from "@titan/node";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
 import { ROOT } from "../folders.js";
 import type * as Product from "../product.js";
+import type { QuorumInternals } from "./quorum-internals.js";
 import type { SimNode } from "./sim-node.js";
 
-export type Release = typeof Product;
+export type Release = typeof Product & {
+  /** Only in the bundle of this checkout. */
+  readonly partsOf: (node: RunningNode) => { readonly cluster: QuorumInternals };
+};
 
 /** The node that each server process belongs to. */
 export const NODES = new WeakMap<Process, SimNode>();

@@ -2,6 +2,7 @@
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster-plan.js";
+import { QuorumChecker } from "./quorum-checker.js";
 import type { Release } from "./release.js";
 import { type ClusterMap, ReplicaChecker } from "./replica-checker.js";
 import { SimClient } from "./sim-client.js";
@@ -21,6 +22,7 @@ export class SimCluster {
   readonly scenario: ClusterPlan;
   readonly releases: Releases;
   readonly replicas: ReplicaChecker = new ReplicaChecker(this);
+  readonly quorum: QuorumChecker = new QuorumChecker(this);
   readonly time: TimeChecker = new TimeChecker(this);
   /** The clients of the workloads. */
   readonly clients: SimClient[] = [];
@@ -54,8 +56,8 @@ export class SimCluster {
     return this.#all.filter((node) => !node.isLeaving && this.entryOf(node)?.state === "active");
   }
 
-  count(what: string): void {
-    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  count(what: string, times = 1): void {
+    this.counts[what] = (this.counts[what] ?? 0) + times;
   }
 
   entryOf({ id }: SimNode): ClusterMap["nodes"][number] | undefined {
@@ -110,9 +112,12 @@ export class SimCluster {
   dismiss(node: SimNode): void {
     node.isLeaving = true;
     const operator = new SimClient(this, "operator");
+    // A lost node cannot hand over its quorum data.
+    const force = node.isRetired && this.scenario.quorum !== undefined;
+    const pending = force ? ["active", "draining"] : ["active"];
     operator.run(async () => {
-      while (this.entryOf(node)?.state === "active") {
-        await operator.call(`leave ${node.id}`, (sdk) => sdk.admin.leave(node.id));
+      while (pending.includes(this.entryOf(node)?.state ?? "")) {
+        await operator.call(`leave ${node.id}`, (sdk) => sdk.admin.leave(node.id, { force }));
         await operator.process.sleep(1_000);
       }
       await operator.sdk.close();

@@ -113,13 +113,14 @@ export class SimNode {
 
   /** Does what the `titan-node` command does. */
   async #main(process: Process): Promise<void> {
-    const { world, releases } = this.cluster;
+    const { world, releases, scenario, quorum } = this.cluster;
     const { signal } = this.#stopping;
     const stopped = new Promise((resolve) => signal.addEventListener("abort", resolve));
     const release = this.isUpgraded ? releases.checkout : releases.first();
     try {
       const node = await release.startNode({ ...this.#options(process), signal });
       this.running = node;
+      if (scenario.quorum) quorum.watch(this, process, release.partsOf(node).cluster);
       const why = await Promise.race([stopped, node.storeFailed, node.left]);
       this.running = undefined;
       await node.close();

@@ -3,9 +3,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Arguments } from "../arguments.js";
 import { bundleCheckout } from "../bundle.js";
+import { commandOf } from "../explain.js";
 import { SIM } from "../folders.js";
 import { type Bundles, Runner } from "../runner.js";
 import { scenarioOf } from "../scenario.js";
+import type { Job } from "../worker.js";
 import { PLANTED_BUGS } from "./bugs.js";
 import type { PlantedBug } from "./planted-bug.js";
 
@@ -17,7 +19,8 @@ const RECORD = join(SIM, "src", "planted", "seeds.json");
 /** @returns whether all were found */
 export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promise<boolean> {
   const read = () => JSON.parse(readFileSync(RECORD, "utf8")) as Record<string, number>;
-  const bugs = args.bug === undefined ? PLANTED_BUGS : [args.bug];
+  const all = PLANTED_BUGS.filter(({ part }) => part === "quorum" || !args.isQuorum);
+  const bugs = args.bug === undefined ? all : [args.bug];
   const waiting = bugs.values();
   let found = 0;
   console.log("| planted bug | part | was real | seed | found by |\n|---|---|---|---|---|");
@@ -25,7 +28,7 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
     const sound = new Runner(bundles);
     for (const bug of waiting) {
       const planted = new Runner([await bundleCheckout(bug), bundles[1]]);
-      const finding = await find(seedsFor(bug, read()[bug.name]), planted, sound);
+      const finding = await find(jobsFor(bug, read()[bug.name]), planted, sound);
       planted.close();
       const cells = [
         bug.name,
@@ -48,9 +51,10 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
 }
 
 /** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
-function seedsFor({ needs = [], suits }: PlantedBug, recorded: number | undefined): number[] {
+function jobsFor({ part, needs = [], suits }: PlantedBug, recorded: number | undefined): Job[] {
+  const isQuorum = part === "quorum";
   const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
-    const scenario = scenarioOf(index + 1);
+    const scenario = scenarioOf(index + 1, { isQuorum });
     const { seed, faults, workloads } = scenario;
     const hasWorkload = workloads.some((name) => needs.includes(name));
     const fit = seed === recorded ? 3 : Number(hasWorkload) + Number(suits?.(scenario) === true);
@@ -59,18 +63,19 @@ function seedsFor({ needs = [], suits }: PlantedBug, recorded: number | undefine
       .reduce((sum, { forMs }) => sum + Math.min(forMs, LONG_FAULT_MS), 0);
     return { seed, fit, faultMs: scenario.isLong ? -1 : faultMs };
   });
-  return ranked.sort((a, b) => b.fit - a.fit || b.faultMs - a.faultMs).map(({ seed }) => seed);
+  return ranked
+    .sort((a, b) => b.fit - a.fit || b.faultMs - a.faultMs)
+    .map(({ seed }) => ({ seed, isQuorum }));
 }
 
 /** A seed counts only if it passes without the bug. */
-async function find(seeds: readonly number[], planted: Runner, sound: Runner) {
-  for (const seed of seeds) {
-    const { violation } = await planted.run({ seed });
+async function find(jobs: readonly Job[], planted: Runner, sound: Runner) {
+  for (const job of jobs) {
+    const { violation } = await planted.run(job);
     if (violation?.judge === "worker") return undefined;
     if (violation === undefined) continue;
-    if ((await sound.run({ seed })).violation === undefined)
-      return [seed, violation.judge] as const;
-    console.error(`This fails without any planted bug: pnpm sim --seed ${seed}`);
+    if ((await sound.run(job)).violation === undefined) return [job.seed, violation.judge] as const;
+    console.error(`This fails without any planted bug: ${commandOf(job, undefined)}`);
   }
   return undefined;
 }

@@ -1,10 +1,12 @@
+import { sets } from "../quorum/sets.js";
+import { contexts, expiring, ordinary } from "../quorum/siblings.js";
 import { ledger, queue } from "./exactly-once.js";
 import { leases, locks, timesToLive } from "./expiry.js";
 import { registers, transactions } from "./linearizable.js";
 import { overload } from "./overload.js";
 import { mirrors, watches } from "./watches.js";
 
-export const WORKLOADS = {
+export const RAFT_WORKLOADS = {
   registers,
   transactions,
   ledger,
@@ -16,5 +18,9 @@ export const WORKLOADS = {
   leases,
   overload,
 };
+
+export const QUORUM_WORKLOADS = { contexts, ordinary, expiring, sets };
+
+export const WORKLOADS = { ...RAFT_WORKLOADS, ...QUORUM_WORKLOADS };
 
 export type WorkloadName = keyof typeof WORKLOADS;

@@ -17,7 +17,7 @@ const MEMORY_BYTES = 8 * 1024 * 1024 * 1024;
 
 const PURE_MODULES = /^(assert|async_hooks|buffer|events|path|stream|url|util)\b/;
 const PURE_FUNCTIONS =
-  /^(zlib\.(crc32|\w+Sync)|crypto\.(createHash|timingSafeEqual)|process\.nextTick|\w+\.markAsUntransferable)$/;
+  /^(zlib\.(crc32|\w+Sync)|crypto\.(createHash|hash|timingSafeEqual)|process\.nextTick|\w+\.markAsUntransferable)$/;
 
 class Timer {
   cancel: () => void;

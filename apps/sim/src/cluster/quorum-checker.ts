@@ -1,0 +1,135 @@
+/** Watches the quorum store of every node. */
+import type { Process } from "@titan/testkit/world";
+import {
+  describeRecord,
+  type QuorumInternals,
+  type QuorumRecord,
+  userKeyOf,
+} from "./quorum-internals.js";
+import type { SimCluster } from "./sim-cluster.js";
+import type { SimNode } from "./sim-node.js";
+
+const COUNTERS = [
+  "readRepairs",
+  "hintsStored",
+  "hintsDelivered",
+  "hintsRefused",
+  "damagedRecords",
+  "recordsRepaired",
+  "recordsHandedOver",
+  "tombstonesCollected",
+  "siblingsExpired",
+  "collectionRounds",
+];
+
+interface Watched extends QuorumInternals {
+  readonly node: SimNode;
+  readonly process: Process;
+}
+
+export class QuorumChecker {
+  readonly #cluster: SimCluster;
+  readonly #watched: Watched[] = [];
+  /** The value of each key and dot. */
+  readonly #values = new Map<string, string>();
+  readonly #lateCopies = new Set<{ to: number; body: Buffer; send: () => void }>();
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  watch(node: SimNode, process: Process, { quorum, repair }: QuorumInternals): void {
+    this.#watched.push({ node, process, quorum, repair });
+    quorum.store.onChange((key, _before, after) => {
+      this.#cluster.world.note(node.id, `stores ${userKeyOf(key)}: ${describeRecord(after)}`);
+      if (after === undefined) this.#sendLateCopies(quorum.parts.self, key);
+      else this.#checkDots(key, after);
+    });
+    if (this.#cluster.scenario.quorum?.hasLateCopies) this.#keepCopies(process, quorum.parts.calls);
+  }
+
+  /** The first thing that repair has yet to do, with the name of the check that it fails. */
+  unrepaired(): readonly [check: string, message: string] | undefined {
+    const [problem] = this.#problems(this.#watched.filter(({ process }) => process.isAlive));
+    return problem;
+  }
+
+  /** Adds the counters of all processes to the coverage. */
+  countWork(): void {
+    for (const { quorum, repair } of this.#watched) {
+      const stats = { ...quorum.stats, ...repair.stats };
+      for (const name of COUNTERS)
+        this.#cluster.count(`quorum: ${name}`, stats[name] ?? Number.NaN);
+    }
+  }
+
+  *#problems(running: readonly Watched[]): Generator<readonly [string, string], void> {
+    const stores = new Map<number, ReadonlyMap<string, QuorumRecord | undefined>>();
+    const holders = new Map<string, readonly number[]>();
+    for (const { node, process, quorum } of running) {
+      if (!quorum.store.isOpen) yield ["heals", `the quorum store of ${node.id} is not open`];
+      if (quorum.hints.count !== 0)
+        yield ["no hints left", `${node.id} has ${quorum.hints.count} hints`];
+      // Reading a damaged record starts its removal, which must run in the node's process.
+      process.enter(() => {
+        const keys = quorum.store.keys(new Uint8Array(0), undefined, Infinity);
+        stores.set(
+          quorum.parts.self,
+          new Map(keys.map((key) => [userKeyOf(key), quorum.store.get(key)])),
+        );
+        for (const key of keys) holders.set(userKeyOf(key), quorum.placement.of(key).holders);
+      });
+    }
+    for (const [key, numbers] of holders) {
+      const copies = numbers.map((number) => describeRecord(stores.get(number)?.get(key)));
+      if (new Set(copies).size > 1)
+        yield ["equal replicas", `nodes ${numbers.join()} hold ${key} as ${copies.join(", ")}`];
+    }
+    for (const [number, records] of stores) {
+      for (const [key, record] of records) {
+        if (!holders.get(key)?.includes(number)) yield ["placement", `node ${number} keeps ${key}`];
+        if (!record?.siblings.length)
+          yield ["no tombstones left", `node ${number} keeps that of ${key}`];
+      }
+    }
+  }
+
+  #checkDots(key: Uint8Array, { siblings }: QuorumRecord): void {
+    for (const { dot, value } of siblings) {
+      const name = `${dot.actor}:${dot.counter} of ${userKeyOf(key)}`;
+      const text = Buffer.from(value.value).toString();
+      const first = this.#values.get(name) ?? text;
+      this.#values.set(name, first);
+      if (first !== text)
+        this.#cluster.world.fail("unique dots", `${name} is both ${first} and ${text}`);
+    }
+  }
+
+  /**
+   * A request can time out, be repeated, and still arrive much later. Random delays almost never hit
+   * the dangerous moment, so a copy of each replication request waits until its record is removed.
+   */
+  #keepCopies(process: Process, calls: QuorumInternals["quorum"]["parts"]["calls"]): void {
+    const call = calls.call.bind(calls);
+    calls.call = (to, method, bytes, scope) => {
+      if (method === "quorumStore") {
+        const body = Buffer.from(bytes);
+        const send = () =>
+          process.post(() => call(to, method, body, { timeoutMs: 1_000 }).catch(() => undefined));
+        this.#lateCopies.add({ to, body, send });
+      }
+      return call(to, method, bytes, scope);
+    };
+  }
+
+  #sendLateCopies(to: number, key: Uint8Array): void {
+    for (const copy of this.#lateCopies) {
+      if (copy.to !== to || !copy.body.includes(key)) continue;
+      this.#lateCopies.delete(copy);
+      // If all arrived, the copy of the delete would hide a revived value.
+      if (this.#cluster.world.dice.chance(0.5)) continue;
+      this.#cluster.count("quorum: late copies sent");
+      copy.send();
+    }
+  }
+}

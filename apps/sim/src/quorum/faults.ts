@@ -1,0 +1,62 @@
+/** Combinations that quorum keyspaces must survive, and that independent faults rarely produce. */
+import { cut, type Strike } from "../faults.js";
+
+const HOUR_MS = 3_600_000;
+const ABSENCE_MS = 21 * 24 * HOUR_MS;
+
+function isolate(strike: Strike): Promise<void> {
+  const { cluster, node } = strike;
+  const others = cluster.nodes.filter((other) => other !== node).map(({ machine }) => machine);
+  return cut(strike, [node.machine], others, true);
+}
+
+export const QUORUM_FAULTS = {
+  isolation: isolate,
+
+  async "minority reboot"(strike: Strike) {
+    const { cluster, dice, node } = strike;
+    const isolated = isolate(strike);
+    await cluster.world.sleep(dice.between(0, dice.pick([30, 1_500])));
+    await node.restart(dice.pick(["kill", "power cut", "power cut"]), async () => {
+      if (dice.chance(0.5)) cluster.time.setWallClock(node.machine, dice.pick([-5, 5]) * HOUR_MS);
+    });
+    await isolated;
+  },
+
+  async "clocks hours apart"({ cluster, dice, tell }: Strike) {
+    tell("all machines");
+    for (const { machine } of [
+      ...cluster.nodes,
+      ...cluster.clients.map(({ process }) => process),
+    ]) {
+      cluster.time.setWallClock(machine, (dice.nextInt(25) - 12) * HOUR_MS);
+    }
+  },
+
+  /** Weeks of ticks are too slow, so the calendar advances while the other nodes reboot. */
+  async "long absence"({ cluster, node, last, tell }: Strike) {
+    tell(`${node.id}, for three weeks`);
+    await node.restart("power cut", async () => {
+      await last();
+      await Promise.all(
+        cluster.nodes.map((one) =>
+          one.restart("power cut", async () =>
+            cluster.time.setWallClock(one.machine, one.machine.wallOffsetMs + ABSENCE_MS),
+          ),
+        ),
+      );
+      await cluster.world.sleep(6_000);
+    });
+  },
+
+  /** Peers and clients see writes that the node then forgets. */
+  async "power cut before a sync"({ cluster, dice, node, tell }: Strike) {
+    const nodes = dice.chance(0.3) ? cluster.nodes : [node];
+    const disks = nodes.map(({ machine }) => machine.disk);
+    tell(nodes.map(({ id }) => id).join(" "));
+    for (const disk of disks) disk.syncMs += 2_000;
+    await cluster.world.sleep(dice.between(20, 600));
+    for (const disk of disks) disk.syncMs -= 2_000;
+    await Promise.all(nodes.map((one) => one.restart("power cut", async () => undefined)));
+  },
+};

@@ -1,0 +1,52 @@
+/** The steps that a quorum run adds before and after the faults. */
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { QUORUM_FAULTS } from "./faults.js";
+import { KEYSPACE } from "./guarantees.js";
+
+const REPAIR_WITHIN_MS = 60_000;
+
+async function runClient(client: SimClient, task: () => Promise<unknown>): Promise<void> {
+  client.run(() => task().then(() => client.close()));
+  await client.cluster.until(() => !client.isBusy);
+}
+
+export function createKeyspace(cluster: SimCluster, sloppy: boolean): Promise<void> {
+  const operator = new SimClient(cluster, "operator");
+  return runClient(operator, () =>
+    operator.insist("create the keyspace", (sdk) =>
+      sdk.admin.createKeyspace(KEYSPACE, { quorum: { sloppy } }),
+    ),
+  );
+}
+
+/** No client reads meanwhile, so read repair cannot hide a failure of the background work. */
+export async function awaitRepair(cluster: SimCluster): Promise<void> {
+  await cluster.until(() => cluster.quorum.unrepaired() === undefined, REPAIR_WITHIN_MS);
+  const problem = cluster.quorum.unrepaired();
+  if (problem === undefined) return;
+  cluster.world.fail(problem[0], `${REPAIR_WITHIN_MS / 1_000} s after healing, ${problem[1]}`);
+}
+
+/** A replica that reboots without reaching any other node must serve at `one`. */
+export async function checkLoneNode(cluster: SimCluster): Promise<void> {
+  const { nodes, scenario, world } = cluster;
+  if (nodes.length > scenario.settings.replicationFactor) return;
+  const node = world.dice.pick(nodes);
+  const client = new SimClient(cluster, `at ${node.id}`, { endpoints: [node.address] });
+  const options = { consistency: "one" } as const;
+  const last = async (): Promise<void> => {
+    await node.restart("power cut", async () => undefined);
+    await runClient(client, async () => {
+      await client.insist("put alone", (sdk) =>
+        sdk.keyspace(KEYSPACE).put("alone", "yes", options),
+      );
+      const value = await client.insist("get alone", (sdk) =>
+        sdk.keyspace(KEYSPACE).get("alone", options),
+      );
+      if (value !== "yes") client.fail("nothing lost", "a lone node does not return its own write");
+    });
+  };
+  const tell = (): void => cluster.count("quorum: lone nodes checked");
+  await QUORUM_FAULTS.isolation({ cluster, dice: world.dice, node, last, tell });
+}
