@@ -293,3 +293,14 @@ it("defers the slowest holder under load, until another one freezes", async () =
   await burst("f");
   expect(world.node(3).stored("k0")).toHaveLength(6);
 });
+
+it("acknowledges nothing under a fence that it cannot save", async () => {
+  const node = (await QuorumNodes.start()).node(1);
+  const { epochs } = node.quorum;
+  node.saveError = Object.assign(new Error("no space"), { code: "ENOSPC" });
+  await expect(epochs.adopt(epochs.current, SCOPE)).rejects.toMatchObject({ code: "DISK_FULL" });
+  await expect(node.put("k", "v", { w: 3 })).rejects.toMatchObject({ code: "DISK_FULL" });
+  node.saveError = undefined;
+  await node.put("k", "w", { w: 3 });
+  expect(node.stored("k")).toEqual(["w"]);
+});

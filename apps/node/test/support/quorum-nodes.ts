@@ -34,6 +34,7 @@ class QuorumNode {
     isGuess: false,
     nowMs: (): number => this.world.clock.wallMs() + this.time.aheadMs,
   };
+  saveError: Error | undefined;
   readonly map: MapSource;
   readonly quorum: Quorum;
   readonly calls: VersionedCalls;
@@ -65,6 +66,7 @@ class QuorumNode {
       settings: { ...defaults, ...world.options },
       openEngine: () => openQuorumEngine("/quorum", {}, ports),
       saveMap: async (map) => {
+        if (this.saveError !== undefined) throw this.saveError;
         this.savedMap = map;
       },
       onWriteFailed: () => undefined,
