@@ -98,8 +98,8 @@ export interface BitcaskOptions {
    * 2 to 16 KiB. It affects the whole process, even after `close()`. @default false
    */
   readonly keepFreedMemory?: boolean | undefined;
-  /** Writes an image of the index (about 60 bytes per key) on closing a store of 16,384 keys or
-   *  more. The next opening reads it in a tenth of the time that hint files take. @default true */
+  /** Saves an image of the index (about 60 bytes per key) of a store of 16,384 keys or more, in the
+   *  background and on closing. Opening then replays only the later writes. @default true */
   readonly indexImage?: boolean | undefined;
   /** Called while opening, after each data file or half megabyte of an image. */
   readonly onOpenProgress?: ((progress: OpenProgress) => void) | undefined;
@@ -134,8 +134,12 @@ export interface BitcaskOptions {
 
 /** Settings that only this package's own tests and Titan's server change. */
 export interface InternalOptions extends BitcaskOptions {
-  /** Fewest keys for which closing writes an image; fewer load as fast without. @default 16_384 */
+  /** Fewest keys for which an image is written; fewer load as fast without. @default 16_384 */
   readonly minImagedKeys?: number | undefined;
+  /** Fewest records between two images of a busy store. @default 8_192 */
+  readonly imageTailRecords?: number | undefined;
+  /** Interval between checks whether an image is due. @default 1_000 */
+  readonly imageCheckMs?: number | undefined;
   /** The least size of the spare file. @default 65_536 (64 KiB) */
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
@@ -254,6 +258,8 @@ const PUBLIC_DEFAULTS = {
 const DEFAULTS = {
   ...PUBLIC_DEFAULTS,
   minImagedKeys: 16_384,
+  imageTailRecords: 8_192,
+  imageCheckMs: 1_000,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
 };
@@ -286,6 +292,8 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   maxQueuedWrites: [1, 2 ** 31],
   maxOpenFiles: [1, 1_000_000],
   minImagedKeys: [0, 2 ** 31],
+  imageTailRecords: [1, 2 ** 31],
+  imageCheckMs: [1, 3_600_000],
   minSpareBytes: [0, 2 ** 31],
   maxHolds: [1, 1_000_000],
   valueCacheBytes: [0, 4096 * MIB],

@@ -6,6 +6,7 @@ import { withFiles, withProgress, withTime } from "./files/manifest-store.js";
 import type { Health } from "./health.js";
 import type { KeyIndex } from "./keydir/key-index.js";
 import { Merger } from "./merge/merge.js";
+import { ImageSaver } from "./open/image-saver.js";
 import type { IndexImageFile } from "./open/index-image-file.js";
 import type { StoreLock } from "./open/lock-file.js";
 import type { ResolvedOptions } from "./options.js";
@@ -44,6 +45,7 @@ export class Store {
   readonly merger: Merger;
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
+  readonly #saver: ImageSaver;
   /** The sequence number of the first record written since the store was opened. */
   readonly #firstSequence: number;
   #isClosing = false;
@@ -62,6 +64,12 @@ export class Store {
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);
     this.merger = new Merger({ ...parts, queue: this.queue });
+    this.#saver = new ImageSaver(parts, this.queue);
+    this.merger.onMerged = (created) => this.#saver.noteMerge(created);
+    log.onAppend = (records, bytes) => {
+      parts.image.noteAppend(records, bytes, log.disk.freeBytes);
+      this.#saver.noteAppend(records, bytes);
+    };
     applier.onExpiring = (expiresAt) => this.merger.sweep.expect(expiresAt);
     this.queue.onIndexFull = () => this.merger.sweep.hurry();
     if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
@@ -123,7 +131,7 @@ export class Store {
     // Reading the image in the background would delay every step of closing.
     void this.parts.image.stop();
     try {
-      await this.merger.stop();
+      await Promise.all([this.#saver.stop(), this.merger.stop()]);
       if (!this.health.isPoisoned) await this.queue.settleForGood();
       // No group is under way or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
@@ -147,8 +155,10 @@ export class Store {
     const upToMs = Number.MAX_SAFE_INTEGER;
     const correction = { fromSequence, beforeSequence, afterMs: 0, upToMs, byMs };
     this.#applier.correctExpiries(correction);
+    const withoutImages = this.#saver.invalidate();
     const noted = this.parts.manifest.replace((current) => ({
       ...current,
+      ...withoutImages,
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
     // On a full disk the correction is lost: after a restart these keys expire by the wrong time.
@@ -171,8 +181,9 @@ export class Store {
     this.time.onClaimCorrected = undefined;
     await this.parts.manifest.settled();
     const { indexImage, minImagedKeys } = this.options;
-    const wantsImage = indexImage && !keepsImage && this.keydir.size >= minImagedKeys;
-    if (wantsImage && !this.health.isPoisoned) await this.parts.image.write(this.parts);
+    const wantsImage = indexImage && this.keydir.size >= minImagedKeys;
+    if (keepsImage || this.health.isPoisoned) return;
+    await (wantsImage ? this.parts.image.write(this.parts) : this.parts.image.remove());
   }
 
   /**

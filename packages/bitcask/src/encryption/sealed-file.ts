@@ -24,7 +24,7 @@ import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/recor
 import { ALGORITHM, decrypt, type FileCipher, GCM } from "./file-cipher.js";
 
 const SEALED_HEADER_BYTES = 64;
-const SEGMENT_BYTES = 64 * 1024;
+export const SEGMENT_BYTES = 64 * 1024;
 const VERSION = 1;
 const MAGIC = Buffer.from("TITANBKS", "latin1");
 
@@ -46,6 +46,30 @@ interface SealedHeader extends SealedAbout {
   readonly contentBytes: number;
 }
 
+/** Writes the header. @returns a writer of whole segments, each of which may be written only once */
+export async function beginSealed(
+  handle: FileHandle,
+  cipher: FileCipher,
+  about: SealedAbout,
+  contentBytes: number,
+): Promise<{ write(plain: Buffer, position: number): Promise<void> }> {
+  const keySalt = cipher.drawSalt();
+  const head = encodeHeader({ ...about, keyId: cipher.keyId, keySalt, contentBytes });
+  const key = cipher.sidecarKey(keySalt);
+  await handle.write(head, 0);
+  return {
+    async write(plain, position) {
+      const first = position / SEGMENT_BYTES;
+      const sealed: Buffer[] = [];
+      for (let at = 0; at < plain.length; at += SEGMENT_BYTES) {
+        const segment = plain.subarray(at, at + SEGMENT_BYTES);
+        sealed.push(sealSegment(key, head, first + sealed.length, segment));
+      }
+      await handle.write(Buffer.concat(sealed), SEALED_HEADER_BYTES + position + first * TAG_BYTES);
+    },
+  };
+}
+
 /** Writes `contents`, whose pieces have `contentBytes` in all, encrypted. */
 export async function writeSealed(
   handle: FileHandle,
@@ -54,16 +78,12 @@ export async function writeSealed(
   contents: Iterable<Uint8Array>,
   contentBytes: number,
 ): Promise<void> {
-  const keySalt = cipher.drawSalt();
-  const head = encodeHeader({ ...about, keyId: cipher.keyId, keySalt, contentBytes });
-  const key = cipher.sidecarKey(keySalt);
-  await handle.write(head, 0);
+  const file = await beginSealed(handle, cipher, about, contentBytes);
   const segment = Buffer.allocUnsafe(SEGMENT_BYTES);
   let filled = 0;
   let index = 0;
   const flush = async (): Promise<void> => {
-    const sealed = sealSegment(key, head, index, segment.subarray(0, filled));
-    await handle.write(sealed, SEALED_HEADER_BYTES + index * (SEGMENT_BYTES + TAG_BYTES));
+    await file.write(segment.subarray(0, filled), index * SEGMENT_BYTES);
     index += 1;
     filled = 0;
   };

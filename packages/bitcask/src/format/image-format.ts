@@ -1,6 +1,6 @@
 /**
  * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
- * version 3; described byte by byte in docs/formats/index-image.md.
+ * versions 3 and 4; described byte by byte in docs/formats/index-image.md.
  */
 import { bytesOf } from "../tables/table-image.js";
 import { fileHeaderFault, sealHeader } from "./file-header.js";
@@ -11,6 +11,7 @@ export const IMAGE_HEADER_BYTES = 64;
 const MAGIC = Buffer.from("TITANBKI", "latin1");
 /** Version 2 is not read: its freed records kept their flags, and its expiries may be wrong. */
 const IMAGE_VERSION = 3;
+const ONLINE_IMAGE_VERSION = 4;
 /** Reads as another number on a machine with another byte order. */
 const WORD_ORDER = 0x0102_0304;
 const FILE_FIELDS = 6;
@@ -19,6 +20,8 @@ export interface ImageHeader {
   readonly storeId: string;
   /** The generation of the manifest that the image goes with. */
   readonly generation: number;
+  /** Whether it was saved while the store was in use. */
+  readonly isOnline: boolean;
   /** Where the blocks end. */
   readonly contentsAt: number;
   readonly contentsBytes: number;
@@ -41,7 +44,7 @@ export interface ImageContents {
 /** Encodes the {@link ImageContents}, followed by the `numbers` of the keydir's tables. */
 export function encodeContents(
   files: readonly ImagedFile[],
-  sums: readonly number[],
+  sums: ArrayLike<number>,
   numbers: readonly number[],
 ): Uint8Array {
   const tables = 2 + FILE_FIELDS * files.length + sums.length;
@@ -85,12 +88,15 @@ export function encodeImageHeader(header: ImageHeader): Buffer {
   writeUint64(bytes, header.contentsAt, 40);
   writeUint64(bytes, header.contentsBytes, 48);
   bytes.writeUInt32LE(header.contentsCrc, 56);
-  return sealHeader(bytes, MAGIC, IMAGE_VERSION);
+  return sealHeader(bytes, MAGIC, header.isOnline ? ONLINE_IMAGE_VERSION : IMAGE_VERSION);
 }
 
 /** @returns the header, or in words why it cannot be used */
 export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
-  const fault = fileHeaderFault(bytes, MAGIC, "an index image", [IMAGE_VERSION]);
+  const fault = fileHeaderFault(bytes, MAGIC, "an index image", [
+    IMAGE_VERSION,
+    ONLINE_IMAGE_VERSION,
+  ]);
   if (fault !== undefined) return fault;
   if (!bytes.subarray(12, 16).equals(bytesOf(Int32Array.of(WORD_ORDER)))) {
     return "created on a machine with a different byte order";
@@ -98,6 +104,7 @@ export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
   return {
     storeId: bytes.toString("hex", 16, 32),
     generation: readUint64(bytes, 32),
+    isOnline: bytes.readUInt16LE(8) === ONLINE_IMAGE_VERSION,
     contentsAt: readUint64(bytes, 40),
     contentsBytes: readUint64(bytes, 48),
     contentsCrc: bytes.readUInt32LE(56),

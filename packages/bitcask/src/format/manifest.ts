@@ -40,8 +40,10 @@ export interface Manifest {
   readonly time?: TimeRecord;
   /** Corrections of expiries on disk; absent if there are none. */
   readonly expiryCorrections?: readonly ExpiryCorrection[];
-  /** CRC-32 of the contents of the index image that the store was last opened from. */
+  /** CRC-32 of the contents of a valid index image. */
   readonly imageCrc?: number | undefined;
+  /** The same for the image that replaces it after this manifest is written. */
+  readonly nextImageCrc?: number | undefined;
   readonly files: readonly ManifestFile[];
   /** Files replaced by a merge, to be removed. */
   readonly obsoleteFileIds: readonly number[];

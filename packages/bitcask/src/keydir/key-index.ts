@@ -8,6 +8,7 @@
  * wins; it is `load` that compares).
  */
 import type { ScanOptions } from "../options.js";
+import type { FrozenTables } from "../tables/frozen-tables.js";
 import type { KeyInput, KeyProbe, KeySlice } from "../tables/key-probe.js";
 import type { TableReader, TableWriter } from "../tables/table-image.js";
 import type { ExpiryCorrection } from "../time/time-record.js";
@@ -23,9 +24,11 @@ export interface KeyIndex {
   readonly probe: KeyProbe;
   readonly prefetcher: KeyPrefetcher;
   readonly expiries: IndexExpiries;
-  /** Absent if the index is not saved as an image when the store closes. */
+  /** Absent if the index is not saved as an image. */
   readonly image?: ImagedIndex;
   readonly size: number;
+  /** The highest sequence number of any write so far; 0 before the first. */
+  readonly highestSequence: number;
   /** Includes pages that were never touched. */
   readonly allocatedBytes: number;
   /** The memory that is in use, without what is allocated and free for further keys. */
@@ -214,6 +217,16 @@ export interface ImagedIndex {
    * @throws BitcaskError `BITCASK_INDEX_FULL`; RangeError when the image makes no sense
    */
   restore(image: TableReader): boolean;
+  /** The approximate size of an image made by `freeze`. */
+  savedBytes(): number;
+  /** Puts the tables into an image while they stay in use. `readRest` must have finished. */
+  freeze(image: TableWriter, maxCopiedBytes: number): FrozenTables;
+  /** Releases the view that `freeze` returned, if any. */
+  thaw(): void;
+  /** Completes `restore` for an image made by `freeze`. The steps must run before any other use. */
+  restoreFrozen(image: TableReader): Generator<void>;
+  /** Removes all keys whose records are in these files, in steps. No snapshot may be open. */
+  dropKeysIn(fileIds: ReadonlySet<number>): Generator<void>;
   /** Reads what is still in the image, in steps, so that the file may go. */
   readRest(): Generator<void>;
   /** Does the work that writes have deferred, which may read the image. */

@@ -219,10 +219,16 @@ export class KeyOrder {
     return to;
   }
 
+  /** Must precede any reordering. Appending overwrites no saved record until then. */
+  #preserve(leaf: Leaf): void {
+    this.#budget.frozen?.preserve(leaf.ids, 0, leaf.count);
+  }
+
   #sortLeaf(leaf: Leaf): void {
     this.#sweep(leaf);
     const fresh = leaf.count - leaf.sorted;
     if (fresh === 0) return;
+    this.#preserve(leaf);
     if (fresh * 4 > leaf.sorted) {
       this.#sorter.sort(leaf.ids, 0, leaf.count);
     } else {
@@ -235,6 +241,7 @@ export class KeyOrder {
 
   #sweep(leaf: Leaf): void {
     if (leaf.dead === 0) return;
+    this.#preserve(leaf);
     const { ids, count, sorted } = leaf;
     leaf.sorted = sweepDead(this.#records, ids, { from: 0, to: sorted }, 0);
     const kept = sweepDead(this.#records, ids, { from: sorted, to: count }, leaf.sorted);
@@ -253,6 +260,7 @@ export class KeyOrder {
     }
     const bounds = this.#innerBounds(leaf);
     const skip = this.separators.sharedWords(index);
+    this.#preserve(leaf);
     const parts = this.#division.divide(leaf, bounds, skip, this.#budget);
     for (const [at, part] of parts.entries()) {
       this.#addLeaf(index + 1 + at, part, bounds[at] as KeyWords);

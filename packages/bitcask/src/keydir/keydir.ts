@@ -13,6 +13,7 @@
 
 import type { Random } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
+import { FrozenTables } from "../tables/frozen-tables.js";
 import type { HashIndex } from "../tables/hash-index.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
@@ -30,10 +31,17 @@ import type { KeyOrder } from "./key-order.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
 import { KeydirTables } from "./keydir-tables.js";
-import { checkLocation, checkPlace, type Location, type RecordPlace } from "./location.js";
+import {
+  checkLocation,
+  checkPlace,
+  createLocation,
+  type Location,
+  type RecordPlace,
+} from "./location.js";
 import { Prefetcher } from "./record-batch.js";
 import {
   BYTES_PER_KEY,
+  DEAD,
   HAS_EXPIRY,
   HAS_HISTORY,
   type RecordTable,
@@ -48,6 +56,7 @@ const MAX_DEAD_SHARE = 1 / 32;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
 const TRIM_PER_READING = 16_384;
+const RECORDS_PER_STEP = 128;
 
 export class Keydir implements KeyIndex {
   readonly #budget: MemoryBudget;
@@ -66,6 +75,23 @@ export class Keydir implements KeyIndex {
     prepare: () => this.tables.prepare(),
     save: (writer) => this.save(writer),
     restore: (reader) => this.restore(reader),
+    savedBytes: () => this.#records.savedBytes,
+    freeze: (writer, maxCopiedBytes) => {
+      this.save(writer);
+      writer.number(this.#records.deadBytes, this.#tombstones, this.#history.oldestVersion);
+      this.#budget.frozen = new FrozenTables(writer.blocks, maxCopiedBytes);
+      return this.#budget.frozen;
+    },
+    thaw: () => {
+      this.#budget.frozen?.release();
+      this.#budget.frozen = undefined;
+    },
+    restoreFrozen: (reader) => {
+      this.#records.deadBytes = reader.count(this.#records.savedBytes);
+      this.#tombstones = reader.count(this.#hash.size);
+      return this.#dropVersions(reader.count(this.#records.end - 1));
+    },
+    dropKeysIn: (fileIds) => this.#dropKeysIn(fileIds),
     readRest: () => this.tables.readRest(),
     settle: () => this.#order?.settle(),
   };
@@ -119,7 +145,6 @@ export class Keydir implements KeyIndex {
     return this.#records.usedBytes;
   }
 
-  /** The highest sequence number of any write so far; 0 before the first. */
   get highestSequence(): number {
     return this.#highest;
   }
@@ -276,6 +301,32 @@ export class Keydir implements KeyIndex {
       openSnapshots: this.#snapshots.size,
       keptVersions: this.#history.versionCount,
     };
+  }
+
+  *#dropVersions(oldestVersion: number): Generator<void> {
+    yield* this.#history.dropRestored(oldestVersion);
+    this.#finishOpening();
+  }
+
+  *#dropKeysIn(fileIds: ReadonlySet<number>): Generator<void> {
+    const records = this.#records;
+    const location = createLocation();
+    const isFree = new Uint8Array(records.end);
+    for (const id of records.freeIds()) {
+      isFree[id] = 1;
+      yield;
+    }
+    // Dead records are marked first, because a removal may free them, which clears their state.
+    for (let id = 1; id < records.end; id++) {
+      if (id % RECORDS_PER_STEP === 0) yield;
+      if (records.hasState(id, DEAD)) isFree[id] = 1;
+    }
+    for (let id = 1; id < records.end; id++) {
+      if (id % RECORDS_PER_STEP === 0) yield;
+      if (isFree[id] === 1) continue;
+      records.readLocation(id, location);
+      if (fileIds.has(location.fileId)) this.#takeOut(id);
+    }
   }
 
   /** The memory of the loaded keys may be reused, unless expired ones took it past the limit. */

@@ -43,6 +43,13 @@ export class RecordChunks {
     return this.#chunks[id >>> CHUNK_BITS] as Int32Array;
   }
 
+  /** As {@link RecordChunks.of}, for a record that is about to change. */
+  writable(id: number): Int32Array {
+    const chunk = this.of(id);
+    this.#budget.frozen?.preserve(chunk, (id & CHUNK_MASK) * RECORD_WORDS, RECORD_WORDS);
+    return chunk;
+  }
+
   /**
    * Doubles the first chunk until it is whole, then adds whole ones. @throws BitcaskError
    * `BITCASK_INDEX_FULL`

@@ -59,7 +59,7 @@ export class RecordTable {
     this.#chunks = new RecordChunks(budget);
     this.#expiry = new SparseColumn(budget);
     this.#suffixes = new SuffixArena(budget, (owner, at) => {
-      this.chunkOf(owner)[this.baseOf(owner) + 9] = at;
+      this.#chunks.writable(owner)[this.baseOf(owner) + 9] = at;
     });
   }
 
@@ -70,6 +70,15 @@ export class RecordTable {
 
   get deadBytes(): number {
     return this.#deadBytes;
+  }
+
+  set deadBytes(bytes: number) {
+    this.#deadBytes = bytes;
+  }
+
+  /** As {@link RecordTable.usedBytes}, including free and dead records. */
+  get savedBytes(): number {
+    return this.#next * BYTES_PER_KEY + this.#suffixes.liveBytes;
   }
 
   /** Memory of the keys and of the old versions that are kept. */
@@ -110,6 +119,12 @@ export class RecordTable {
     return id;
   }
 
+  *freeIds(): Generator<number> {
+    for (let id = this.#freeHead; id !== 0; id = this.chunkOf(id)[this.baseOf(id)] as number) {
+      yield id;
+    }
+  }
+
   /** Marks the record dead. */
   retire(id: number): void {
     this.setState(id, DEAD);
@@ -122,7 +137,7 @@ export class RecordTable {
 
   /** Gives back the record; its key suffix too when `ownsKey`. */
   free(id: number, ownsKey: boolean): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
     if ((chunk[base + 1] as number) & DEAD) this.#countDead(id, -1);
     if (ownsKey) {
@@ -138,7 +153,7 @@ export class RecordTable {
 
   /** Stores the probe's key in a fresh record. The location is to follow. */
   writeKey(id: number, probe: KeyProbe): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
     const words = probe.words;
     chunk[base + 1] = probe.length & 0x10000 ? KEY_LENGTH_HIGH : 0;
@@ -154,7 +169,7 @@ export class RecordTable {
 
   /** Overwrites the location, clears the tombstone, keeps key and history. */
   writeLocation(id: number, location: Location): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
     const { sequence, position, expiresAt } = location;
     const old = chunk[base + 1] as number;
@@ -175,7 +190,7 @@ export class RecordTable {
 
   /** Turns the record into a deletion with this sequence number; keeps key and history. */
   writeTombstone(id: number, sequence: number): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
     const kept = (chunk[base + 1] as number) & (KEY_LENGTH_HIGH | HAS_HISTORY);
     chunk[base] = sequence;
@@ -184,7 +199,7 @@ export class RecordTable {
 
   /** Changes file, position and size only. The caller has checked their ranges. */
   moveTo(id: number, fileId: number, position: number, size: number): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const base = this.baseOf(id);
     chunk[base + 2] = fileId;
     chunk[base + 3] = position;
@@ -227,7 +242,7 @@ export class RecordTable {
   /** Copies everything but the key, for a version that is about to be overwritten. */
   copyLocation(from: number, to: number): void {
     const source = this.chunkOf(from);
-    const target = this.chunkOf(to);
+    const target = this.#chunks.writable(to);
     const a = this.baseOf(from);
     const b = this.baseOf(to);
     for (let word = 0; word < 6; word++) target[b + word] = source[a + word] as number;
@@ -260,13 +275,13 @@ export class RecordTable {
   }
 
   setState(id: number, state: number): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const at = this.baseOf(id) + 1;
     chunk[at] = (chunk[at] as number) | state;
   }
 
   clearState(id: number, state: number): void {
-    const chunk = this.chunkOf(id);
+    const chunk = this.#chunks.writable(id);
     const at = this.baseOf(id) + 1;
     chunk[at] = (chunk[at] as number) & ~state;
   }
@@ -355,7 +370,7 @@ export class RecordTable {
   }
 
   setLink(id: number, slot: 0 | 1 | 2, target: number): void {
-    this.chunkOf(id)[this.baseOf(id) + 6 + slot] = target;
+    this.#chunks.writable(id)[this.baseOf(id) + 6 + slot] = target;
   }
 
   /** One more than the highest number that has been handed out. */
@@ -377,7 +392,7 @@ export class RecordTable {
     this.#freeCount = 0;
   }
 
-  /** Puts all records into an image; there must be no kept old versions. */
+  /** Puts all records into an image. */
   save(image: TableWriter): void {
     image.number(this.#next, this.#freeHead, this.#freeCount);
     this.#chunks.save(image, this.#next);

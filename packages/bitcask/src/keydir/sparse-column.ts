@@ -42,6 +42,7 @@ export class SparseColumn {
       block = this.#addBlock(index);
     }
     this.#fetch(row, block);
+    this.#budget.frozen?.preserve(block, row & CHUNK_MASK, 1);
     block[row & CHUNK_MASK] = value;
   }
 

@@ -103,7 +103,7 @@ export class SuffixArena {
   free(at: number, count: number): void {
     const words = count + HEADER_WORDS;
     const index = at >>> ARENA_BITS;
-    this.#chunkAt(at)[at & CHUNK_MASK] = FREE;
+    this.#markFree(this.#chunkAt(at), at & CHUNK_MASK);
     this.#live[index] = (this.#live[index] as number) - words;
     this.#freeWords += words;
     if (this.#live[index] === 0) this.#clear(index);
@@ -202,10 +202,16 @@ export class SuffixArena {
     return chunk;
   }
 
+  #markFree(chunk: Int32Array, offset: number): void {
+    this.#budget.frozen?.preserve(chunk, offset, 1);
+    chunk[offset] = FREE;
+  }
+
   #claim(owner: number, count: number): number {
     const index = this.#current;
     const chunk = this.#chunk(index);
     const offset = this.#filled[index] as number;
+    this.#budget.frozen?.preserve(chunk, offset, count + HEADER_WORDS);
     chunk[offset] = owner;
     chunk[offset + 1] = count;
     this.#filled[index] = offset + count + HEADER_WORDS;
@@ -240,7 +246,7 @@ export class SuffixArena {
     const at = this.#claim(owner, count);
     const from = offset + HEADER_WORDS;
     this.#chunkAt(at).set(source.subarray(from, from + count), (at & CHUNK_MASK) + HEADER_WORDS);
-    source[offset] = FREE;
+    this.#markFree(source, offset);
     this.#live[this.#emptying] = (this.#live[this.#emptying] as number) - count - HEADER_WORDS;
     this.#freeWords += count + HEADER_WORDS;
     this.#moved(owner, at);

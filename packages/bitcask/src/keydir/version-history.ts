@@ -52,6 +52,27 @@ export class VersionHistory {
     return this.#kept;
   }
 
+  /** The front of the queue; 0 if no version is kept. */
+  get oldestVersion(): number {
+    return this.#front;
+  }
+
+  /** Frees the versions in a restored image, from its `oldestVersion` on, one per step. */
+  *dropRestored(oldestVersion: number): Generator<void> {
+    const records = this.#records;
+    for (let version = oldestVersion; version !== 0; ) {
+      const owner = records.link(version, OWNER);
+      const next = records.link(version, NEXT);
+      records.free(version, false);
+      version = next;
+      if (records.hasState(owner, HAS_HISTORY)) {
+        records.clearState(owner, HAS_HISTORY);
+        if (records.hasState(owner, TOMBSTONE)) this.#forget(owner);
+      }
+      yield;
+    }
+  }
+
   /** Whether the current version of this record must be kept when it is replaced. */
   mustKeep(id: number): boolean {
     return this.#snapshots.newest >= 0 && this.#records.sequenceOf(id) <= this.#snapshots.newest;

@@ -77,6 +77,8 @@ export class Merger {
   readonly #fullDisk: FullDiskWatch;
   /** The store notifies it of deletes and overwrites. */
   readonly garbage: GarbageWatch;
+  /** Called after each step, with its output. */
+  onMerged: ((created: DataFile | undefined) => void) | undefined;
   readonly #total = { completedSteps: 0, failedSteps: 0, filesRemoved: 0, bytesReclaimed: 0 };
 
   constructor(parts: MergeParts) {
@@ -358,6 +360,7 @@ export class Merger {
       for (const file of inputs) {
         if (step.retire(file)) await this.#unlink(file);
       }
+      this.onMerged?.(created);
       return created;
     } catch (error) {
       this.#total.failedSteps += 1;

@@ -79,7 +79,7 @@ interface Chunk {
  * A queue of records and their keys, off the JavaScript heap. As objects, the records of a large
  * batch would make each garbage collection block the event loop for tens of milliseconds.
  */
-class HeldRecords {
+export class HeldRecords {
   readonly #chunks: Chunk[] = [];
   readonly #key = new KeySlice();
   length = 0;

@@ -35,7 +35,7 @@ import {
 import { KeySlice } from "../tables/key-probe.js";
 import type { WorkSlices } from "../work-slices.js";
 import { BatchAssembler } from "./batch-assembler.js";
-import type { IndexLoader } from "./index-loader.js";
+import type { RecordSink } from "./index-loader.js";
 
 export interface FileScan {
   /** End of the last whole record or batch; what lies behind is to be cut. */
@@ -54,7 +54,7 @@ const SCANNED_PER_STEP = 16 * 1024;
 
 /** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
 export function* loadHint(
-  loader: IndexLoader,
+  loader: RecordSink,
   file: DataFile,
   hint: LoadedHint,
 ): Generator<void, string | undefined> {
@@ -63,7 +63,7 @@ export function* loadHint(
   const entry = createHintEntry();
   const key = new KeySlice();
   let count = 0;
-  yield* loader.keys.expecting(hint.entryCount);
+  if (loader.keys !== undefined) yield* loader.keys.expecting(hint.entryCount);
   for (const entries of hint.chunks) {
     key.bytes = entries;
     for (let at = 0; at < entries.length; at = entry.end) {
@@ -76,6 +76,7 @@ export function* loadHint(
       if (++count % ENTRIES_PER_STEP === 0) yield;
     }
     loader.flush();
+    if (loader.applying !== undefined) yield* loader.applying();
   }
   return undefined;
 }
@@ -104,7 +105,7 @@ function* checkEntries(
 
 /** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
 export async function loadRecords(
-  loader: Pick<IndexLoader, "loadCopy">,
+  loader: Pick<RecordSink, "loadCopy" | "applying">,
   file: DataFile,
   handle: FileHandle,
   range: ByteRange,
@@ -143,6 +144,7 @@ export async function loadRecords(
     sliceBytes: SCANNED_PER_STEP,
     pause: async () => {
       await slices.run(batches.delivering());
+      if (loader.applying !== undefined) await slices.run(loader.applying());
       await slices.pause();
     },
   });

@@ -1,19 +1,22 @@
 /**
- * The records that were written after an image of the index. While they are few, closing keeps the
- * image and opening replays them, which is much faster than writing the whole image again.
+ * The records that were written or merged after an image of the index. Opening replays them. While
+ * they are few, closing keeps the image, which is much faster than writing it again.
  */
 import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { ImagedFile } from "../format/image-format.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
 import { createLocation, type KeyIndex } from "../keydir/key-index.js";
-import { copyKey, type KeySlice } from "../tables/key-probe.js";
+import type { KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
-import type { LoadedRecord } from "./index-loader.js";
+import { HeldRecords } from "./batch-assembler.js";
+import type { LoadedRecord, RecordSink } from "./index-loader.js";
 
 /** One tail record is allowed per this many keys; replaying so many doubles the time to open. */
 const KEYS_PER_RECORD = 2048;
 const MIN_RECORDS = 64;
+/** Few, because each record may read 100 KiB of the image. */
+const RECORDS_PER_STEP = 32;
 const BYTES_PER_RECORD = 16 * 1024;
 
 export interface TailSize {
@@ -21,7 +24,7 @@ export interface TailSize {
   readonly bytes: number;
 }
 
-/** The longest tail of an image of `keys` keys. Small images have none: they are quick to write. */
+/** The longest tail that closing leaves. Small images have none: they are quick to write. */
 export function tailLimit(keys: number, minImagedKeys: number): TailSize {
   const isSmall = keys < 4 * minImagedKeys;
   const records = isSmall ? 0 : Math.max(MIN_RECORDS, Math.floor(keys / KEYS_PER_RECORD));
@@ -45,63 +48,131 @@ export function tailBytes(imaged: readonly ImagedFile[], files: readonly DataFil
   return missing.size === 0 ? bytes : Number.POSITIVE_INFINITY;
 }
 
-/** Collects the records of a tail, and applies them to a restored keydir. */
-export class ImageTail {
+/** Whether an image describes the start of each file that it lists and that still exists. */
+export function canReplay(imaged: readonly ImagedFile[], files: readonly DataFile[]): boolean {
+  const byId = new Map(files.map((file) => [file.id, file]));
+  const surviving = imaged.filter(({ id }) => byId.has(id));
+  const isPrefix = ({ id, salt, size }: ImagedFile): boolean => {
+    const file = byId.get(id) as DataFile;
+    return salt === file.salt && size <= file.durableSize;
+  };
+  return surviving.length > 0 && surviving.every(isPrefix);
+}
+
+/**
+ * Applies a tail to a restored keydir, and updates the files' live bytes. Merges reorder records,
+ * so the highest sequence number of a key wins and deletions are applied last.
+ */
+export class ImageTail implements RecordSink {
   highestSequence = 0;
   timeFloorMs = 0;
   recordCount = 0;
-  readonly #maxRecords: number;
-  readonly #records: { file: DataFile; record: LoadedRecord; key: Uint8Array }[] = [];
+  readonly #keydir: KeyIndex;
+  readonly #corrections: readonly ExpiryCorrection[];
+  /** The image reflects all writes up to this sequence number. */
+  readonly #imagedSequence: number;
+  readonly #imagedSizes = new Map<number, number>();
+  /** Includes the files that merges have removed since the image. */
+  readonly #usage = new Map<number, { liveBytes: number }>();
+  readonly #removedIds = new Set<number>();
+  readonly #puts = new HeldRecords();
+  readonly #deletions = new HeldRecords();
+  readonly #location = createLocation();
+  readonly #found = createLocation();
+  #coveredBytes = 0;
 
-  constructor(maxRecords: number) {
-    this.#maxRecords = maxRecords;
+  constructor(
+    keydir: KeyIndex,
+    imaged: readonly ImagedFile[],
+    files: readonly DataFile[],
+    corrections: readonly ExpiryCorrection[] = [],
+  ) {
+    this.#keydir = keydir;
+    this.#corrections = corrections;
+    this.#imagedSequence = keydir.highestSequence;
+    for (const file of files) this.#usage.set(file.id, file);
+    for (const { id, size, liveBytes, minSequence, hintedBytes } of imaged) {
+      const file = this.#usage.get(id);
+      if (file === undefined) this.#removedIds.add(id);
+      this.#usage.set(id, Object.assign(file ?? {}, { liveBytes, minSequence, hintedBytes }));
+      this.#imagedSizes.set(id, size);
+    }
   }
 
-  /** Whether there were more records than were kept, so that it must not be applied. */
-  get isTooLong(): boolean {
-    return this.recordCount > this.#maxRecords;
+  /** Starts the next file, once the previous one is applied. @returns where its tail begins */
+  begin({ id }: DataFile): number {
+    this.#location.fileId = id;
+    this.#coveredBytes = this.#imagedSizes.get(id) ?? DATA_HEADER_BYTES;
+    return this.#coveredBytes;
+  }
+
+  load(file: DataFile, record: LoadedRecord, key: KeySlice): void {
+    if (record.position >= this.#coveredBytes) this.loadCopy(file, record, key);
   }
 
   loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
+    const { sequence, flags } = record;
     this.recordCount += 1;
-    if (this.isTooLong) return;
-    const copy = new Uint8Array(key.length);
-    copyKey(key, copy, 0);
-    this.#records.push({ file, record, key: copy });
+    if (sequence > this.highestSequence) this.highestSequence = sequence;
+    if (sequence < file.minSequence) file.minSequence = sequence;
+    if (flags & CONTROL) this.timeFloorMs = Math.max(this.timeFloorMs, record.expiresAt);
+    else (flags & TOMBSTONE ? this.#deletions : this.#puts).push(record, key);
   }
 
-  /** Updates the keydir and the files' live bytes, one record per step. */
-  *applying(
-    keydir: KeyIndex,
-    fileOf: (id: number) => DataFile,
-    corrections: readonly ExpiryCorrection[] = [],
+  flush(): void {
+    // Keys are copied as they arrive.
+  }
+
+  applying(): Generator<void> {
+    return this.#drain(this.#puts, this.#put);
+  }
+
+  *finishing(): Generator<void> {
+    yield* this.#drain(this.#deletions, this.#delete);
+    // A key that still refers to a removed file had expired, or was dropped with its tombstone.
+    const hasDropped = [...this.#removedIds].some((id) => this.#usage.get(id)?.liveBytes !== 0);
+    if (hasDropped && this.#keydir.image) yield* this.#keydir.image.dropKeysIn(this.#removedIds);
+  }
+
+  *#drain(
+    held: HeldRecords,
+    apply: (record: LoadedRecord, key: KeySlice) => void,
   ): Generator<void> {
-    const location = createLocation();
-    const displaced = createLocation();
-    // A scan delivers the records of a batch after single records that follow it.
-    this.#records.sort((a, b) => a.record.sequence - b.record.sequence);
-    for (const { file, record, key } of this.#records) {
-      const { sequence, flags } = record;
-      this.highestSequence = sequence;
-      file.minSequence = Math.min(file.minSequence, sequence);
-      if (flags & CONTROL) {
-        this.timeFloorMs = Math.max(this.timeFloorMs, record.expiresAt);
-        continue;
-      }
-      location.fileId = file.id;
-      location.position = record.position;
-      location.size = record.recordSize;
-      location.sequence = sequence;
-      location.expiresAt = correctedExpiry(corrections, sequence, record.expiresAt);
-      const isPut = (flags & TOMBSTONE) === 0;
-      const was = isPut
-        ? keydir.set(key, location, displaced)
-        : keydir.delete(key, sequence, displaced);
-      if (isPut) file.liveBytes += record.recordSize;
-      if (was === "location") fileOf(displaced.fileId).liveBytes -= displaced.size;
+    while (held.length > 0) {
+      held.shift(apply);
+      if (held.length % RECORDS_PER_STEP !== 0) continue;
       // Placing thousands of keys at once would read as many leaves in a single step.
-      keydir.image?.settle();
+      this.#keydir.image?.settle();
       yield;
     }
+  }
+
+  readonly #put = (record: LoadedRecord, key: KeySlice): void => {
+    const { sequence } = record;
+    const keydir = this.#keydir;
+    const location = this.#location;
+    const found = this.#found;
+    // A merge may have copied a record that was deleted before the image was saved.
+    if (sequence <= this.#imagedSequence && !keydir.has(key)) return;
+    location.position = record.position;
+    location.size = record.recordSize;
+    location.sequence = sequence;
+    location.expiresAt = correctedExpiry(this.#corrections, sequence, record.expiresAt);
+    if (keydir.set(key, location, found) === "location") {
+      if (found.sequence > sequence) return void keydir.set(key, found);
+      this.#count(found.fileId, -found.size);
+    }
+    this.#count(location.fileId, location.size);
+  };
+
+  readonly #delete = ({ sequence }: LoadedRecord, key: KeySlice): void => {
+    const found = this.#found;
+    if (!this.#keydir.get(key, found) || found.sequence > sequence) return;
+    this.#keydir.delete(key, sequence);
+    this.#count(found.fileId, -found.size);
+  };
+
+  #count(fileId: number, bytes: number): void {
+    (this.#usage.get(fileId) as { liveBytes: number }).liveBytes += bytes;
   }
 }

@@ -1,39 +1,33 @@
 /**
- * Keeps, removes and writes the image of the index. The image that the store was opened from stays
- * while few records follow it, so that closing need not write it again. After that it is removed to
- * save disk space. From the first write on, the tables read the rest of it in the background, so
- * that it can be closed and its space is really freed.
+ * Keeps, replaces and removes the image of the index. Closing keeps the image that the store was
+ * opened from if few records follow it. From the first write on, the tables read the rest of that
+ * image in the background, so that it can be closed and replaced.
  */
 
-import { crc32 } from "node:zlib";
 import {
   type FileHandle,
   type FileSystem,
   turnOfEventLoop,
   unlinkIfPresent,
 } from "@titan/platform";
-import { WHOLE_STORE, writeSealed } from "../encryption/sealed-file.js";
-import {
-  encodeContents,
-  encodeImageHeader,
-  IMAGE_HEADER_BYTES,
-  IMAGE_NAME,
-} from "../format/image-format.js";
+import { IMAGE_NAME, type ImageHeader } from "../format/image-format.js";
 import type { KeyIndex } from "../keydir/key-index.js";
 import type { StoreParts } from "../store-parts.js";
-import { type SavedBlock, TableWriter } from "../tables/table-image.js";
+import { TableWriter } from "../tables/table-image.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
+import { subjectOf, writeImage } from "./image-writer.js";
 import { IndexImage, openIndexImage } from "./index-image.js";
 
-/** Small blocks are joined into writes of this size. */
-const RUN_BYTES = 1024 * 1024;
+/** The image is removed when the free space is less than its size plus this. */
+const MIN_FREE_BYTES = 1024 * 1024;
 
 /** The image that a keydir was filled from. */
 export interface OpenedImage {
   readonly source: IndexImage;
-  /** How much more may be written before it is outdated. */
+  readonly replayedRecords: number;
+  /** How much more may be written before closing has to replace it. */
   readonly room: TailSize;
-  /** With fewer keys left, as after many have expired, it is outdated too. */
+  /** With fewer keys left, as after many have expired, closing replaces it too. */
   readonly minKeys: number;
 }
 
@@ -43,7 +37,9 @@ export class IndexImageFile {
   readonly #keydir: KeyIndex;
   /** What the keydir was filled from. */
   readonly #source: IndexImage | undefined;
-  /** `undefined` once the image is outdated. */
+  /** The header of the valid image on disk, if there is one. */
+  #header: ImageHeader | undefined;
+  /** `undefined` once the opened image has been removed or replaced. */
   #kept: OpenedImage | undefined;
   readonly #appended = { records: 0, bytes: 0 };
   #removal: Promise<unknown> = Promise.resolve();
@@ -61,30 +57,37 @@ export class IndexImageFile {
     this.#keydir = keydir;
     this.#source = opened?.source;
     this.#kept = opened;
+    this.#header = opened?.source.header;
   }
 
-  /**
-   * Counts written records, and removes the image if they are too many or the disk is nearly full.
-   * @returns whether it is still there
-   */
-  noteAppend(records: number, bytes: number, freeBytes: number): boolean {
-    if (this.#kept === undefined) return false;
-    const { room, source } = this.#kept;
-    const appended = this.#appended;
-    appended.records += records;
-    appended.bytes += bytes;
-    const isShort = appended.records <= room.records && appended.bytes <= room.bytes;
-    const stays = isShort && freeBytes > source.header.contentsAt + room.bytes;
-    if (!stays) void this.remove();
-    this.#beginReading();
-    return stays;
+  get crc(): number | undefined {
+    return this.#header?.contentsCrc;
   }
 
-  /** Whether the next opening can use the image as it is. */
+  /** The length of the tail at opening; `undefined` without an image. */
+  get replayedRecords(): number | undefined {
+    return this.#kept?.replayedRecords;
+  }
+
+  /** Counts written records, and removes the image if the disk is nearly full. */
+  noteAppend(records: number, bytes: number, freeBytes: number): void {
+    if (this.#header === undefined) return;
+    this.#appended.records += records;
+    this.#appended.bytes += bytes;
+    if (freeBytes <= this.#header.contentsAt + MIN_FREE_BYTES) void this.remove();
+    void this.readAll();
+  }
+
+  /** Whether closing can leave the image as it is. */
   async isStillUsable(parts: StoreParts): Promise<boolean> {
-    const { manifest, files, cipher } = subjectOf(parts);
+    const { manifest, cipher } = subjectOf(parts);
+    const files = parts.files.list();
     const kept = this.#kept;
     if (kept === undefined || this.#keydir.size < kept.minKeys) return false;
+    const { records, bytes } = this.#appended;
+    if (records > kept.room.records || bytes > kept.room.bytes) return false;
+    // An online image is not sorted, and may contain deleted keys.
+    if (kept.source.header.isOnline) return false;
     if (manifest.imageCrc !== kept.source.header.contentsCrc) return false;
     if (tailBytes(kept.source.files, files) === Number.POSITIVE_INFINITY) return false;
     // Somebody may have removed or replaced the file.
@@ -96,13 +99,14 @@ export class IndexImageFile {
     return true;
   }
 
-  /** Removes the image. If that fails, the next opening finds it outdated and ignores it. */
+  /** Removes the image. If that fails, the next opening checks it as usual. */
   remove(): Promise<unknown> {
     this.#kept = undefined;
+    this.#header = undefined;
     this.#removal = this.#removal
       .then(() => unlinkIfPresent(this.#fileSystem, this.#path))
       .catch(() => undefined);
-    this.#beginReading();
+    void this.readAll();
     return this.#removal;
   }
 
@@ -116,7 +120,6 @@ export class IndexImageFile {
     const subject = subjectOf(parts);
     // A failure to read the old image must not poison a store that is closing.
     this.#source?.reportTo(undefined);
-    await this.#removal;
     await this.#reading;
     try {
       await inTurns(image.prepare());
@@ -124,10 +127,48 @@ export class IndexImageFile {
       image.save(tables);
       // All of it has been read. Not every file system replaces a file that is open.
       await this.#source?.close();
-      await writeIndexImage(this.#fileSystem, this.#path, subject, tables);
+      // The old image goes first, so that closing needs space for only one.
+      await this.remove();
+      await this.replace(async (handle) => {
+        const steps = writeImage(handle, subject, tables);
+        for (;;) {
+          const step = await steps.next();
+          if (step.done === true) return step.value;
+        }
+      });
     } catch {
-      await unlinkIfPresent(this.#fileSystem, `${this.#path}.tmp`).catch(() => undefined);
+      await this.remove();
     }
+  }
+
+  /** Fills a temporary file with `write`, awaits `register`, and renames the file. */
+  async replace(
+    write: (handle: FileHandle) => Promise<ImageHeader>,
+    register?: (header: ImageHeader) => Promise<void>,
+  ): Promise<void> {
+    const fileSystem = this.#fileSystem;
+    const aside = `${this.#path}.tmp`;
+    const removal = this.#removal;
+    try {
+      await removal;
+      await unlinkIfPresent(fileSystem, aside);
+      const handle = await fileSystem.open(aside, "create-exclusive");
+      let header: ImageHeader;
+      try {
+        header = await write(handle);
+      } finally {
+        await handle.close();
+      }
+      await register?.(header);
+      await fileSystem.rename(aside, this.#path);
+      this.#kept = undefined;
+      this.#header = header;
+    } catch (error) {
+      await unlinkIfPresent(fileSystem, aside).catch(() => undefined);
+      throw error;
+    }
+    // A removal that was requested meanwhile applies to the new image too.
+    if (this.#removal !== removal) await this.remove();
   }
 
   /** Ends reading in the background, before the image is closed. */
@@ -137,8 +178,10 @@ export class IndexImageFile {
     await this.#removal;
   }
 
-  #beginReading(): void {
+  /** Reads the rest of the opened image, unless the store fails or closes first. */
+  readAll(): Promise<unknown> {
     this.#reading ??= Promise.resolve().then(() => this.#readRest());
+    return this.#reading;
   }
 
   /** A failure poisons the store, so the next call reports it. */
@@ -157,91 +200,4 @@ export class IndexImageFile {
 /** Takes steps with a turn of the event loop after each. */
 async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<void> {
   while (!isEnough() && steps.next().done !== true) await turnOfEventLoop();
-}
-
-/** The state of the store that an image goes with, and the cipher to encrypt it with. */
-function subjectOf({ manifest: { current }, files, keys }: StoreParts) {
-  return { manifest: current, files: files.list(), cipher: keys.cipherOfStore(current.storeId) };
-}
-
-async function writeIndexImage(
-  fileSystem: FileSystem,
-  path: string,
-  { manifest, files, cipher }: ReturnType<typeof subjectOf>,
-  { blocks, numbers }: TableWriter,
-): Promise<void> {
-  const aside = `${path}.tmp`;
-  await unlinkIfPresent(fileSystem, aside);
-  const handle = await fileSystem.open(aside, "create-exclusive");
-  const end = (sums: readonly number[]) => {
-    const contents = encodeContents(files, sums, numbers);
-    const contentsAt = IMAGE_HEADER_BYTES + bytesIn(blocks);
-    const { storeId, generation } = manifest;
-    const sizes = { contentsAt, contentsBytes: contents.length, contentsCrc: crc32(contents) };
-    return { header: encodeImageHeader({ storeId, generation, ...sizes }), contents, contentsAt };
-  };
-  try {
-    if (cipher === undefined) {
-      const { header, contents, contentsAt } = end(await writeBlocks(handle, blocks));
-      await handle.write(contents, contentsAt);
-      await handle.write(header, 0);
-    } else {
-      const sums: number[] = [];
-      for (const block of blocks) {
-        for (const sum of sumsOf(block)) sums.push(sum);
-        await turnOfEventLoop();
-      }
-      const { header, contents } = end(sums);
-      const whole = [header, ...blocks.map(({ bytes }) => bytes), contents];
-      const size = header.length + bytesIn(blocks) + contents.length;
-      await writeSealed(handle, cipher, WHOLE_STORE, whole, size);
-    }
-  } finally {
-    await handle.close();
-  }
-  await fileSystem.rename(aside, path);
-}
-
-/** Writes the blocks behind the header's place. @returns the sums of their pieces */
-async function writeBlocks(handle: FileHandle, blocks: readonly SavedBlock[]): Promise<number[]> {
-  const sums: number[] = [];
-  let position = IMAGE_HEADER_BYTES;
-  for (const run of runsOf(blocks)) {
-    const parts = run.map((block) => block.bytes);
-    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
-    const writing = handle.write(bytes, position);
-    // A failure is waited for below.
-    writing.catch(() => undefined);
-    for (const block of run) for (const sum of sumsOf(block)) sums.push(sum);
-    await writing;
-    position += bytes.length;
-  }
-  return sums;
-}
-
-function sumsOf({ bytes, pieceBytes }: SavedBlock): number[] {
-  const sums: number[] = [];
-  for (let at = 0; at < bytes.length; at += pieceBytes) {
-    sums.push(crc32(bytes.subarray(at, at + pieceBytes)));
-  }
-  return sums;
-}
-
-/** Groups small blocks into runs; a large block is a run by itself. */
-function runsOf(blocks: readonly SavedBlock[]): SavedBlock[][] {
-  const runs: SavedBlock[][] = [];
-  let room = 0;
-  for (const block of blocks) {
-    if (block.bytes.length > room) {
-      runs.push([]);
-      room = RUN_BYTES;
-    }
-    runs.at(-1)?.push(block);
-    room -= block.bytes.length;
-  }
-  return runs;
-}
-
-function bytesIn(blocks: readonly SavedBlock[]): number {
-  return blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }

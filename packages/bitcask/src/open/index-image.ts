@@ -1,5 +1,5 @@
 /**
- * The index of keys as a file: its tables as they lay in memory when the store was closed, so that
+ * The index of keys as a file: its tables as they lay in memory at one moment, so that
  * opening need not build them from hints. docs/formats/index-image.md describes it byte by byte.
  *
  * Opening reads it through once and checks every piece; memory is only taken, and filled by a
@@ -40,6 +40,8 @@ const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 export class IndexImage implements PieceSource {
   readonly header: ImageHeader;
   readonly #path: string;
+  /** Steps that must run after {@link IndexImage.load}, before the keydir is used. */
+  cleanup: Generator<void> | undefined;
   #health: Health | undefined;
   readonly #handle: ReadableFile;
   readonly #numbers: Float64Array;
@@ -84,6 +86,7 @@ export class IndexImage implements PieceSource {
     try {
       if (keydir.image?.restore(reader) !== true)
         return "created with a different value of `ordered`";
+      if (this.header.isOnline) this.cleanup = keydir.image.restoreFrozen(reader);
     } catch (error) {
       if (isRangeError(error) || isBitcaskError(error)) return error.message;
       throw error;
@@ -168,8 +171,8 @@ async function readContents(
   const header = decodeImageHeader(bytes.subarray(0, count));
   if (typeof header === "string") return header;
   if (header.storeId !== about.storeId) return "belongs to another store";
-  if (header.generation < about.generation && header.contentsCrc !== about.imageCrc)
-    return undefined;
+  const isNamed = [about.imageCrc, about.nextImageCrc].includes(header.contentsCrc);
+  if (!isNamed && (header.isOnline || header.generation < about.generation)) return undefined;
   if (header.generation > about.generation) return "does not match the current state of the store";
   if (header.contentsBytes > MAX_CONTENTS_BYTES) return "its contents are too large";
   const numbers = new Float64Array(header.contentsBytes / 8);

@@ -18,6 +18,13 @@ export interface LoadedRecord {
   readonly position: number;
 }
 
+/** Receives the records of data files and hints. */
+export interface RecordSink extends Pick<IndexLoader, "load" | "loadCopy" | "flush"> {
+  readonly keys?: BulkLoad;
+  /** Applies the records received so far, in steps. */
+  applying?(): Generator<void>;
+}
+
 /** Size of the buffer for copies of keys that the keydir has not inserted yet. */
 const KEY_COPIES_BYTES = 64 * 1024;
 

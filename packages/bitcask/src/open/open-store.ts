@@ -84,6 +84,7 @@ async function openLocked(
     ...withTime(current, time),
     expiryCorrections,
     imageCrc: keptImage?.header.contentsCrc,
+    nextImageCrc: undefined,
     nextSequence: state.nextSequence,
     files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
   }));
@@ -91,7 +92,6 @@ async function openLocked(
   if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
   if (keptImage === undefined) await image.remove();
-  log.onAppend = (records, bytes) => image.noteAppend(records, bytes, log.disk.freeBytes);
   // A file has one encryption key, so another key needs a new file.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
   await log.disk.refresh();

@@ -26,12 +26,14 @@ import type { StoreParts } from "../store-parts.js";
 import { readFailure, writeFailure } from "../system/io-errors.js";
 import { WorkSlices } from "../work-slices.js";
 import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
-import { ImageTail, tailBytes, tailLimit } from "./image-tail.js";
+import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
 import type { OpenedImage } from "./index-image-file.js";
-import { IndexLoader } from "./index-loader.js";
+import { IndexLoader, type RecordSink } from "./index-loader.js";
 
 const REWRITE_CHUNK_BYTES = 1024 * 1024;
+/** A shorter tail is scanned even if its file has a hint. */
+const MIN_HINTED_TAIL_BYTES = 1024 * 1024;
 
 export interface RecoveredState {
   readonly keydir: KeyIndex;
@@ -156,8 +158,16 @@ export class Recovery {
     if (typeof image === "string") return this.#ignoreHint(path, image);
     this.#files.closeWithFiles(image);
     const loaded = await this.#loadTables(path, image, files);
-    if (loaded === undefined) await image.close();
-    return loaded;
+    if (loaded !== undefined) return loaded;
+    await image.close();
+    this.#recordsScanned = 0;
+    this.#hintEntriesLoaded = 0;
+    for (const file of files) {
+      file.liveBytes = 0;
+      file.minSequence = Number.POSITIVE_INFINITY;
+      file.hintedBytes = DATA_HEADER_BYTES;
+    }
+    return undefined;
   }
 
   async #loadTables(
@@ -168,64 +178,50 @@ export class Recovery {
     const isCurrent = image.header.generation === this.#manifest.generation;
     if (isCurrent && !image.fits(files))
       return this.#ignoreHint(path, "created for a different set of files");
-    const bytes = tailBytes(image.files, files);
     // A crash may leave an outdated image behind, which is no damage.
-    if (bytes === Number.POSITIVE_INFINITY) return undefined;
+    if (!canReplay(image.files, files)) return undefined;
     const keydir = createKeyIndex(this.#options);
     const fault = await image.load(keydir, this.#options);
     if (fault !== undefined) return this.#ignoreHint(path, fault);
     const keys = keydir.size;
     const limit = tailLimit(keys, this.#options.minImagedKeys);
-    if (bytes > limit.bytes) return undefined;
-    const tail = new ImageTail(limit.records);
-    const scan = await this.#readTail(image, tail);
-    if (tail.isTooLong) return undefined;
-    const failure = await this.#applyTail(image, tail, keydir);
-    if (failure !== undefined) return this.#ignoreHint(path, failure);
-    this.#hintEntriesLoaded = keys;
-    this.#recordsScanned = tail.recordCount;
-    const { highestSequence, timeFloorMs } = tail;
-    const room = { records: limit.records - tail.recordCount, bytes: limit.bytes - bytes };
-    const opened = { source: image, room, minKeys: keys - limit.records };
+    const tail = new ImageTail(keydir, image.files, files, this.#manifest.expiryCorrections);
+    let scan: FileScan | undefined;
+    try {
+      if (image.cleanup !== undefined) await this.#slices.run(image.cleanup);
+      scan = await this.#replay(tail, files);
+    } catch (error) {
+      if (!isBitcaskError(error) || error.file !== path) throw error;
+      return this.#ignoreHint(path, "a block could not be read a second time");
+    }
+    const { highestSequence, timeFloorMs, recordCount: replayedRecords } = tail;
+    const bytes = limit.bytes - tailBytes(image.files, files);
+    const room = { records: limit.records - replayedRecords, bytes };
+    // Replaying does not enforce the memory limit, so a full load decides whether the keys fit.
+    if (room.records < 0 && keydir.allocatedBytes > this.#options.maxKeydirBytes) return undefined;
+    this.#hintEntriesLoaded += keys;
+    const opened = { source: image, replayedRecords, room, minKeys: keys - limit.records };
     return { keydir, scan, highestSequence, timeFloorMs, image: opened };
   }
 
   /** @returns the scan of the active file, if it has grown since the image */
-  async #readTail(image: IndexImage, tail: ImageTail): Promise<FileScan | undefined> {
-    const sizes = new Map(image.files.map(({ id, size }) => [id, size]));
+  async #replay(tail: ImageTail, files: readonly DataFile[]): Promise<FileScan | undefined> {
     let scan: FileScan | undefined;
-    for (const file of this.#files.list()) {
-      const range = { from: sizes.get(file.id) ?? DATA_HEADER_BYTES, to: file.size };
+    for (const file of files) {
+      const range = { from: tail.begin(file), to: file.size };
       if (range.from === range.to) continue;
-      const found = await loadRecords(tail, file, this.#files.handleOf(file), range, this.#slices);
-      if (!file.isSealed) scan = found;
-    }
-    return scan;
-  }
-
-  /** @returns why the image is of no use after all; the files are then as they were */
-  async #applyTail(
-    image: IndexImage,
-    tail: ImageTail,
-    keydir: KeyIndex,
-  ): Promise<string | undefined> {
-    const fileOf = (id: number) => this.#files.get(id);
-    for (const { id, liveBytes, minSequence, hintedBytes } of image.files) {
-      Object.assign(fileOf(id), { liveBytes, minSequence, hintedBytes });
-    }
-    if (tail.recordCount === 0) return undefined;
-    try {
-      await this.#slices.run(tail.applying(keydir, fileOf, this.#manifest.expiryCorrections));
-      return undefined;
-    } catch (error) {
-      if (!isBitcaskError(error)) throw error;
-      for (const file of this.#files.list()) {
-        file.liveBytes = 0;
-        file.minSequence = Number.POSITIVE_INFINITY;
-        file.hintedBytes = DATA_HEADER_BYTES;
+      const isLong = range.to - range.from > Math.max(MIN_HINTED_TAIL_BYTES, file.size / 4);
+      if (isLong || file.isMerged) {
+        range.from = Math.max(range.from, await this.#loadHintOf(tail, file));
       }
-      return "a block could not be read a second time";
+      const found = await loadRecords(tail, file, this.#files.handleOf(file), range, this.#slices);
+      await this.#slices.run(tail.applying());
+      this.#recordsScanned += found.recordCount;
+      if (!file.isSealed) scan = found;
+      else if (!this.#options.readOnly) this.#files.closeIdle(file);
     }
+    await this.#slices.run(tail.finishing());
+    return scan;
   }
 
   async #loadFiles(files: readonly DataFile[]): Promise<Loaded> {
@@ -256,7 +252,7 @@ export class Recovery {
   }
 
   /** @returns where the records begin that no hint covered */
-  async #loadHintOf(loader: IndexLoader, file: DataFile): Promise<number> {
+  async #loadHintOf(loader: RecordSink, file: DataFile): Promise<number> {
     const path = this.#fileSystem.join(this.#directory, hintFileName(file.id));
     const { storeId } = this.#manifest;
     const hint = await readHintFile(this.#fileSystem, path, file, storeId, this.#slices);

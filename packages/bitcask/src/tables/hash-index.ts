@@ -163,6 +163,7 @@ export class HashIndex {
   replaceFound(id: number): void {
     const slab = this.#slabs[this.#foundSegment >>> 4] as Int32Array;
     const base = baseOf(this.#foundSegment);
+    this.#budget.frozen?.preserve(slab, base + 2 * this.#foundSlot, 2);
     slab[base + 2 * this.#foundSlot + 1] = id;
   }
 
@@ -184,10 +185,12 @@ export class HashIndex {
       const fromHome = next >= home ? next - home : next - home + slots;
       const fromHole = next >= hole ? next - hole : next - hole + slots;
       if (fromHome < fromHole) continue;
+      this.#budget.frozen?.preserve(slab, base + 2 * hole, 2);
       slab[base + 2 * hole] = hash;
       slab[base + 2 * hole + 1] = id;
       hole = next;
     }
+    this.#budget.frozen?.preserve(slab, base + 2 * hole, 2);
     slab[base + 2 * hole] = 0;
     slab[base + 2 * hole + 1] = 0;
     this.#counts[segment] = (this.#counts[segment] as number) - 1;
@@ -310,6 +313,7 @@ export class HashIndex {
     const slots = this.#slots[segment] as number;
     let slot = ((hash & 0xffff) * slots) >>> 16;
     while (slab[base + slot + slot + 1] !== 0) slot = slot + 1 === slots ? 0 : slot + 1;
+    this.#budget.frozen?.preserve(slab, base + slot + slot, 2);
     slab[base + slot + slot] = hash;
     slab[base + slot + slot + 1] = id;
   }
@@ -342,8 +346,15 @@ export class HashIndex {
     this.#slabs.push(undefined);
   }
 
-  #resize(segment: number, slots: number): void {
+  /** The slab of a segment that is about to be rewritten. */
+  #writableSlabOf(segment: number): Int32Array {
     const slab = this.#slabOf(segment);
+    this.#budget.frozen?.preserve(slab, baseOf(segment), 1 << SEGMENT_BITS);
+    return slab;
+  }
+
+  #resize(segment: number, slots: number): void {
+    const slab = this.#writableSlabOf(segment);
     const base = baseOf(segment);
     this.#scratch.takeAll(slab, base, this.#slots[segment] as number);
     this.#slots[segment] = slots;
@@ -359,14 +370,14 @@ export class HashIndex {
     this.#prefixes[segment] = prefix;
     if (depth === this.#depth) this.#doubleDirectory();
     const scratch = this.#scratch;
-    const slab = this.#slabOf(segment);
+    const slab = this.#writableSlabOf(segment);
     scratch.takeHalves(slab, baseOf(segment), this.#slots[segment] as number, 31 - depth);
     this.#counts[segment] = scratch.staying;
     this.#counts[twin] = scratch.moving;
     this.#slots[segment] = slotsFor(scratch.staying);
     this.#slots[twin] = slotsFor(scratch.moving);
     scratch.putStaying(slab, baseOf(segment), this.#slots[segment]);
-    scratch.putMoving(this.#slabOf(twin), baseOf(twin), this.#slots[twin]);
+    scratch.putMoving(this.#writableSlabOf(twin), baseOf(twin), this.#slots[twin]);
     const width = 1 << (this.#depth - depth - 1);
     this.#directory.fill(twin, (prefix + 1) * width, (prefix + 2) * width);
   }

@@ -1,4 +1,5 @@
 import { BitcaskError } from "../errors.js";
+import type { FrozenTables } from "./frozen-tables.js";
 
 /** Headroom for one further chunk of each table. */
 const SLACK_BYTES = 4 * 1024 * 1024;
@@ -11,6 +12,8 @@ const SLACK_BYTES = 4 * 1024 * 1024;
  * it must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
  */
 export class MemoryBudget {
+  /** Set while the tables that share this budget are being saved in the background. */
+  frozen: FrozenTables | undefined = undefined;
   readonly maxBytes: number;
   #taken = 0;
   isEnforced = false;

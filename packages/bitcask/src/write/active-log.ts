@@ -32,10 +32,12 @@ export class ActiveLog {
   #sealedSequence = 0;
   /** The size of the active file at which the free space is checked next. */
   #nextRefreshAt = MIN_REFRESH_BYTES;
+  /** Other syncs wait for it: of two concurrent syncs, only one may report a failure. */
+  #backgroundSync: Promise<void> | undefined;
   readonly disk: DiskRoom;
   syncCount = 0;
-  /** Called after each append, until it returns false. */
-  onAppend: ((recordCount: number, bytes: number) => boolean) | undefined;
+  /** Called after each append. */
+  onAppend: ((recordCount: number, bytes: number) => void) | undefined;
   /** Whether the active file should be rotated although it has room. */
   hasMuchGarbage: () => boolean = () => false;
   /** Called when a write has found the disk full. */
@@ -153,6 +155,7 @@ export class ActiveLog {
 
   /** As {@link ActiveLog.syncSync}, without blocking. */
   async sync(from?: number): Promise<void> {
+    if (this.#backgroundSync !== undefined) await this.#backgroundSync;
     const { file } = this;
     const { size } = file;
     if (file.durableSize === size) return;
@@ -163,6 +166,19 @@ export class ActiveLog {
     }
     file.durableSize = size;
     this.syncCount += 1;
+  }
+
+  /** Syncs while appends continue. Never rejects: a failure poisons the store. */
+  syncInBackground(): Promise<void> {
+    this.#backgroundSync = this.sync().then(() => {
+      this.#backgroundSync = undefined;
+    });
+    return this.#backgroundSync.catch(() => undefined);
+  }
+
+  /** While true, {@link ActiveLog.syncSync} must not be called. */
+  get isSyncing(): boolean {
+    return this.#backgroundSync !== undefined;
   }
 
   /**
@@ -183,6 +199,7 @@ export class ActiveLog {
 
   /** @throws BitcaskError the poisoning error */
   async #cut(): Promise<void> {
+    if (this.#backgroundSync !== undefined) await this.#backgroundSync;
     const { file } = this;
     try {
       await this.#handle.truncate(file.size);
@@ -245,7 +262,7 @@ export class ActiveLog {
       this.#nextRefreshAt = file.size + Math.max(MIN_REFRESH_BYTES, this.disk.bytesUntilRefresh);
       void this.disk.refresh();
     }
-    if (this.onAppend?.(recordCount, bytes) === false) this.onAppend = undefined;
+    this.onAppend?.(recordCount, bytes);
   }
 
   async #createFile(): Promise<DataFile> {

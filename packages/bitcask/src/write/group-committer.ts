@@ -68,7 +68,8 @@ export class GroupCommitter {
     if (this.#pace.isTurnDue(this.isMerging()))
       return turnOfEventLoop().then(() => this.#pace.yielded());
     const group = this.#take(segment);
-    if (!this.#pace.mayBlock(group.calls, group.to - group.from)) {
+    const mustWait = group.mustSync && this.#log.isSyncing;
+    if (mustWait || !this.#pace.mayBlock(group.calls, group.to - group.from)) {
       return this.#commitPooled(this.#halfOf(group));
     }
     try {

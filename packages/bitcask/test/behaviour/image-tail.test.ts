@@ -72,10 +72,10 @@ test("writes add up over openings until the image is written again", async () =>
 });
 
 test.each([
-  ["a merge", (db: Bitcask) => db.merge()],
-  ["many records", (db: Bitcask) => putMany(db, 100, "newer")],
-  ["many bytes", (db: Bitcask) => db.put("large", "x".repeat(1024 * 1024))],
-])("an image that comes back after %s is not used", async (_, change) => {
+  ["a merge", (db: Bitcask) => db.merge(), false],
+  ["many records", (db: Bitcask) => putMany(db, 100, "newer"), true],
+  ["many bytes", (db: Bitcask) => db.put("large", "x".repeat(1024 * 1024)), true],
+])("after %s, an image is used if one of its files is left", async (_, change, isUsed) => {
   const { bench, db, image } = await withTail();
   await change(db);
   const seen = shown(db);
@@ -83,7 +83,7 @@ test.each([
   await bench.write(IMAGE, image);
   await using again = await bench.open(OPTIONS);
   expect(shown(again)).toEqual(seen);
-  expect(bench.names()).not.toContain(IMAGE);
+  expect(bench.names().includes(IMAGE)).toBe(isUsed);
 });
 
 test("an image that fails while records are replayed only costs time", async () => {

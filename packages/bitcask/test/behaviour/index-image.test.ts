@@ -33,9 +33,9 @@ test("a store that was closed shows the same again, reads no hint and no record,
   expect(shown(again)).toEqual(seen);
   expect(bench.names()).toContain(IMAGE);
   await again.put(keyOf(7), "changed");
-  // Of no use from here on, and large.
+  // It stays for the case of a crash.
   await turnOfEventLoop();
-  expect(bench.names()).not.toContain(IMAGE);
+  expect(bench.names()).toContain(IMAGE);
   await again.put("a fresh key", "1");
   await again.delete(keyOf(8));
   await again.merge();

@@ -9,7 +9,7 @@ import { type ExploreBounds, type ExploreCounts, Explorer } from "./explore.js";
 import { FORM_NAMES, FORMS, type FormName } from "./forms.js";
 import { TINY_IMAGED } from "./machine.js";
 import { recordRun } from "./recorded-run.js";
-import { backgroundMergeWorkload, fixedWorkload, randomWorkload } from "./workload.js";
+import { backgroundMergeWorkload, fixedWorkload, onlineImageWorkload, randomWorkload } from "./workload.js";
 
 const QUICK_BOUNDS: ExploreBounds = {
   crash: { exhaustive: 8, samples: 2, extremes: 6 },
@@ -85,6 +85,16 @@ describe("a power cut at any change of the disk, with any legal loss", () => {
     const run = await recordRun(backgroundMergeWorkload(), options, seed);
     const explorer = new Explorer(options, BOUNDS, new SeededRandom(seed));
     await explorer.explore(run).finally(() => report("background merges", seed, explorer.counts));
+  });
+
+  test("loses nothing while the index is saved in the background", async () => {
+    const seed = seedFrom(process.env, 1);
+    const options = { ...TINY_IMAGED, imageTailRecords: 1 };
+    const run = await recordRun(onlineImageWorkload(), options, seed);
+    // The third image is written on closing.
+    expect(run.points.filter(({ before }) => /^rename .*image/.test(before))).toHaveLength(3);
+    const explorer = new Explorer(options, BOUNDS, new SeededRandom(seed));
+    await explorer.explore(run).finally(() => report("online images", seed, explorer.counts));
   });
 
   test.runIf(IS_THOROUGH).each(OTHER_FORMS)(

@@ -104,6 +104,21 @@ export function backgroundMergeWorkload(): readonly Step[] {
   ];
 }
 
+/** Two saves of the index in the background, over unsynced writes and with a rotation between. */
+export function onlineImageWorkload(): readonly Step[] {
+  const w = new Writer();
+  const write = (sync: SyncMode, ...writes: Write[]): Step => ({ type: "write", writes, sync });
+  const save: Step = { type: "advance", milliseconds: 1000 };
+  return [
+    write("never", w.put("a", 20), w.put("b", 200)),
+    save,
+    write("always", w.delete("a"), w.put("c", 300)),
+    write("never", w.put("b", 10)),
+    save,
+    { type: "merge", writes: [w.delete("c")], sync: "never" },
+  ];
+}
+
 /** As many random steps as asked for. */
 export function randomWorkload(random: Random, stepCount: number): readonly Step[] {
   const w = new Writer();

@@ -15,6 +15,7 @@ const OPTIONS = {
   mergeDeadFraction: 0.6,
   valueCacheBytes: 4096,
   minImagedKeys: 0,
+  imageTailRecords: 8,
 };
 
 /** Snapshots held at once; the oldest goes first. */

@@ -1,0 +1,231 @@
+/** Images of the index that are saved while the store is in use. */
+import assert from "node:assert/strict";
+import { setImmediate as turnOfEventLoop } from "node:timers/promises";
+import { expect, test } from "vitest";
+import type { Bitcask } from "../../src/index.js";
+import type { InternalOptions } from "../../src/options.js";
+import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
+import { Bench, text } from "./bench-store.js";
+
+const IMAGE = "keydir.image";
+const SEED = seedFrom(process.env, 1);
+const OPTIONS: InternalOptions = { minImagedKeys: 0, imageTailRecords: 64, sync: "never" };
+const ENCRYPTED = { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } };
+
+async function pass(bench: Bench, seconds = 1): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    bench.clock.advance(1000);
+    for (let turn = 0; turn < 30; turn++) await turnOfEventLoop();
+  }
+}
+
+function putMany(db: Bitcask, count: number, value: string, ttlMs?: number): Promise<unknown> {
+  return Promise.all(Array.from({ length: count }, (_, at) => db.put(`k${at}`, value, { ttlMs })));
+}
+
+function rowsOf(db: Bitcask): string[] {
+  return [...db.entriesSync()].map((row) => `${text(row.key)} ${text(row.value)} ${row.expiresAtMs}`);
+}
+
+async function saved(options = OPTIONS, keys = 100) {
+  const bench = new Bench();
+  const db = await bench.open(options);
+  await putMany(db, keys, "old");
+  await pass(bench);
+  return { bench, db };
+}
+
+/** Kills the store and checks its contents. @returns the records that opening had to scan */
+async function scannedAfterKill(bench: Bench, db: Bitcask, options = OPTIONS): Promise<number> {
+  const rows = rowsOf(db);
+  bench.kill();
+  const again = await bench.open(options);
+  assert.deepEqual(rowsOf(again), rows);
+  expect(again.stats().open.ignoredHints).toEqual([]);
+  return again.stats().open.recordsScanned;
+}
+
+test.each([
+  ["plain", {}],
+  ["encrypted", ENCRYPTED],
+])("by default, only the writes after the image are replayed: %s", async (name, options) => {
+  const { bench, db } = await saved(options, 17_000);
+  await putMany(db, 300, "new");
+  expect((await bench.read(IMAGE)).includes("TITANBKI")).toBe(name === "plain");
+  expect(await scannedAfterKill(bench, db, options)).toBe(300);
+});
+
+test("a busy store saves in proportion to its writes, and an idle one only once", async () => {
+  const { bench, db } = await saved(OPTIONS, 2000);
+  let saves = 0;
+  bench.fileSystem.onOperation = ({ kind, path }) => {
+    if (kind === "create" && path.includes(IMAGE)) saves += 1;
+  };
+  for (let second = 0; second < 21; second++) {
+    await putMany(db, 100, "new");
+    await pass(bench);
+  }
+  expect(saves).toBe(5);
+  await pass(bench, 60);
+  expect([saves, bench.clock.timerCount]).toEqual([6, 0]);
+  expect(await scannedAfterKill(bench, db)).toBe(0);
+});
+
+test("a store that was opened without an image saves one without a write", async () => {
+  const { bench } = await saved({ ...OPTIONS, indexImage: false });
+  bench.kill();
+  await bench.open({ ...OPTIONS, readOnly: true });
+  await pass(bench, 5);
+  expect(bench.names()).not.toContain(IMAGE);
+  const db = await bench.open(OPTIONS);
+  await pass(bench);
+  expect(await scannedAfterKill(bench, db)).toBe(0);
+});
+
+test.each([
+  ["create", "EMFILE"],
+  ["write", "ENOSPC"],
+  ["write", "EIO"],
+  ["rename", "EIO"],
+] as const)("a failed %s (%s) keeps the old image, and is retried", async (kind, code) => {
+  for (const [seconds, scanned] of [[1, 100], [3, 0]]) {
+    const { bench, db } = await saved();
+    bench.fileSystem.faults.add({ kind, path: /image/, fault: { type: "error", code } });
+    await putMany(db, 100, "new");
+    await pass(bench, seconds);
+    expect(bench.names()).not.toContain(`${IMAGE}.tmp`);
+    expect(await scannedAfterKill(bench, db)).toBe(scanned);
+  }
+});
+
+test("a nearly full disk loses its image, and gets no new one until there is space", async () => {
+  const { bench, db } = await saved();
+  let free = 400_000;
+  bench.fileSystem.freeBytes = async () => free;
+  for (let round = 0; round < 3; round++) {
+    await putMany(db, 100, "new");
+    await pass(bench);
+  }
+  expect(bench.names()).not.toContain(IMAGE);
+  free = 2 ** 30;
+  await pass(bench, 10);
+  expect(await scannedAfterKill(bench, db)).toBe(0);
+});
+
+test("only durable writes wait for the sync of a save", async () => {
+  const { bench, db } = await saved();
+  const fault = { type: "delay", milliseconds: 5000 } as const;
+  bench.fileSystem.faults.add({ kind: "sync", path: /data$/, fault });
+  await putMany(db, 100, "new");
+  await pass(bench);
+  await db.put("unsynced", "1");
+  let isDurable = false;
+  void db.put("durable", "1", { sync: "always" }).then(() => (isDurable = true));
+  await pass(bench);
+  expect(isDurable).toBe(false);
+  await pass(bench, 5);
+  expect(isDurable).toBe(true);
+  expect(await scannedAfterKill(bench, db)).toBe(2);
+});
+
+test("a failed sync during a save stops the store", async () => {
+  const { bench, db } = await saved();
+  bench.fileSystem.faults.add({ kind: "sync", path: /data$/, fault: { type: "error", code: "EIO" } });
+  await putMany(db, 100, "new");
+  await pass(bench);
+  await expect(db.sync()).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED" });
+  bench.cutPower();
+  expect(text((await bench.open(OPTIONS)).getSync("k1"))).toBe("old");
+});
+
+test("closing cancels a save and leaves nothing open", async () => {
+  const { bench, db } = await saved();
+  const fault = { type: "delay", milliseconds: 500 } as const;
+  bench.fileSystem.faults.add({ kind: "write", path: /image/, fault });
+  await putMany(db, 100, "new");
+  await pass(bench);
+  expect(bench.names()).toContain(`${IMAGE}.tmp`);
+  await Promise.all([db.close(), pass(bench)]);
+  expect([bench.fileSystem.openHandleCount, bench.clock.timerCount]).toEqual([0, 0]);
+  expect((await bench.open(OPTIONS)).stats().open.recordsScanned).toBe(0);
+});
+
+test("no image is saved while a merge moves keys to its output", async () => {
+  const options = { ...OPTIONS, autoMerge: false };
+  const { bench, db } = await saved(options, 2000);
+  await putMany(db, 1000, "new");
+  const merging = db.merge();
+  while (db.stats().files.length < 3) await turnOfEventLoop();
+  await Promise.all([pass(bench), merging]);
+  expect(await scannedAfterKill(bench, db, options)).toBe(0);
+});
+
+test("an image is discarded when a corrected clock changes its expiry times", async () => {
+  const { bench, db: first } = await saved();
+  await first.close();
+  bench.clock.restart(1e10);
+  const db = await bench.open(OPTIONS);
+  await putMany(db, 100, "new", 60_000);
+  await pass(bench);
+  const image = await bench.read(IMAGE);
+  bench.clock.jumpWall(-1e10);
+  expect(db.has("k1")).toBe(true);
+  expect(db.getEntrySync("k1")?.expiresAtMs).toBe(bench.clock.wallMs() + 59_000);
+  await turnOfEventLoop();
+  await bench.write(IMAGE, image);
+  expect(await scannedAfterKill(bench, db)).toBe(200);
+});
+
+const KEYS = Array.from({ length: 80 }, (_, at) => String(at).padEnd(at % 4 ? 4 : 30, "-"));
+
+async function recovered(disk: MemoryDisk, options: InternalOptions, atMs: number, hasImage: boolean) {
+  const bench = new Bench(disk);
+  bench.clock.advance(atMs);
+  if (!hasImage) await bench.fileSystem.unlink(bench.path(IMAGE));
+  await using db = await bench.open({ ...options, readOnly: true });
+  const { open, keys, files } = db.stats();
+  assert.deepEqual(open.ignoredHints, []);
+  const values = KEYS.map((key) => text(db.getSync(key)));
+  return { open, usage: { keys, files }, values, rows: options.ordered === false ? [] : rowsOf(db) };
+}
+
+test.each([
+  ["plain", {}],
+  ["expiring", {}],
+  ["unordered", { ordered: false }],
+])(`image and tail equal a full load after any kill: %s, TITAN_SEED=${SEED}`, async (name, more) => {
+  const random = new SeededRandom(SEED);
+  const options = { ...OPTIONS, ...more, dataFileMaxBytes: 1024, minSpareBytes: 0 };
+  const bench = new Bench();
+  const kills: [MemoryDisk, MemoryDisk, number][] = [];
+  for (let life = 0; life < 4; life++) {
+    const db = await bench.open(options);
+    const { fileSystem, clock } = bench;
+    fileSystem.onOperation = (operation) => {
+      if (!isChange(operation) || random.nextInt(30) > 0 || !bench.names().includes(IMAGE)) return;
+      kills.push([fileSystem.snapshot(), fileSystem.snapshot(), clock.monotonicMs()]);
+    };
+    let snapshot = db.snapshot();
+    for (let step = 0; step < 200; step++) {
+      const key = KEYS[random.nextInt(KEYS.length)] as string;
+      const ttlMs = name === "expiring" && step % 3 === 0 ? 1 + random.nextInt(9000) : undefined;
+      await (random.nextInt(3) === 0 ? db.delete(key) : db.put(key, `${life}.${step}`, { ttlMs }));
+      clock.advance(100);
+      await turnOfEventLoop();
+      if (random.nextInt(40) > 0) continue;
+      snapshot.release();
+      snapshot = db.snapshot();
+    }
+    bench.kill();
+  }
+  let imagesUsed = 0;
+  for (const [first, second, atMs] of kills) {
+    const quick = await recovered(first, options, atMs, true);
+    const full = await recovered(second, options, atMs, false);
+    assert.deepEqual([quick.values, quick.rows], [full.values, full.rows]);
+    // A full load also counts the expired keys that had been swept before the image.
+    if (name !== "expiring") assert.deepEqual(quick.usage, full.usage);
+    if (quick.open.hintEntriesLoaded !== full.open.hintEntriesLoaded) imagesUsed += 1;
+  }
+  expect(imagesUsed).toBeGreaterThan(kills.length / 2);
+});
