@@ -9,8 +9,8 @@ const PROCESS_BYTES = 160 * MIB;
 /** Segments of waiting writes, a merge's window and chunk, a hint: a few files' worth at most. */
 const BUFFER_BYTES = 8 * DATA_FILE_BYTES;
 
-/** The image of the index, which lies there until the first write of a life. */
-const IMAGE_BYTES = 80 * KEYS;
+/** The image of the index, and its replacement during a save. */
+const IMAGE_BYTES = 2 * 80 * KEYS;
 
 export class Census {
   constructor(directory) {

@@ -140,6 +140,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly imageTailRecords?: number | undefined;
   /** Interval between checks whether an image is due. @default 1_000 */
   readonly imageCheckMs?: number | undefined;
+  /** Whether small writes may be synced on the event loop. @default true */
+  readonly blockingSyncs?: boolean | undefined;
   /** The least size of the spare file. @default 65_536 (64 KiB) */
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
@@ -260,6 +262,7 @@ const DEFAULTS = {
   minImagedKeys: 16_384,
   imageTailRecords: 8_192,
   imageCheckMs: 1_000,
+  blockingSyncs: true,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
 };

@@ -18,7 +18,8 @@ function subject() {
     keydir.set(keyOf(number), location);
   };
   const remove = (number: number) => keydir.delete(keyOf(number), ++location.sequence);
-  const move = (number: number) => keydir.relocate(keyOf(number), location, { ...location, fileId: 2 });
+  const move = (number: number) =>
+    keydir.relocate(keyOf(number), location, { ...location, fileId: 2 });
   const times = (count: number, change: (number: number) => unknown) => (): void => {
     for (let done = 0; done < count; done++) change(random.nextInt(30_000));
   };

@@ -51,7 +51,7 @@ export class GroupCommitter {
     this.#log = log;
     this.#applier = applier;
     this.#health = health;
-    this.#pace = new WritePace(options.clock);
+    this.#pace = new WritePace(options.clock, options.blockingSyncs);
   }
 
   /**

@@ -29,7 +29,8 @@ export class WritePace {
   /** How long the last sync in the thread pool took, or the work beside it if that took longer. */
   #syncMs = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, blockingSyncs = true) {
+    if (!blockingSyncs) this.#groupsToWait = Number.POSITIVE_INFINITY;
     this.#clock = clock;
   }
 

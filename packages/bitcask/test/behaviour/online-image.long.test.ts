@@ -24,7 +24,9 @@ function putMany(db: Bitcask, count: number, value: string, ttlMs?: number): Pro
 }
 
 function rowsOf(db: Bitcask): string[] {
-  return [...db.entriesSync()].map((row) => `${text(row.key)} ${text(row.value)} ${row.expiresAtMs}`);
+  return [...db.entriesSync()].map(
+    (row) => `${text(row.key)} ${text(row.value)} ${row.expiresAtMs}`,
+  );
 }
 
 async function saved(options = OPTIONS, keys = 100) {
@@ -88,7 +90,10 @@ test.each([
   ["write", "EIO"],
   ["rename", "EIO"],
 ] as const)("a failed %s (%s) keeps the old image, and is retried", async (kind, code) => {
-  for (const [seconds, scanned] of [[1, 100], [3, 0]]) {
+  for (const [seconds, scanned] of [
+    [1, 100],
+    [3, 0],
+  ]) {
     const { bench, db } = await saved();
     bench.fileSystem.faults.add({ kind, path: /image/, fault: { type: "error", code } });
     await putMany(db, 100, "new");
@@ -130,7 +135,11 @@ test("only durable writes wait for the sync of a save", async () => {
 
 test("a failed sync during a save stops the store", async () => {
   const { bench, db } = await saved();
-  bench.fileSystem.faults.add({ kind: "sync", path: /data$/, fault: { type: "error", code: "EIO" } });
+  bench.fileSystem.faults.add({
+    kind: "sync",
+    path: /data$/,
+    fault: { type: "error", code: "EIO" },
+  });
   await putMany(db, 100, "new");
   await pass(bench);
   await expect(db.sync()).rejects.toMatchObject({ code: "BITCASK_SYNC_FAILED" });
@@ -178,7 +187,12 @@ test("an image is discarded when a corrected clock changes its expiry times", as
 
 const KEYS = Array.from({ length: 80 }, (_, at) => String(at).padEnd(at % 4 ? 4 : 30, "-"));
 
-async function recovered(disk: MemoryDisk, options: InternalOptions, atMs: number, hasImage: boolean) {
+async function recovered(
+  disk: MemoryDisk,
+  options: InternalOptions,
+  atMs: number,
+  hasImage: boolean,
+) {
   const bench = new Bench(disk);
   bench.clock.advance(atMs);
   if (!hasImage) await bench.fileSystem.unlink(bench.path(IMAGE));
@@ -186,46 +200,57 @@ async function recovered(disk: MemoryDisk, options: InternalOptions, atMs: numbe
   const { open, keys, files } = db.stats();
   assert.deepEqual(open.ignoredHints, []);
   const values = KEYS.map((key) => text(db.getSync(key)));
-  return { open, usage: { keys, files }, values, rows: options.ordered === false ? [] : rowsOf(db) };
+  return {
+    open,
+    usage: { keys, files },
+    values,
+    rows: options.ordered === false ? [] : rowsOf(db),
+  };
 }
 
 test.each([
   ["plain", {}],
   ["expiring", {}],
   ["unordered", { ordered: false }],
-])(`image and tail equal a full load after any kill: %s, TITAN_SEED=${SEED}`, async (name, more) => {
-  const random = new SeededRandom(SEED);
-  const options = { ...OPTIONS, ...more, dataFileMaxBytes: 1024, minSpareBytes: 0 };
-  const bench = new Bench();
-  const kills: [MemoryDisk, MemoryDisk, number][] = [];
-  for (let life = 0; life < 4; life++) {
-    const db = await bench.open(options);
-    const { fileSystem, clock } = bench;
-    fileSystem.onOperation = (operation) => {
-      if (!isChange(operation) || random.nextInt(30) > 0 || !bench.names().includes(IMAGE)) return;
-      kills.push([fileSystem.snapshot(), fileSystem.snapshot(), clock.monotonicMs()]);
-    };
-    let snapshot = db.snapshot();
-    for (let step = 0; step < 200; step++) {
-      const key = KEYS[random.nextInt(KEYS.length)] as string;
-      const ttlMs = name === "expiring" && step % 3 === 0 ? 1 + random.nextInt(9000) : undefined;
-      await (random.nextInt(3) === 0 ? db.delete(key) : db.put(key, `${life}.${step}`, { ttlMs }));
-      clock.advance(100);
-      await turnOfEventLoop();
-      if (random.nextInt(40) > 0) continue;
-      snapshot.release();
-      snapshot = db.snapshot();
+])(
+  `image and tail equal a full load after any kill: %s, TITAN_SEED=${SEED}`,
+  async (name, more) => {
+    const random = new SeededRandom(SEED);
+    const options = { ...OPTIONS, ...more, dataFileMaxBytes: 1024, minSpareBytes: 0 };
+    const bench = new Bench();
+    const kills: [MemoryDisk, MemoryDisk, number][] = [];
+    for (let life = 0; life < 4; life++) {
+      const db = await bench.open(options);
+      const { fileSystem, clock } = bench;
+      fileSystem.onOperation = (operation) => {
+        if (!isChange(operation) || random.nextInt(30) > 0 || !bench.names().includes(IMAGE))
+          return;
+        kills.push([fileSystem.snapshot(), fileSystem.snapshot(), clock.monotonicMs()]);
+      };
+      let snapshot = db.snapshot();
+      for (let step = 0; step < 200; step++) {
+        const key = KEYS[random.nextInt(KEYS.length)] as string;
+        const ttlMs = name === "expiring" && step % 3 === 0 ? 1 + random.nextInt(9000) : undefined;
+        await (random.nextInt(3) === 0
+          ? db.delete(key)
+          : db.put(key, `${life}.${step}`, { ttlMs }));
+        clock.advance(100);
+        await turnOfEventLoop();
+        if (random.nextInt(40) > 0) continue;
+        snapshot.release();
+        snapshot = db.snapshot();
+      }
+      bench.kill();
     }
-    bench.kill();
-  }
-  let imagesUsed = 0;
-  for (const [first, second, atMs] of kills) {
-    const quick = await recovered(first, options, atMs, true);
-    const full = await recovered(second, options, atMs, false);
-    assert.deepEqual([quick.values, quick.rows], [full.values, full.rows]);
-    // A full load also counts the expired keys that had been swept before the image.
-    if (name !== "expiring") assert.deepEqual(quick.usage, full.usage);
-    if (quick.open.hintEntriesLoaded !== full.open.hintEntriesLoaded) imagesUsed += 1;
-  }
-  expect(imagesUsed).toBeGreaterThan(kills.length / 2);
-});
+    let imagesUsed = 0;
+    for (const [first, second, atMs] of kills) {
+      const quick = await recovered(first, options, atMs, true);
+      const full = await recovered(second, options, atMs, false);
+      assert.deepEqual([quick.values, quick.rows], [full.values, full.rows]);
+      // A full load also counts the expired keys that had been swept before the image.
+      if (name !== "expiring") assert.deepEqual(quick.usage, full.usage);
+      if (quick.open.hintEntriesLoaded !== full.open.hintEntriesLoaded) imagesUsed += 1;
+    }
+    expect(imagesUsed).toBeGreaterThan(kills.length / 2);
+  },
+);

@@ -9,7 +9,12 @@ import { type ExploreBounds, type ExploreCounts, Explorer } from "./explore.js";
 import { FORM_NAMES, FORMS, type FormName } from "./forms.js";
 import { TINY_IMAGED } from "./machine.js";
 import { recordRun } from "./recorded-run.js";
-import { backgroundMergeWorkload, fixedWorkload, onlineImageWorkload, randomWorkload } from "./workload.js";
+import {
+  backgroundMergeWorkload,
+  fixedWorkload,
+  onlineImageWorkload,
+  randomWorkload,
+} from "./workload.js";
 
 const QUICK_BOUNDS: ExploreBounds = {
   crash: { exhaustive: 8, samples: 2, extremes: 6 },
