@@ -13,6 +13,7 @@ import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
 import { floor } from "./parts/floor.js";
 import { idle } from "./parts/idle.js";
+import { leadersLimited, leadersShared } from "./parts/leaders.js";
 import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
 import { raft } from "./parts/raft.js";
@@ -38,6 +39,10 @@ const PARTS = new Map<string, Part>([
   ["restart", restart],
   ["failover", failover],
   ["transfer", transfer],
+  ["leaders", leadersShared],
+  ["leaders-limited-get", leadersLimited("get", 1024)],
+  ["leaders-limited-put", leadersLimited("put", 1024)],
+  ["leaders-limited-few", leadersLimited("put", 16)],
   ["move", move],
   ["idle", idle],
   ["raft", raft],

@@ -37,7 +37,7 @@ async function startServers(stage: Stage): Promise<ReadonlyMap<string, Calls>> {
   const shards = await titan.loadKeys();
   const leaders = await titan.leaders();
   const leaderOf = (at: number) => pick(leaders, pick(shards, at)).kv;
-  const ledByFirst = [...KEYS.keys()].filter((at) => leaderOf(at) === titan.first.kv);
+  const ledByFirst = [...KEYS.keys()].filter((at) => leaderOf(at) === leaderOf(0));
   const ways = new Map([
     ["Leaders", titanCalls(leaderOf)],
     ["One leader", titanCalls(leaderOf, ledByFirst)],
