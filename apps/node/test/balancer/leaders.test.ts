@@ -13,6 +13,7 @@ class LoadedCluster extends ToyCluster {
   steps = 0;
   readonly unfit = new Set<number>();
   followerCost = 0.3;
+  speed = 1;
   /** The extra cost of each leading node beyond the first. */
   overhead = 0;
   shareOf = (_shard: number): number => 1 / this.shards.length;
@@ -61,7 +62,7 @@ class LoadedCluster extends ToyCluster {
       rates: this.shards
         .map((_, shard): [number, number] => [
           shard,
-          Math.round(1e5 * served * this.shareOf(shard)),
+          Math.round(1e5 * this.speed * served * this.shareOf(shard)),
         ])
         .filter(([shard, rate]) => rate > 0 && this.shards[shard]?.leader === node),
       pins: [],
@@ -117,6 +118,13 @@ describe("placement by load", () => {
     skewed.shareOf = (shard) => Number(shard === 3);
     for (const cluster of [busy, skewed]) cluster.run(60, 2);
     expect([busy.steps, skewed.steps]).toEqual([0, 0]);
+  });
+
+  test("waits while a saturated node is still getting faster", () => {
+    const cluster = new LoadedCluster();
+    for (cluster.speed = 0.1; cluster.speed < 1; cluster.speed *= 1.2) cluster.run(3, 2);
+    expect(cluster.steps).toBe(0);
+    expect(cluster.run(9, 2)).toEqual([6, 6, 0]);
   });
 
   test("separates two hot shards, and moves no idle one", () => {

@@ -1,15 +1,16 @@
 /** Where the balancer puts leaders under sustained load, with and without a CPU limit per node. */
 import { fixed, median, table } from "../../figures.js";
-import { type Call, measure, pick, warmUp, worksOf } from "../load.js";
+import { type Call, measure, pick, worksOf } from "../load.js";
 import { CpuLimit } from "../servers/cpu-limit.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
 /** Three such nodes and the client fit on two cores. */
 const LIMIT_CORES = 0.2;
+const WARM_UP_MS = 6_000;
 const SLICE_MS = 3_000;
 /** These are long enough for the balancer to begin a trial, and to conclude one. */
-const SLICES = { begin: 5, conclude: 14 };
+const SLICES = { begin: 5, conclude: 12, control: 3 };
 const HEAD = ["Workload", "Callers", "From second", "Shards led", "CPU, %", "Calls per second"];
 
 export const leadersShared: Part = async (stage) => {
@@ -32,10 +33,18 @@ export function leadersLimited(work: "put" | "get", callers: number): Part {
     }
     const titan = await Titan.start(stage);
     const client = await titan.connect();
-    await warmUp(client, 3_000);
-    for (const [at, pid] of titan.pids.entries()) pick(limits, at).add(pid);
     const load = { work, call: worksOf(client)[work], callers };
-    return table(HEAD, await follow(stage, titan, load, SLICES.conclude));
+    await titan.loadKeys();
+    await measure(load.call, callers, WARM_UP_MS);
+    for (const [at, pid] of titan.pids.entries()) pick(limits, at).add(pid);
+    const rows = await follow(stage, titan, load, SLICES.conclude);
+    // The control shows how much of the gain is only the nodes warming up.
+    await client.admin.pauseBalancer();
+    for (const shard of (await titan.leaders()).keys()) {
+      await client.admin.transferLeader(shard, titan.first.id);
+    }
+    const control = { ...load, work: `${work}, packed manually` };
+    return table(HEAD, [...rows, ...(await follow(stage, titan, control, SLICES.control))]);
   };
 }
 

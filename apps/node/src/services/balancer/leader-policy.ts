@@ -124,6 +124,8 @@ export class LeaderPolicy {
     nowMs: number,
   ): LeaderStep | undefined {
     const [rate, nodes] = [rateOf(load), leaderCounts(facts).size];
+    // Growth that is already under way, as after a cold start, would be credited to the trial.
+    if (rateOf(this.#samples.at(-1) ?? load) >= MIN_GAIN * rate) return undefined;
     const failed = this.#failed;
     const isRepeat = failed?.nodes === nodes && rate < HIGHER_RATE * failed.rate;
     if (isRepeat && nowMs < failed.atMs + failed.delayMs) return undefined;
