@@ -228,6 +228,23 @@ describe("nodes", () => {
     expect(troubles(all(cluster))).toEqual([expected]);
   });
 
+  test("packed leaders are fine, unless they saturate a node while the balancer is paused", () => {
+    const packed = { ...ledBy(Array<string>(6).fill("n1")), leaderPlacement: "load" };
+    const busy = withNodes({ n1: { cpuPercent: 95 } }, packed);
+    expect([...troubles(all(packed)), ...troubles(all(busy))]).toEqual([]);
+    expect(troubles(all({ ...busy, balancer: { paused: true, activity: "" } }))).toContain(
+      "warning even-leaders: Leaders are placed by load: n1 6, n2 0, n3 0. The CPU of n1 is saturated.",
+    );
+  });
+
+  test("replicas on one machine are reported, unless there is no other", () => {
+    const shared = withNodes({ n2: { raftAddr: "n1:7431" } });
+    expect(troubles(all(shared))).toEqual([
+      "warning machines: Replicas of all 6 shards share a machine (n1) and would fail together.",
+    ]);
+    expect(troubles(all(withNodes({ n3: { raftAddr: "n1:7441" } }, shared)))).toEqual([]);
+  });
+
   test("leaders follow the nodes' weights", () => {
     const heavy = withNodes({ n1: { weight: 4 } }, ledBy(["n1", "n1", "n1", "n1", "n2", "n3"]));
     expect(troubles(all(heavy))).toEqual([]);

@@ -16,6 +16,7 @@ import { idle } from "./parts/idle.js";
 import { leadersLimited, leadersShared } from "./parts/leaders.js";
 import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
+import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
 import { raftCore } from "./parts/raft-core.js";
 import { restart } from "./parts/restart.js";
@@ -38,6 +39,7 @@ const PARTS = new Map<string, Part>([
   ["watches", watches],
   ["restart", restart],
   ["failover", failover],
+  ["quorum", quorum],
   ["transfer", transfer],
   ["leaders", leadersShared],
   ["leaders-limited-get", leadersLimited("get", 1024)],

@@ -10,14 +10,23 @@ const IDS = ["a1", "a2", "a3", "b1", "b2", "c1"];
 test("with a zone per machine, the cluster survives the loss of a machine", PATIENT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(IDS))];
-    const start = (nodeId: string) => nodes.start({ nodeId, zone: nodeId.charAt(0), peers, shards: 4 });
+    const start = (nodeId: string) =>
+      nodes.start({ nodeId, zone: nodeId.charAt(0), peers, shards: 4 });
     const started = await Promise.all(IDS.map(start));
     const survivors = started.slice(3);
     await using client = new TitanClient({ endpoints: survivors.map(({ address }) => address) });
     const { cluster } = await client.status();
-    const machines = cluster?.shards.map(({ replicas }) => replicas.map(({ nodeId }) => nodeId.charAt(0)).sort().join(""));
+    const machines = cluster?.shards.map(({ replicas }) =>
+      replicas
+        .map(({ nodeId }) => nodeId.charAt(0))
+        .sort()
+        .join(""),
+    );
     expect(machines).toEqual(["abc", "abc", "abc", "abc"]);
-    const votesOnA = () => survivors.map((node) => partsOf(node).cluster.meta.voters.filter((voter) => voter <= 3).length);
+    const votesOnA = () =>
+      survivors.map(
+        (node) => partsOf(node).cluster.meta.voters.filter((voter) => voter <= 3).length,
+      );
     await expect.poll(votesOnA, PATIENT).toEqual([2, 2, 2]);
     const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
     const call = { timeoutMs: PATIENT.timeout, retryUnknown: true };
@@ -37,7 +46,10 @@ test("one node that is set to even placement decides for the cluster", PATIENT, 
     const started = await nodes.startAll(peers, { shards: 3 });
     const placement = async () => {
       const cluster = (await started[0]?.status())?.cluster;
-      return [cluster?.leaderPlacement, cluster?.nodes.map(({ leads }) => leads).sort((a, b) => a - b)];
+      return [
+        cluster?.leaderPlacement,
+        cluster?.nodes.map(({ leads }) => leads).sort((a, b) => a - b),
+      ];
     };
     await expect.poll(placement, PATIENT).toEqual(["load", [0, 0, 3]]);
     await started[2]?.close();

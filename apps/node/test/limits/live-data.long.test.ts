@@ -28,7 +28,8 @@ describe.each([
   let cluster: TestCluster;
   let clients: TitanClient[];
   beforeAll(async () => {
-    cluster = await TestCluster.start(shape);
+    // Quotas are hardest to enforce when several nodes lead.
+    cluster = await TestCluster.start({ ...shape, leaderPlacement: "even" });
     clients = cluster.nodes.map(
       (id) => new TitanClient({ endpoints: [cluster.endpoint(id)], timeoutMs: 60_000 }),
     );

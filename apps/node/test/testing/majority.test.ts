@@ -53,7 +53,7 @@ test("five replicas go on without two, and refuse without three", async () => {
 });
 
 test("the map names the leader of each shard, and where clients reach it", async () => {
-  await using cluster = await TestCluster.start();
+  await using cluster = await TestCluster.start({ leaderPlacement: "even" });
   const [asked = ""] = cluster.nodes;
   const { cluster: service, channel } = connect(cluster.endpoint(asked));
   const expectLeaders = async (): Promise<void> => {

@@ -6,11 +6,11 @@ import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
 /** Three such nodes and the client fit on two cores. */
-const LIMIT_CORES = 0.2;
-const WARM_UP_MS = 6_000;
+const LIMIT_CORES = 0.25;
+const WARM_UP_MS = 4_000;
 const SLICE_MS = 3_000;
 /** These are long enough for the balancer to begin a trial, and to conclude one. */
-const SLICES = { begin: 5, conclude: 12, control: 3 };
+const SLICES = { begin: 5, conclude: 11, control: 3 };
 const HEAD = ["Workload", "Callers", "From second", "Shards led", "CPU, %", "Calls per second"];
 
 export const leadersShared: Part = async (stage) => {
@@ -35,14 +35,21 @@ export function leadersLimited(work: "put" | "get", callers: number): Part {
     const client = await titan.connect();
     const load = { work, call: worksOf(client)[work], callers };
     await titan.loadKeys();
-    await measure(load.call, callers, WARM_UP_MS);
+    const packOn = async (id: string): Promise<void> => {
+      await client.admin.pauseBalancer();
+      for (const shard of (await titan.leaders()).keys())
+        await client.admin.transferLeader(shard, id);
+    };
+    // Under the limit, optimizing a leader's code would take longer than the measurement.
+    for (const { id } of titan.nodes.toReversed()) {
+      await packOn(id);
+      await measure(load.call, callers, WARM_UP_MS);
+    }
+    await client.admin.resumeBalancer();
     for (const [at, pid] of titan.pids.entries()) pick(limits, at).add(pid);
     const rows = await follow(stage, titan, load, SLICES.conclude);
     // The control shows how much of the gain is only the nodes warming up.
-    await client.admin.pauseBalancer();
-    for (const shard of (await titan.leaders()).keys()) {
-      await client.admin.transferLeader(shard, titan.first.id);
-    }
+    await packOn(titan.first.id);
     const control = { ...load, work: `${work}, packed manually` };
     return table(HEAD, [...rows, ...(await follow(stage, titan, control, SLICES.control))]);
   };

@@ -59,7 +59,7 @@ export async function transferLeader(
     const message = `node ${id} has no replica of shard ${shard}`;
     throw new KvError({ code: "CLUSTER_STATE", message });
   }
-  cluster.leaders.pin(shard, number);
+  if (!map.current.isBalancerPaused) cluster.leaders.pin(shard, number);
   const here = replicas.replica(shard);
   if (here !== undefined) {
     if (here.leader === undefined) {

@@ -102,6 +102,8 @@ export class LeaderPolicy {
     this.#samples = [...this.#samples, loadOf(facts)].slice(-SAMPLES);
     if (this.#samples.length < SAMPLES) return undefined;
     const load = average(this.#samples.slice(1));
+    // A rate that is still rising, as on a node that has just begun to lead, cannot be compared.
+    if (rateOf(this.#samples.at(-1) ?? load) > MIN_GAIN * rateOf(load)) return undefined;
     if (this.#trial !== undefined) return this.#endTrial(this.#trial, facts, load, nowMs);
     const saturated = [...leaderCounts(facts).keys()].filter((node) =>
       this.#samples.every(({ utilization }) => (utilization.get(node) ?? 0) >= SATURATED),
@@ -124,8 +126,6 @@ export class LeaderPolicy {
     nowMs: number,
   ): LeaderStep | undefined {
     const [rate, nodes] = [rateOf(load), leaderCounts(facts).size];
-    // Growth that is already under way, as after a cold start, would be credited to the trial.
-    if (rateOf(this.#samples.at(-1) ?? load) >= MIN_GAIN * rate) return undefined;
     const failed = this.#failed;
     const isRepeat = failed?.nodes === nodes && rate < HIGHER_RATE * failed.rate;
     if (isRepeat && nowMs < failed.atMs + failed.delayMs) return undefined;

@@ -53,6 +53,20 @@ const sorted = ({ voters, learners }: Group) => ({
 });
 
 test.each([
+  ["aaabbbccc", [1, 2, 4, 5, 7]],
+  ["aaaabc", [1, 5, 6]],
+  ["aabc", [1, 3, 4]],
+  ["aaaaaa", [1, 2, 3, 4, 5]],
+])("nodes in the zones %s have the voters %j", (zones, voters) => {
+  const plain = mapOf(...Array<NodeState>(zones.length).fill("active"));
+  const map = {
+    ...plain,
+    nodes: plain.nodes.map((node, at) => ({ ...node, zone: zones.charAt(at) })),
+  };
+  expect(sorted(settle(map, metaFounders(map))).voters).toEqual(voters);
+});
+
+test.each([
   [1, 1],
   [2, 1],
   [3, 3],

@@ -96,6 +96,11 @@ function declareDetector(add: Sampler<Cluster>): void {
 
 function declareWork(add: Sampler<Cluster>): void {
   add.one(
+    "titan_cpu_utilization",
+    "Recent CPU use, from 0 to 1, of the main thread or of the CPU limit if that is higher.",
+    ({ leaders }) => leaders.report().utilization,
+  );
+  add.one(
     "titan_balancer_paused",
     "1 if the balancer is paused.",
     ({ map }) => map.current.isBalancerPaused,

@@ -59,6 +59,12 @@ export function raftMetrics(registry: Registry): HostObserver {
   );
   const read = histogram("titan_raft_read_duration_seconds", "Time to confirm a batch of reads.");
   const elections = counter("titan_raft_elections_won_total", "Times this node became a leader.");
+  const transfers = counter(
+    "titan_raft_transfers_received_total",
+    "Elections that this node began because the leader handed over.",
+  );
+  /** The groups that are in a pre-vote, which only a transfer skips. */
+  const preVoting = new Set<number>();
   const snapshots = counter(
     "titan_raft_snapshots_total",
     "Snapshots that were sent, were restored or failed.",
@@ -86,7 +92,11 @@ export function raftMetrics(registry: Registry): HostObserver {
     onFrameReceived: (_from, bytes) => received.inc(bytes),
     onDropped: (_from, reason) => dropped.inc({ reason }),
     onSnapshotFailed: () => snapshots.inc({ event: "failed" }),
-    onGroupEvent: (_group, event) => {
+    onGroupEvent: (group, event) => {
+      if (event.type === "became") {
+        if (event.role === "pre-candidate") preVoting.add(group);
+        else if (!preVoting.delete(group) && event.role === "candidate") transfers.inc();
+      }
       if (event.type === "became" && event.role === "leader") elections.inc();
       else if (event.type === "snapshot-sent") snapshots.inc({ event: "sent" });
       else if (event.type === "snapshot-restored") snapshots.inc({ event: "restored" });
