@@ -1,7 +1,7 @@
 /** Commands that apply the operations in a file together: `batch` and `txn`. */
 
 import { Buffer } from "node:buffer";
-import type { BatchOperation } from "@titan/client";
+import type { BatchOperation, QuorumOptions } from "@titan/client";
 import { Option } from "commander";
 import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
@@ -12,13 +12,14 @@ import { readChunks, readText } from "../input/read.js";
 import { counted } from "../output/format.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { toLevels, withWriteLevels } from "../parse/consistency.js";
 import { printMissing } from "./keys.js";
 
 /** These bounds are far above what servers take, so that it is the server that names its limit. */
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
-interface BatchFlags {
+interface BatchFlags extends QuorumOptions {
   readonly atomic?: true;
   readonly nonAtomic?: true;
 }
@@ -26,8 +27,7 @@ interface BatchFlags {
 export function registerBatch(program: CliCommand): void {
   const usage = program.isShell ? "<file|pairs>" : "[file|pairs] [options]";
   const atomicHelp = "refuse pairs whose keys are on several shards";
-  program
-    .define("batch", usage, "apply several puts and deletes")
+  withWriteLevels(program.define("batch", usage, "apply several puts and deletes"))
     .description(
       "Applies puts and deletes from a file atomically. In a cluster their keys must be on " +
         "one shard, as those with the same {hash tag} are. Given two or more arguments, it stores " +
@@ -45,7 +45,7 @@ export function registerBatch(program: CliCommand): void {
         ? putsOf([first, ...rest], context)
         : await readOperations(first ?? "-", context);
       const allowNonAtomic = hasPairs ? !flags.atomic : flags.nonAtomic;
-      await client.batch(operations, { ...call, allowNonAtomic });
+      await client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic });
       const json = { applied: true, operations: operations.length };
       await print.done(`Applied ${counted(operations.length, "operation")}`, json);
     });

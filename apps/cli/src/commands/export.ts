@@ -9,8 +9,9 @@ import { printable } from "../output/printable.js";
 import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
 
-interface ExportFlags extends RangeFlags {
+interface ExportFlags extends RangeFlags, ReadLevels {
   readonly output?: string;
   readonly ttl?: "deadline" | "remaining";
 }
@@ -19,7 +20,8 @@ interface ExportFlags extends RangeFlags {
 const MAX_SCAN_AGE_MS = 1_000;
 
 export function registerExport(program: CliCommand): void {
-  withRange(program.define("export", "[prefix] [options]", "write keys and values to a file"))
+  const command = program.define("export", "[prefix] [options]", "write keys and values to a file");
+  withReadLevels(withRange(command))
     .description(
       "Writes keys with their values and expiry times, one JSON object per line, for `titan import`.",
     )
@@ -50,19 +52,28 @@ async function run(
   // On a terminal that shows the lines themselves, progress would be in their way.
   const showsProgress = file !== undefined || !streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
-  try {
-    const entries =
-      flags.ttl === "remaining"
-        ? client.scan({ ...call, ...range, keysOnly: false })
-        : scanWithDeadlines(context, range);
+  const copy = async (levels: ReadLevels): Promise<void> => {
+    const hasDeadlines = flags.ttl !== "remaining";
+    const entries = hasDeadlines
+      ? scanWithDeadlines(context, { ...range, ...levels })
+      : client.scan({ ...call, ...range, ...levels, keysOnly: false });
     for await (const entry of entries) {
-      const line = formatEntryLine(entry, undefined, encodings);
-      await (file ?? streams).write(line);
-      meter.entries += 1;
-      meter.bytes += Buffer.byteLength(line);
+      const values =
+        (entry.siblings ?? 1) > 1
+          ? await siblingsOf(context, entry, levels, hasDeadlines)
+          : [entry];
+      for (const value of values) {
+        const line = formatEntryLine(value, undefined, encodings);
+        await (file ?? streams).write(line);
+        meter.bytes += Buffer.byteLength(line);
+      }
+      if (values.length > 0) meter.entries += 1;
       const progress = meter.update();
       if (progress !== undefined && showsProgress) await print.status(progress);
     }
+  };
+  try {
+    await readAtLevel(context, flags, copy);
     await file?.commit();
   } catch (error) {
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
@@ -81,14 +92,37 @@ async function run(
   if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.aside(text, json);
 }
 
+/** The newest comes last, so that it wins where siblings cannot be stored. */
+async function siblingsOf(
+  { client, call, ports, settings }: CommandContext,
+  { key, revision }: ExportedEntry,
+  { consistency: level, r }: ReadLevels,
+  hasDeadlines: boolean,
+): Promise<ExportedEntry[]> {
+  const startedAtMs = ports.clock.wallMs();
+  const { consistency } = toLevels({ consistency: level === "stale" ? "one" : level });
+  const { siblings } = await client
+    .quorum(settings.keyspace ?? "default")
+    .get(key, { ...call, consistency, r });
+  return siblings.toReversed().map(({ value, ttlMs }, at) => ({
+    key,
+    value,
+    revision,
+    ...(hasDeadlines && ttlMs !== undefined
+      ? { expiresAtMs: Math.floor(startedAtMs + ttlMs) }
+      : { ttlMs }),
+    ...(at > 0 && { sibling: true }),
+  }));
+}
+
 /**
  * A time to live counts from when the server read the entry, which may then wait in buffers while
  * the output is slow. So deadlines count from the start of the scan, and an old scan is restarted.
  */
 async function* scanWithDeadlines(
   { client, call, ports }: CommandContext,
-  range: ReturnType<typeof toRange>,
-): AsyncGenerator<ExportedEntry> {
+  range: ReturnType<typeof toRange> & ReadLevels,
+): AsyncGenerator<ExportedEntry & { readonly siblings?: number }> {
   let start = range.start;
   do {
     const startedAtMs = ports.clock.wallMs();

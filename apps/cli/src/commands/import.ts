@@ -1,5 +1,6 @@
 /** `import` stores the entries of a file, many at once. */
 
+import type { QuorumOptions } from "@titan/client";
 import {
   checkImportOptions,
   EntryReader,
@@ -19,16 +20,17 @@ import type { TableOptions } from "../input/table.js";
 import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { toLevels, withWriteLevels } from "../parse/consistency.js";
 import { PutWindow } from "./put-window.js";
+import { SiblingLines } from "./sibling-lines.js";
 
-interface ImportFlags extends ImportOptions, TableOptions {
+interface ImportFlags extends ImportOptions, TableOptions, QuorumOptions {
   readonly dryRun?: true;
 }
 
 export function registerImport(program: CliCommand): void {
   const usage = program.isShell ? "<file> [options]" : "[file] [options]";
-  program
-    .define("import", usage, "store the keys and values of a file")
+  withWriteLevels(program.define("import", usage, "store the keys and values of a file"))
     .description(
       "Stores keys and values from a JSON, CSV or TSV file. Other keys are unchanged. Each key " +
         "is stored separately: a failed import reports which keys were stored, and can be repeated.",
@@ -71,7 +73,7 @@ function createReader(flags: ImportFlags, { encodings }: CommandContext): EntryR
   }
   const options = { ...flags, format, keyEncoding: encodings.key, valueEncoding: encodings.value };
   checkImportOptions(options);
-  return new EntryReader(options, async function* (text, decoder) {
+  return new EntryReader({ ...options, handlesSiblings: true }, async function* (text, decoder) {
     // Loaded on demand, so that other commands start without the CSV parser.
     const { tableEntries } = await import("../input/table.js");
     yield* tableEntries(text, decoder, flags);
@@ -91,8 +93,10 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
   const dryRun = flags.dryRun === true;
   const reader = createReader(flags, context);
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
-  const window = new PutWindow(client, call, ports.clock);
+  const window = new PutWindow(client, { ...call, ...toLevels(flags) }, ports.clock);
+  const siblings = new SiblingLines(context);
   let lastLine = 0;
+  let extraValues = 0;
   let expired = 0;
   try {
     for await (const entry of reader.read(meter.counted(readChunks(ports, file, call.signal)))) {
@@ -100,7 +104,11 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
       checkEntry(entry);
       const { expiresAtMs } = entry;
       if (expiresAtMs !== undefined && expiresAtMs <= ports.clock.wallMs()) expired += 1;
-      else if (!dryRun) await window.add(entry);
+      else {
+        const isSibling = siblings.continuesKey(entry);
+        if (isSibling) extraValues += 1;
+        if (!dryRun) await window.add(entry, isSibling ? await siblings.keyspace() : undefined);
+      }
       meter.entries += 1;
       if (window.hasFailed) break;
       lastLine = lastCompleteLine(entry);
@@ -122,7 +130,8 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
     }
   }
   if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
-  const { entries: checked, bytes } = meter;
+  const { bytes } = meter;
+  const checked = meter.entries - extraValues;
   const imported = dryRun ? 0 : checked - expired;
   const warnings = reader.warnings.length > 0 ? reader.warnings : undefined;
   const json = { imported, checked, bytes, dryRun, format: reader.origin, warnings };

@@ -6,6 +6,7 @@
  * one turn together.
  */
 
+import type { QuorumOptions } from "@titan/client";
 import type { ImportEntry, Position } from "@titan/platform/import";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
@@ -28,24 +29,27 @@ export class PutWindow {
   #bytes = 0;
   #wake: () => void = () => {};
   readonly #client: ByteClient;
-  readonly #call: CommandContext["call"];
+  readonly #call: CommandContext["call"] & QuorumOptions;
   readonly #clock: Clock;
 
-  constructor(client: ByteClient, call: CommandContext["call"], clock: Clock) {
+  constructor(client: ByteClient, call: CommandContext["call"] & QuorumOptions, clock: Clock) {
     this.#clock = clock;
     this.#client = client;
     this.#call = call;
   }
 
-  /** Begins the put as soon as there is room. Await each call before the next. */
-  async add(put: ImportEntry): Promise<void> {
+  /**
+   * Begins the put as soon as there is room. Await each call before the next.
+   * @param siblingIn the quorum keyspace in which the value is added to the key's other values
+   */
+  async add(put: ImportEntry, siblingIn?: string): Promise<void> {
     const name = put.key.toString("latin1");
     const bytes = put.key.length + put.value.length;
     while (!this.hasFailed && !this.#hasRoomFor(name, bytes)) await this.#untilNext();
     if (this.hasFailed) return;
     this.#underWay.add(name);
     this.#bytes += bytes;
-    void this.#send(put).then(() => {
+    void this.#send(put, siblingIn).then(() => {
       this.#underWay.delete(name);
       this.#bytes -= bytes;
       this.#wake();
@@ -72,7 +76,7 @@ export class PutWindow {
   }
 
   /** Never rejects. */
-  async #send(put: ImportEntry): Promise<void> {
+  async #send(put: ImportEntry, siblingIn?: string): Promise<void> {
     const { key, value, expiresAtMs } = put;
     const ttlMs = (): number | undefined =>
       expiresAtMs ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs())) : put.ttlMs;
@@ -80,11 +84,16 @@ export class PutWindow {
     try {
       // Writing the same value twice does no harm, so an unknown outcome is retried.
       const options = { ...this.#call, ttlMs: ttlMs(), retryUnknown: true };
-      const { revision } = await this.#client.put(key, value, options);
+      let revision = 0;
+      if (siblingIn === undefined) ({ revision } = await this.#client.put(key, value, options));
+      else await this.#client.quorum(siblingIn).put(key, value, { ...options, context: "" });
       // The server counts from when the put arrives, which queues and retries can delay.
       if (expiresAtMs && this.#clock.monotonicMs() - sentAtMs > MAX_LATENESS_MS) {
         const correction = { expected: { revision }, value, ttlMs: ttlMs() };
-        await this.#client.cas(key, correction, this.#call).catch(() => (this.late += 1));
+        const { timeoutMs, signal } = this.#call;
+        await this.#client
+          .cas(key, correction, { timeoutMs, signal })
+          .catch(() => (this.late += 1));
       }
       this.applied += 1;
     } catch (error) {

@@ -34,6 +34,8 @@ export function jsonEntry({ key, value, revision, ttlMs }: ShownEntry): object {
 export type ExportedEntry = ShownEntry & {
   readonly value: Uint8Array;
   readonly expiresAtMs?: number;
+  /** Marks a further value of the previous line's key. */
+  readonly sibling?: true;
 };
 
 /** `import --hex` and `--base64` decode strings, so an export with these options writes none. */
@@ -46,7 +48,7 @@ function encoded(bytes: Uint8Array, encoding: Encoding = "utf8"): JsonBytes {
  * JSON's escapes, would make the line too long for `import`.
  */
 export function formatEntryLine(
-  { key, value, ttlMs, expiresAtMs }: ExportedEntry,
+  { key, value, ttlMs, expiresAtMs, sibling }: ExportedEntry,
   maxBytes = MAX_RECORD_LENGTH,
   encodings?: Encodings,
 ): string {
@@ -55,6 +57,7 @@ export function formatEntryLine(
     value: encoded(value, encodings?.value),
     ttlMs,
     expiresAtMs,
+    sibling,
   };
   // The longest escape, such as `\u0000`, takes six bytes for one.
   const isSurelyShort = 6 * (key.length + value.length) + 100 <= maxBytes;

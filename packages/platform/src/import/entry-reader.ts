@@ -38,6 +38,7 @@ export class EntryReader {
   readonly #readTable: TableReader | undefined;
   readonly #seen = new Set<string>();
   #seenBytes = 0;
+  #lastKey: string | undefined;
 
   constructor(options: ImportOptions = {}, readTable?: TableReader) {
     this.#decoder = new RecordDecoder(options);
@@ -92,8 +93,11 @@ export class EntryReader {
   }
 
   #remember(entry: ImportEntry): void {
-    const { length } = entry.key;
     const key = entry.key.toString("latin1");
+    const isSibling = entry.isSibling === true && key === this.#lastKey;
+    this.#lastKey = key;
+    if (isSibling && this.#decoder.options.handlesSiblings === true) return;
+    const { length } = key;
     if (this.#seen.has(key)) {
       this.#decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
     } else if ((this.#seenBytes += length + SEEN_OVERHEAD_BYTES) <= SEEN_BYTES) this.#seen.add(key);

@@ -27,6 +27,8 @@ export interface ImportOptions {
   readonly valueField?: string | undefined;
   /** Stores each record as a JSON object. */
   readonly wholeRecord?: boolean | undefined;
+  /** The caller deals with siblings, so they are not reported as duplicate keys. */
+  readonly handlesSiblings?: boolean | undefined;
 }
 
 export interface ImportEntry extends Position {
@@ -34,6 +36,8 @@ export interface ImportEntry extends Position {
   readonly value: Uint8Array;
   readonly ttlMs?: number | undefined;
   readonly expiresAtMs?: number | undefined;
+  /** Whether the value is concurrent with that of the previous entry, which has the same key. */
+  readonly isSibling?: boolean | undefined;
 }
 
 /** A name, and the JSON text of its value. */
@@ -150,10 +154,12 @@ export class RecordDecoder {
     // A missing key is the more useful error.
     if (valueField === undefined && keyJson !== undefined) this.#checkFields(list, at);
     const value = fields.get(this.valueName);
-    return this.fromRecord(
+    const entry = this.fromRecord(
       { key: keyJson, value, ttlMs: fields.get("ttlms"), expiresAtMs: fields.get("expiresatms") },
       at,
     );
+    const isSibling = !this.selectsFields && fields.get("sibling") === "true";
+    return isSibling ? { ...entry, isSibling } : entry;
   }
 
   fromRecord(record: RecordFields, at: Position): ImportEntry {
@@ -177,7 +183,7 @@ export class RecordDecoder {
       if (name === "type" && (JSON.parse(json) ?? "put") !== "put") {
         throw new InputError(`"type" must be "put", not ${json.slice(0, 40)}`, at);
       }
-      if (OWN_FIELDS.includes(name)) continue;
+      if (OWN_FIELDS.includes(name) || (name === "sibling" && json === "true")) continue;
       const advice = name === "flags" ? `use --format consul, or ${FIELD_ADVICE}` : FIELD_ADVICE;
       const known = `it has key, value, ttlMs and expiresAtMs; ${advice}${this.formatAdvice}`;
       throw new InputError(`a "put" has no field ${excerpt(given)}; ${known}`, at);
