@@ -14,14 +14,16 @@ import {
 import type { GroupLogs } from "@titan/raft";
 import { type LogStorage, toLogIndex } from "@titan/raft/core";
 import { NodeError } from "../model/node-error.js";
+import { openQuorumEngine } from "../routing/quorum/synced-store.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
 import { checkKeysInUse, writeKeysInUse } from "../services/encryption/key-file.js";
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import type { NodeDirectory } from "../services/join/node-identity.js";
 import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
-import { openShardStore } from "../shard/store/bitcask-store.js";
+import { openShardStore, wasSalvaged } from "../shard/store/bitcask-store.js";
 import { removeTree, ShardDirectory } from "../shard/store/shard-directory.js";
+import type { ShardStore } from "../shard/store/shard-store.js";
 import { isLoss } from "../shard/store/store-errors.js";
 import { type OpenLogDeps, openLog } from "./open-log.js";
 
@@ -52,7 +54,8 @@ export async function reencrypt(job: Job): Promise<void> {
       logger.info(fields, "encrypting the existing data with a new key");
       await rewriteLog(job, used);
       await rewriteSnapshots(job);
-      if (!(await rewriteShards(job))) return;
+      const isQuorumDone = await rewriteQuorum(job);
+      if (!(await rewriteShards(job)) || !isQuorumDone) return;
     }
     await writeKeysInUse(fileSystem, directory.path, [keys.currentId]);
     logger.info(fields, "all data of this node is encrypted with the first key of the key file");
@@ -135,10 +138,36 @@ async function rewriteShard(job: Job, path: string): Promise<boolean> {
   const shard = new ShardDirectory(fileSystem, path);
   const history = fileSystem.join(path, "history");
   if ((await fileSystem.stat(history)) !== undefined) await rewriteFile(job, history);
+  const options = storeOptions(resolveShardOptions(job.shard), job.ports);
+  return rewriteStore(async () =>
+    (await shard.open()) ? openShardStore(shard.store, options) : undefined,
+  );
+}
+
+/** The quorum store also holds the hints. */
+async function rewriteQuorum({ directory, ports, shard, logger }: Job): Promise<boolean> {
+  const path = directory.quorumPath;
+  if ((await ports.fileSystem.stat(path)) === undefined) return true;
+  const isRewritten = await rewriteStore(() => openQuorumEngine(path, shard, ports));
+  if (await wasSalvaged(path, ports.fileSystem)) {
+    logger.warn(
+      { path },
+      "the damaged-* files of the salvaged quorum store are not encrypted with the new key: remove them once the node serves",
+    );
+  }
+  if (isRewritten) return true;
+  logger.warn(
+    { path },
+    "the damaged quorum store could not be encrypted with the new key: keep the former keys",
+  );
+  return false;
+}
+
+/** @returns false if the store is damaged */
+async function rewriteStore(open: () => Promise<ShardStore | undefined>): Promise<boolean> {
   try {
-    if (!(await shard.open())) return true;
-    const options = resolveShardOptions(job.shard);
-    const db = await openShardStore(shard.store, storeOptions(options, job.ports));
+    const db = await open();
+    if (db === undefined) return true;
     try {
       return await db.reencrypt();
     } finally {

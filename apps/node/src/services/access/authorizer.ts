@@ -47,6 +47,7 @@ export class Authorizer {
   #policy: Policy;
   #cluster: ClusterParts | undefined;
   #lease: MapLease | undefined;
+  #savedRuleKeyspaces: ReadonlySet<string> = new Set();
   #waiting = 0;
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
@@ -96,7 +97,9 @@ export class Authorizer {
     const { map } = cluster;
     this.#cluster = cluster;
     this.#lease = new MapLease(cluster, this.#maxStalenessMs);
-    const follow = ({ access = NO_ACCESS_STATE }: ClusterMap): void => {
+    const follow = ({ access = NO_ACCESS_STATE, keyspaces }: ClusterMap): void => {
+      const accepting = keyspaces.filter(({ quorum }) => quorum?.savedRules === true);
+      this.#savedRuleKeyspaces = new Set(accepting.map(({ name }) => name));
       if (access !== this.#policy.state) this.#policy = this.policyOf(access);
       this.#tick();
     };
@@ -116,6 +119,12 @@ export class Authorizer {
 
   hasExpired({ expiresAtMs }: Identity): boolean {
     return expiresAtMs !== undefined && expiresAtMs <= this.cluster.clusterClock.nowMs();
+  }
+
+  /** Whether a keyspace accepts unconfirmed rules. Expiry cannot be checked by a guessed clock. */
+  acceptsSavedRules(keyspace: string, { expiresAtMs }: Identity): boolean {
+    if (!this.#savedRuleKeyspaces.has(keyspace)) return false;
+    return expiresAtMs === undefined || !this.cluster.clusterClock.isGuess;
   }
 
   isAdminToken(token: string): boolean {

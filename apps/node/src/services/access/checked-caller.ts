@@ -85,7 +85,7 @@ export class CheckedCaller implements Caller {
     if (rule.callers === "users" && this.#authorizer.mode !== "off") {
       const denial = this.#judge(method, rule, request);
       if (this.#authorizer.mode === "permissive") this.#conclude(method, denial);
-      else if (denial !== undefined || !this.#trustsRules(rule)) {
+      else if (denial !== undefined || !this.#trustsRules(rule, request)) {
         return this.#reconsider(method, rule, request, denial);
       }
     }
@@ -110,8 +110,10 @@ export class CheckedCaller implements Caller {
     this.#authorizer.audit.administered(this.#entry(method, code), request);
   }
 
-  #trustsRules({ worksCutOff }: UserRule<unknown>): boolean {
-    return this.#authorizer.isCurrent || worksCutOff === true || this.user === ROOT_USER;
+  #trustsRules({ worksCutOff, keyspaceOf }: UserRule<unknown>, request: unknown): boolean {
+    if (this.#authorizer.isCurrent || worksCutOff === true || this.user === ROOT_USER) return true;
+    if (keyspaceOf === undefined || this.#identity === undefined) return false;
+    return this.#authorizer.acceptsSavedRules(keyspaceOf(request), this.#identity);
   }
 
   /** This node's rules may be too old to be trusted, or lack a token that was just made. */

@@ -14,6 +14,8 @@ export interface UserRule<Request> {
   readonly isAudited?: boolean;
   /** Whether a node that is cut off answers by the last rules it knows, so it can be diagnosed. */
   readonly worksCutOff?: boolean;
+  /** Set for calls on keys, which a keyspace may allow by saved rules. */
+  readonly keyspaceOf?: (request: Request) => string;
 }
 
 export type Rule<Request> =
@@ -25,9 +27,11 @@ function users<Request>(needs: string, allows: UserRule<Request>["allows"]): Use
 }
 
 function onKeys<Request>(needs: string, allows: (keys: KeyRights, request: Request) => boolean) {
-  return users<Request & { readonly keyspace: string }>(needs, (rights, request) =>
-    allows(rights.in(request.keyspace), request),
-  );
+  type InKeyspace = Request & { readonly keyspace: string };
+  return {
+    ...users<InKeyspace>(needs, (rights, request) => allows(rights.in(request.keyspace), request)),
+    keyspaceOf: ({ keyspace }: InKeyspace): string => keyspace,
+  };
 }
 
 function keyspaceAdmin<Request>(nameOf: (request: Request) => string): UserRule<Request> {
