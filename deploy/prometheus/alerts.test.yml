@@ -452,6 +452,108 @@ tests:
               summary: The event loop of n1 stalls.
               runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titaneventloopblocked
 
+  - interval: 1m
+    input_series:
+      - series: titan_quorum_hint_bytes{job="titan-healthy", instance="n1"}
+        values: 10+0x90
+      - series: titan_quorum_hint_bytes{job="titan", instance="n1"}
+        values: 90+0x90
+      - series: titan_quorum_hint_limit_bytes{job="titan-healthy", instance="n1"}
+        values: 100+0x90
+      - series: titan_quorum_hint_limit_bytes{job="titan", instance="n1"}
+        values: 100+0x90
+    alert_rule_test:
+      - alertname: TitanHintsNearlyFull
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The hints on n1 are near their limit.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanhintsnearlyfull
+
+  - interval: 1m
+    input_series:
+      - series: titan_quorum_hints{job="titan-healthy", instance="n1"}
+        values: 5+0x90
+      - series: titan_quorum_hints{job="titan", instance="n1"}
+        values: 5+0x90
+      - series: titan_quorum_hints_delivered_total{job="titan-healthy", instance="n1"}
+        values: 0+5x90
+      - series: titan_quorum_hints_delivered_total{job="titan", instance="n1"}
+        values: 7+0x90
+    alert_rule_test:
+      - alertname: TitanHintsUndelivered
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot deliver its hints.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanhintsundelivered
+
+  - interval: 1m
+    input_series:
+      - series: titan_quorum_comparison_age_seconds{job="titan-healthy", instance="n1"}
+        values: 4000+60x90
+      - series: titan_quorum_comparison_age_seconds{job="titan", instance="n1"}
+        values: 4000+60x90
+      - series: titan_quorum_repair_interval_seconds{job="titan-healthy", instance="n1"}
+        values: 7200+0x90
+      - series: titan_quorum_repair_interval_seconds{job="titan", instance="n1"}
+        values: 10+0x90
+    alert_rule_test:
+      - alertname: TitanAntiEntropyStalled
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot compare its quorum data with all replicas.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanantientropystalled
+
+  - interval: 1m
+    input_series:
+      - series: titan_quorum_collection_stalled_seconds{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_quorum_collection_stalled_seconds{job="titan", instance="n1"}
+        values: 4000+60x90
+    alert_rule_test:
+      - alertname: TitanTombstoneCollectionStalled
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot collect tombstones.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantombstonecollectionstalled
+
+  - interval: 1m
+    input_series:
+      - series: titan_quorum_damaged_records_total{job="titan-healthy", instance="n1"}
+        values: 3+0x90
+      - series: titan_quorum_damaged_records_total{job="titan", instance="n1"}
+        values: 0 0 1+0x88
+    alert_rule_test:
+      - alertname: TitanQuorumRecordsDamaged
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 found damaged quorum records.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanquorumrecordsdamaged
+
+  - interval: 1m
+    input_series:
+      - series: titan_calls_total{code="TOO_MANY_SIBLINGS", job="titan-healthy", instance="n1"}
+        values: 3+0x90
+      - series: titan_calls_total{code="TOO_MANY_SIBLINGS", job="titan", instance="n1"}
+        values: 0+5x90
+    alert_rule_test:
+      - alertname: TitanTooManySiblings
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 refuses writes to keys with too many siblings.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantoomanysiblings
+
   # One cluster loses all targets, while the other only shrinks.
   - interval: 1m
     input_series:

@@ -83,7 +83,7 @@ groups:
       - alert: TitanCallsFailing
         expr: |
           sum without (method, code) (rate(titan_calls_total{
-            code=~"INTERNAL|CORRUPT|READ_FAILED|STORE_FAILED|TIMED_OUT|NO_LEADER|PEER_UNREACHABLE"
+            code=~"INTERNAL|CORRUPT|READ_FAILED|STORE_FAILED|TIMED_OUT|NO_LEADER|PEER_UNREACHABLE|QUORUM_UNAVAILABLE"
           }[5m])) / sum without (method, code) (rate(titan_calls_total[5m])) > 0.05
         for: 5m
         labels: { severity: critical }
@@ -190,6 +190,54 @@ groups:
         annotations:
           summary: "The balancer on {{ $labels.instance }} makes no progress."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbalancerfailing
+
+      - alert: TitanHintsNearlyFull
+        expr: titan_quorum_hint_bytes / titan_quorum_hint_limit_bytes > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The hints on {{ $labels.instance }} are near their limit."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanhintsnearlyfull
+
+      - alert: TitanHintsUndelivered
+        expr: titan_quorum_hints > 0 and rate(titan_quorum_hints_delivered_total[10m]) == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot deliver its hints."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanhintsundelivered
+
+      - alert: TitanAntiEntropyStalled
+        expr: titan_quorum_comparison_age_seconds > 3600 + 3 * titan_quorum_repair_interval_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot compare its quorum data with all replicas."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanantientropystalled
+
+      - alert: TitanTombstoneCollectionStalled
+        expr: titan_quorum_collection_stalled_seconds > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot collect tombstones."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantombstonecollectionstalled
+
+      - alert: TitanQuorumRecordsDamaged
+        expr: increase(titan_quorum_damaged_records_total[1h]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} found damaged quorum records."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanquorumrecordsdamaged
+
+      - alert: TitanTooManySiblings
+        expr: sum without (method, code) (rate(titan_calls_total{code="TOO_MANY_SIBLINGS"}[5m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes to keys with too many siblings."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantoomanysiblings
 
       - alert: TitanClockSkew
         expr: abs(titan_peer_clock_offset_seconds) > 1

@@ -5,7 +5,14 @@ import type { StatusAnswer } from "../doctor/finding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { failureOf } from "../failure.js";
-import { counted, formatCount, formatDuration, formatSize, formatTime } from "../output/format.js";
+import {
+  counted,
+  formatCount,
+  formatDuration,
+  formatSize,
+  formatTime,
+  keyCount,
+} from "../output/format.js";
 import { frameText } from "../output/frame.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -131,6 +138,11 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
   ];
   if (activity !== undefined) rows.push(...activityRows(activity));
   if (store !== undefined) rows.push(...storeRows(store));
+  const quorum = cluster?.nodes.find(({ nodeId }) => nodeId === status.nodeId)?.quorum;
+  if (quorum !== undefined) {
+    const pending = `${counted(quorum.tombstones, "tombstone")}, ${counted(quorum.hints, "hint")}`;
+    rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
+  }
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
   if (limits !== undefined) {
     const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;

@@ -27,6 +27,7 @@ import {
   checkTroubles,
   checkVersions,
 } from "./node-checks.js";
+import { checkQuorum } from "./quorum-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
 
 export interface Diagnosis {
@@ -105,6 +106,7 @@ function checkCluster(all: readonly View[]): readonly Finding[] {
     ...checkMachines(cluster),
     ...checkLag(cluster),
     ...checkDivergence(cluster),
+    ...checkQuorum(cluster),
     ...checkBalancer(cluster),
     ...checkEvenness(cluster),
   ];

@@ -25,6 +25,7 @@ export type Check =
   | "machines"
   | "lag"
   | "divergence"
+  | "quorum"
   | "balancer"
   | "even-leaders";
 

@@ -17,8 +17,9 @@ import type { AccessControl } from "../services/access/access-control.js";
 import type { Cluster } from "../services/admin/cluster.js";
 import { raiseFeatureLevel, whileFounding } from "../services/admin/raise-feature-level.js";
 import { createBackupService } from "../services/backup/backup-service.js";
-import { ClusterPins, servePins } from "../services/backup/cluster-pins.js";
+import { ClusterPins, type PageReader, servePins } from "../services/backup/cluster-pins.js";
 import { LocalPins } from "../services/backup/local-pins.js";
+import { readQuorumPage } from "../services/backup/quorum-entries.js";
 import { serveTransfers } from "../services/balancer/replica-change.js";
 import { usualKeyMemory } from "../services/cluster/key-memory.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
@@ -136,13 +137,17 @@ export class GrpcFrontEnd {
     access.servePeers(parts);
     serveTransfers(parts);
     servePeers(parts.calls, view);
-    servePins(parts.calls, localPins);
     const router = new Router(
       { view, clock, random },
       toKvLimits(this.#settings),
       parts.quorum.parts,
     );
-    this.#routing = { router, pins: new ClusterPins(view, localPins) };
+    const read: PageReader = (request, scope) =>
+      request.quorum === undefined
+        ? localPins.read(request)
+        : readQuorumPage({ view, router, clock }, request, scope);
+    servePins(parts.calls, localPins, read);
+    this.#routing = { router, pins: new ClusterPins(view, localPins, read) };
   }
 
   open(cluster: Cluster): void {

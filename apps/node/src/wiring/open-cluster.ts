@@ -49,6 +49,8 @@ import type { Membership } from "../services/join/node-identity.js";
 import { PeerAddresses } from "../services/join/peer-addresses.js";
 import { PeerFinder } from "../services/join/peer-finder.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
+import { quorumLimits } from "../services/limits/quorum-limits.js";
+import { QuorumUsage } from "../services/limits/quorum-usage.js";
 import { Quotas } from "../services/limits/quotas.js";
 import type { Monitoring } from "../services/monitoring/monitoring.js";
 import { QuorumRepair } from "../services/repair/quorum-repair.js";
@@ -56,7 +58,7 @@ import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import type { NodeData } from "./open-data.js";
-import { openQuorum } from "./open-quorum.js";
+import { openQuorum, quorumReportOf } from "./open-quorum.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 
 interface ClusterSetup {
@@ -98,7 +100,14 @@ const MESSAGE_DELAYS = {
 const MINORITY_APPEND_DELAY_MS = 20;
 
 /** The parts that are made after others which already refer to them. */
-type Late = { -readonly [Name in "host" | "meta" | "balancer" | "auditor"]?: Cluster[Name] };
+type Late = {
+  -readonly [Name in "host" | "meta" | "balancer" | "auditor" | "repair"]?: Cluster[Name];
+};
+
+type Shared = Pick<
+  Cluster,
+  "self" | "calls" | "clock" | "clusterClock" | "wallClocks" | "detector"
+> & { readonly map: MapSource; readonly placement: Settings["leaderPlacement"] };
 
 type Foundation = ReturnType<typeof layFoundation>;
 
@@ -118,6 +127,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
     logger: loggerOf(setup.logger, "integrity"),
     intervalMs: setup.settings.repairInterval,
   });
+  late.repair = repair;
   setup.servePeers(foundation);
   // The host starts last, as calls come in from then on.
   const host = await startHost(setup, foundation);
@@ -132,7 +142,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
 
 /** Makes everything that needs no host yet. */
 function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: Late) {
-  const { settings, data, logger, dialer, onLeft } = setup;
+  const { settings, data, logger, dialer } = setup;
   const { clock, random } = data.ports;
   const self = setup.member.number;
   const map = new MapSource(setup.map);
@@ -156,6 +166,23 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const detector = new FailureDetector(probing, probeTimingOf(settings));
   const placement = settings.leaderPlacement;
   const shared = { self, placement, map, calls, clock, clusterClock, wallClocks, detector };
+  return { ...shared, addresses, finder, ...layStorage(setup, shared, late, finder) };
+}
+
+/** Makes the replicas, the quorum store, their limits, and the reports about them. */
+function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: PeerFinder) {
+  const { settings, data, logger, onLeft } = setup;
+  const { self, map, clusterClock } = shared;
+  const { clock, random } = data.ports;
+  const isMemoryFull = (shard: number): boolean => keyMemory.isFull || reports.hasFullPeer(shard);
+  const isDiskLow = (): boolean => late.host?.status().isShortOfSpace ?? false;
+  const limits = quorumLimits({
+    clock,
+    quotas: () => quotas,
+    isMemoryFull: (storeKey) => isMemoryFull(quorum.placement.of(storeKey).shard),
+    isDiskLow,
+  });
+  const quorum: Cluster["quorum"] = openQuorum(setup, { ...shared, ...limits });
   const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...shared,
@@ -168,7 +195,7 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
         ...(founders && { founders }),
         options,
         time: clusterClock,
-        isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
+        isMemoryFull: () => isMemoryFull(shard),
         refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes),
         quotas,
       }),
@@ -176,24 +203,31 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
     onOpened: (replica) => leadWhenPreferred(replica, shared),
   });
   const maxKeyMemory = settings.maxKeyMemory ?? usualKeyMemory();
-  const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), maxKeyMemory);
+  const stores = () => [
+    ...replicas.replicas(),
+    { keyMemoryBytes: quorum.store.stats()?.indexBytes ?? 0 },
+  ];
+  const keyMemory: KeyMemory = new KeyMemory(clock, stores, maxKeyMemory);
   const askMs = askTimeoutOf(settings.electionTimeout);
-  const quotas: Quotas = new Quotas({ ...shared, replicas, askMs });
+  const quorumUsage = new QuorumUsage(quorum);
+  const quotas: Quotas = new Quotas({ ...shared, replicas, quorumUsage, askMs });
   const leaders = new LeaderReporter({ ...shared, replicas, cpuUsage: data.ports.cpuUsage });
   const reports: NodeReports = new NodeReports({
     ...shared,
     leaders,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
-    isDiskLow: () => late.host?.status().isShortOfSpace ?? false,
+    isDiskLow,
     keys: data.keys,
     askMs,
-    findings: () => findingsOf(late, map, replicas, keyMemory),
+    findings: () => ({
+      ...findingsOf(late, map, replicas, keyMemory),
+      quorum: late.repair && quorumReportOf(quorum, late.repair),
+    }),
     onLeft,
     onSilence: () => finder.look(),
   });
-  const quorum = openQuorum(setup, shared);
-  return { ...shared, quorum, addresses, finder, replicas, reports, leaders, keyMemory, quotas };
+  return { quorum, replicas, reports, leaders, keyMemory, quotas };
 }
 
 function replicaInit(
@@ -223,7 +257,7 @@ function replicaInit(
 }
 
 /** What this node tells the others of its own state. */
-function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, keyMemory: KeyMemory) {
+function findingsOf(late: Late, map: MapView, replicas: ReplicaReconciler, keyMemory: KeyMemory) {
   return {
     balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
     troubles: troublesOf(late.host?.status(), replicas, keyMemory),

@@ -7,7 +7,9 @@ import type { Settings } from "../model/settings/settings.js";
 import { Quorum } from "../routing/quorum/quorum.js";
 import type { QuorumDeps } from "../routing/quorum/quorum-parts.js";
 import { openQuorumEngine } from "../routing/quorum/synced-store.js";
+import type { NodeReport } from "../services/cluster/node-report.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { QuorumRepair } from "../services/repair/quorum-repair.js";
 import type { NodeData } from "./open-data.js";
 
 interface QuorumSetup {
@@ -74,4 +76,23 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
     report("a damaged quorum record was removed; the other replicas will restore it"),
   );
   return quorum;
+}
+
+export function quorumReportOf(
+  { parts, store, hints, stats }: Quorum,
+  repair: QuorumRepair,
+): NodeReport["quorum"] {
+  if (parts.map.current.quorumFence === undefined) return undefined;
+  const { records, tombstones, sinceComparedMs, intervalMs } = repair.stats;
+  return {
+    storeOpen: store.isOpen,
+    keys: Math.max(0, records - tombstones),
+    tombstones: Math.max(0, tombstones),
+    hints: Math.max(0, hints.count),
+    hintBytes: Math.max(0, hints.bytes),
+    maxHintBytes: hints.maxBytes,
+    damagedRecords: stats.damagedRecords,
+    comparisonOverdueMs: Math.max(0, Math.floor(sinceComparedMs - intervalMs)),
+    collectionStalledMs: Math.floor(repair.stall?.ms ?? 0),
+  };
 }

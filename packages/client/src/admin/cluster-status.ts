@@ -132,6 +132,24 @@ export interface ClusterNodeStatus {
   readonly version: string;
   /** What impairs the node, as prose, such as a full disk or a damaged replica. */
   readonly troubles?: readonly string[];
+  /** The node's part of all quorum keyspaces, if there are any and it answered. */
+  readonly quorum?:
+    | {
+        readonly storeOpen: boolean;
+        readonly keys: number;
+        /** Deleted keys that are still stored. */
+        readonly tombstones: number;
+        readonly hints: number;
+        readonly hintBytes: number;
+        readonly maxHintBytes: number;
+        /** Damaged records that it has discarded since it started. */
+        readonly damagedRecords: number;
+        /** How long a comparison with all other replicas has been due. */
+        readonly comparisonOverdueMs: number;
+        /** On the meta leader, how long tombstone collection has been blocked. */
+        readonly collectionStalledMs: number;
+      }
+    | undefined;
 }
 
 /** A shard, as its leader sees it, or else the replica that knows most. */

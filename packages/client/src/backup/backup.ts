@@ -41,6 +41,8 @@ interface Job {
 interface Copy extends Job {
   readonly plan: BackupPlan;
   readonly pins: Pins;
+  /** The quorum keyspaces that were not read from all replicas. */
+  readonly partlyRead: Set<string>;
 }
 
 /**
@@ -111,7 +113,8 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
       await pins.recover();
     } else pins.current = shards.length;
-    for (; pins.current < shards.length; pins.current += 1) await copyShard({ ...job, plan, pins });
+    const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
+    for (; pins.current < shards.length; pins.current += 1) await copyShard(copy);
     return await writer.finish(plan);
   } finally {
     pins.stopRenewing();
@@ -161,15 +164,17 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
   const { calls, writer, plan } = copy;
   const last = writer.tally.shards[pin.shard]?.last;
   const prefix = Buffer.from(plan.selection.prefix, "hex");
-  for (const { id: keyspaceId } of plan.keyspaces) {
+  for (const { id: keyspaceId, name, quorum } of plan.keyspaces) {
     if (keyspaceId < (last?.keyspaceId ?? 0)) continue;
     const sinceRevision = baseRevision(copy.base, pin, keyspaceId);
+    const request = { backupId: plan.id, pin, keyspaceId, prefix, sinceRevision };
     const read = (after: Uint8Array) =>
-      calls.read("readPin", { backupId: plan.id, pin, keyspaceId, prefix, after, sinceRevision });
+      calls.read("readPin", { ...request, after, quorum: quorum && { stale: plan.stale } });
     let page = await read(last?.keyspaceId === keyspaceId ? last.key : new Uint8Array(0));
     for (;;) {
-      const { entries, more, lost } = page;
+      const { entries, more, lost, unreadReplicas = 0 } = page;
       if (lost !== "") return lost;
+      if (unreadReplicas > 0) await warnOfUnreadReplicas(copy, name);
       const lastKey = entries.at(-1)?.key;
       if (lastKey === undefined) break;
       // The node reads the next page while this one is compressed and written.
@@ -182,6 +187,14 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
     }
   }
   return undefined;
+}
+
+async function warnOfUnreadReplicas({ partlyRead, options }: Copy, name: string): Promise<void> {
+  if (partlyRead.has(name)) return;
+  partlyRead.add(name);
+  await options.onWarning?.(
+    `some replicas of quorum keyspace "${name}" are unreachable: writes and deletes that only they have are not in this backup`,
+  );
 }
 
 /** The revision up to which the base has the values. A stale replica may be behind the base. */

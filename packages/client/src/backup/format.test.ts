@@ -76,8 +76,8 @@ test("frames cannot be dropped, added or taken from another backup", async () =>
 test("other files and later versions are refused", async () => {
   await refused([Buffer.from('{"key":"a"}\n')], "BACKUP_FORMAT");
   const later = Buffer.concat(await write()).subarray(0, HEADER_BYTES);
-  later.writeUInt16BE(2, 8);
-  await expect(verifyBackup(stream([later]))).rejects.toThrow(/version 2.*versions 1 to 1/);
+  later.writeUInt16BE(3, 8);
+  await expect(verifyBackup(stream([later]))).rejects.toThrow(/version 3.*versions 1 to 2/);
 });
 
 test("an encrypted backup needs its key, and a corrected checksum hides no change", async () => {

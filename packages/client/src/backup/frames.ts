@@ -7,8 +7,8 @@ import { promisify } from "node:util";
 import { brotliCompress, brotliDecompress, constants } from "node:zlib";
 import { BackupError, corrupt, incomplete } from "./errors.js";
 
-/** This release writes `current`, and reads every version from `oldest` to `current`. */
-export const FORMAT_VERSION = { oldest: 1, current: 1 } as const;
+/** Version 2 is written only for quorum keyspaces, so that earlier releases can read the rest. */
+export const FORMAT_VERSION = { oldest: 1, siblings: 2, current: 2 } as const;
 
 /** Gives the next `count` bytes, or fewer at the end. */
 export type ReadBytes = (count: number) => Promise<Buffer>;
@@ -46,7 +46,7 @@ export class Frames {
   static async create(secret: Secret): Promise<Frames> {
     const header = Buffer.alloc(HEADER_BYTES);
     header.set(MAGIC);
-    header.writeUInt16BE(FORMAT_VERSION.current, AT.version);
+    header.writeUInt16BE(FORMAT_VERSION.oldest, AT.version);
     header.set(randomBytes(AT.keyCheck - AT.salt), AT.salt);
     const derived = secret === undefined ? undefined : await deriveKey(secret, header);
     if (derived !== undefined) {
@@ -75,6 +75,18 @@ export class Frames {
 
   get isEncrypted(): boolean {
     return this.#key !== undefined;
+  }
+
+  get version(): number {
+    return this.header.readUInt16BE(AT.version);
+  }
+
+  /** The start of a backup with the same key and another format version. */
+  withVersion(version: number): Frames {
+    const header = Buffer.from(this.header);
+    header.writeUInt16BE(version, AT.version);
+    header.set(sha256(header.subarray(0, AT.checksum)), AT.checksum);
+    return new Frames(header, this.#key);
   }
 
   /** A new position before the first frame of the same backup. */

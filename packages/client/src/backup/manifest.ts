@@ -1,5 +1,6 @@
 /** What a backup says about itself. It is not encrypted, and holds no keys, values or users. */
 import { createHash } from "node:crypto";
+import type { QuorumSettings } from "@titan/proto";
 import { corrupt } from "./errors.js";
 
 export interface BackupKeyspace {
@@ -7,6 +8,8 @@ export interface BackupKeyspace {
   readonly id: number;
   /** The keyspace's default time to live, or 0 for none. */
   readonly defaultTtlMs: number;
+  /** The settings of a quorum keyspace. An `r` or `w` of 0 means a majority. */
+  readonly quorum?: Readonly<QuorumSettings> | undefined;
 }
 
 export interface BackupCounts {

@@ -49,7 +49,7 @@ export interface TransferOptions extends VerifyOptions {
   readonly resume?: boolean | undefined;
   /** The deadline of each call to the cluster, with its retries. @default 30_000 */
   readonly timeoutMs?: number | undefined;
-  /** Called, before any key is copied, for each thing that is left out or less protected. */
+  /** Called for each thing that is left out or less protected. */
   readonly onWarning?: ((message: string) => unknown) | undefined;
 }
 
@@ -94,6 +94,12 @@ export interface BackupEntry {
   readonly revision: number;
   /** When the key expires, in milliseconds since the Unix epoch. */
   readonly expiresAtMs: number | undefined;
+  /** In a quorum keyspace, all values of the key. `value` is the first, which is the newest. */
+  readonly siblings?: readonly {
+    readonly value: Uint8Array;
+    readonly writtenAtMs: number;
+    readonly expiresAtMs: number | undefined;
+  }[];
 }
 
 export const VERIFY_OPTIONS = { encryptionKey: true, onProgress: true, signal: true } as const;

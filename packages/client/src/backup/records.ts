@@ -3,6 +3,7 @@
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
 import { throwIfAborted } from "../retry/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
+import { hasValues, sizeOf } from "./entries.js";
 import { corrupt, isBackupError } from "./errors.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
 import { type BackupCounts, type BackupManifest, type BackupPlan, checksumOf } from "./manifest.js";
@@ -103,10 +104,10 @@ export class Tally {
     if (shard === undefined || last === undefined) throw corrupt("the backup", "a stray page");
     // The key is copied, since a view would keep its whole page in memory.
     shard.last = { keyspaceId, key: Uint8Array.from(last.key) };
-    for (const { key, value, revision } of entries) {
+    for (const entry of entries) {
       shard.counts.keys += 1;
-      shard.counts.bytes += key.length + value.length;
-      if (revision > sinceRevision) shard.counts.changed += 1;
+      shard.counts.bytes += sizeOf(entry);
+      if (hasValues(entry, sinceRevision)) shard.counts.changed += 1;
     }
   }
 }
@@ -115,7 +116,7 @@ export class Tally {
 export class BackupWriter {
   readonly tally: Tally;
   readonly #sink: Sink;
-  readonly #frames: Frames;
+  #frames: Frames;
 
   private constructor(sink: Sink, frames: Frames, tally: Tally) {
     this.tally = tally;
@@ -149,7 +150,12 @@ export class BackupWriter {
   }
 
   async append(record: BackupRecord): Promise<void> {
-    if (record.type === "start") await this.#sink.write(this.#frames.header);
+    if (record.type === "start") {
+      if (record.plan.keyspaces.some(({ quorum }) => quorum !== undefined)) {
+        this.#frames = this.#frames.withVersion(FORMAT_VERSION.siblings);
+      }
+      await this.#sink.write(this.#frames.header);
+    }
     await this.#sink.write(await this.#frames.encode(encodeRecord(record)));
     this.tally.add(record);
   }
@@ -169,7 +175,7 @@ export class BackupWriter {
     });
     const times = shards.map(({ pinnedAt }) => pinnedAt).sort();
     const fields = {
-      version: FORMAT_VERSION.current,
+      version: this.#frames.version,
       ...plan,
       encrypted: this.#frames.isEncrypted,
       moment: { from: times[0] ?? plan.startedAt, to: times.at(-1) ?? plan.startedAt },

@@ -1,12 +1,13 @@
 /** Checks that what a restore is about to write fits the limits of the cluster. */
 
 import type { GetStatusResponse, KeyspaceQuota, RestoreEntriesRequest } from "@titan/proto";
+import { sizeOf } from "./entries.js";
 import { mismatch } from "./errors.js";
 
 /** A key takes a slot in a node's index. One that does not fit into it is stored separately. */
 const INDEX = { slotBytes: 64, inlineBytes: 14 };
-/** A key with a time to live has a second entry in the index, which is this much longer. */
-const EXPIRY_KEY_BYTES = 11;
+/** A key with a time to live or in a quorum keyspace has a second, longer entry in the index. */
+const SECOND_KEY_BYTES = 11;
 
 type Usage = Record<"keys" | "bytes", { all: number; added: number }>;
 
@@ -56,10 +57,13 @@ async function measure(
       bytes: { all: 0, added: 0 },
     };
     demand.keyspaces.set(keyspace, usage);
-    for (const { key, value, ttlMs } of entries) {
-      const bytes = key.length + value.length;
+    for (const entry of entries) {
+      const { key, ttlMs, versions } = entry;
+      const bytes = sizeOf(entry);
       largest.keyBytes = Math.max(largest.keyBytes, key.length);
-      largest.valueBytes = Math.max(largest.valueBytes, value.length);
+      for (const { value } of versions?.siblings ?? [entry]) {
+        largest.valueBytes = Math.max(largest.valueBytes, value.length);
+      }
       largest.batchBytes = Math.max(largest.batchBytes, bytes);
       usage.keys.all += 1;
       usage.bytes.all += bytes;
@@ -68,7 +72,8 @@ async function measure(
       usage.bytes.added += bytes;
       demand.bytes += bytes;
       demand.indexBytes += indexBytes(key.length);
-      if (ttlMs !== undefined) demand.indexBytes += indexBytes(key.length + EXPIRY_KEY_BYTES);
+      if (ttlMs === undefined && versions === undefined) continue;
+      demand.indexBytes += indexBytes(key.length + SECOND_KEY_BYTES);
     }
   }
   return demand;

@@ -1,5 +1,7 @@
 /** The keyspaces that a restore fills, and its progress. */
 
+import { isDeepStrictEqual } from "node:util";
+import type { GetStatusResponse, Keyspace } from "@titan/proto";
 import { type ClusterCalls, hasReason } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { type BackupKeyspace, checksumOf } from "./manifest.js";
@@ -19,6 +21,11 @@ export interface Checkpoint {
   keys: number;
   bytes: number;
   expired: number;
+}
+
+interface Support {
+  readonly status?: GetStatusResponse;
+  readonly supportsQuorum?: boolean | undefined;
 }
 
 export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
@@ -48,7 +55,7 @@ export class RestoreTarget {
    * @returns where an interrupted run has stopped, if there was one
    * @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH`
    */
-  async check(resume: boolean): Promise<Checkpoint | undefined> {
+  async check(resume: boolean, support: Support = {}): Promise<Checkpoint | undefined> {
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
     const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
     const isResumed = unfinished === this.#name && resume;
@@ -68,6 +75,11 @@ export class RestoreTarget {
       if (!isResumed && this.#plan.prefix.length === 0) throw mismatch(`${difference}: drop it`);
       this.warnings.push(`${difference}, and keeps it`);
     }
+    for (const saved of this.#plan.keyspaces) {
+      const present = keyspaces.find(({ name }) => name === saved.name);
+      if (present === undefined) checkCreatable(saved, support);
+      else this.#compareKind(saved, present);
+    }
     const names = [...keyspaces, ...this.#plan.keyspaces].map(({ name }) => name);
     const { size } = new Set([this.#name, ...names]);
     if (size > MAX_KEYSPACES) {
@@ -79,12 +91,27 @@ export class RestoreTarget {
   }
 
   async createKeyspaces(): Promise<void> {
-    const own = { name: this.#name, defaultTtlMs: 0 };
-    for (const { name, defaultTtlMs } of [own, ...this.#plan.keyspaces]) {
-      if (name === "default") continue;
-      const keyspace = { name, defaultTtlMs };
-      await this.#calls.write("createKeyspace", { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+    const own = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
+    const { keyspaces } = await this.#calls.read("listKeyspaces", {});
+    for (const { name, defaultTtlMs, quorum } of [own, ...this.#plan.keyspaces]) {
+      if (keyspaces.some((present) => present.name === name)) continue;
+      const keyspace = { name, defaultTtlMs, quorum };
+      const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
+      await this.#calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
     }
+  }
+
+  #compareKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {
+    if ((quorum === undefined) !== (present.quorum === undefined)) {
+      const kind = quorum === undefined ? "Raft" : "quorum";
+      throw mismatch(
+        `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it`,
+      );
+    }
+    if (isDeepStrictEqual({ ...quorum }, { ...present.quorum })) return;
+    this.warnings.push(
+      `keyspace "${name}" has different quorum settings than in the backup, and keeps them`,
+    );
   }
 
   async #load(): Promise<Checkpoint> {
@@ -116,6 +143,25 @@ export class RestoreTarget {
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
   }
+}
+
+function checkCreatable(
+  { name, quorum }: BackupKeyspace,
+  { status, supportsQuorum }: Support,
+): void {
+  if (quorum === undefined) return;
+  if (supportsQuorum !== true) {
+    throw mismatch(
+      `"${name}" is a quorum keyspace: upgrade this cluster, or choose other keyspaces with --keyspace`,
+    );
+  }
+  const needed = Math.max(quorum.r, quorum.w);
+  const { replicationFactor = 1, nodes = [] } = status?.cluster ?? {};
+  const replicas = Math.min(replicationFactor, nodes.length);
+  if (needed <= replicas) return;
+  throw mismatch(
+    `quorum keyspace "${name}" needs ${needed} replicas, and this cluster has ${replicas}: create it first with a lower --r and --w`,
+  );
 }
 
 function unless(reason: string): (error: unknown) => void {

@@ -4,6 +4,7 @@ import { checkOptions } from "@titan/platform";
 import type { GetStatusResponse, KeyValue, RestoreEntriesRequest } from "@titan/proto";
 import { asUncertain } from "../call/outcomes.js";
 import { ClusterCalls, quotasOf, restoreQuotas } from "./cluster-calls.js";
+import { aged, sizeOf } from "./entries.js";
 import { BackupError, isBackupError, mismatch } from "./errors.js";
 import type { BackupManifest } from "./manifest.js";
 import {
@@ -70,9 +71,9 @@ export async function restore(
     const plan = planOf(chain.manifest, options);
     const target = new RestoreTarget(calls, plan);
     // An empty write shows that the node can restore and that the caller may.
-    await calls.read("restoreEntries", { keyspace: "", entries: [] });
-    const resumed = await target.check(options.resume === true);
+    const { supportsQuorum } = await calls.read("restoreEntries", { keyspace: "", entries: [] });
     const status = await calls.read("getStatus", {});
+    const resumed = await target.check(options.resume === true, { status, supportsQuorum });
     const job = { calls, chain, plan, target, options, status, resumed };
     const prepared = await prepare(job);
     return await run(job, prepared).catch((error: unknown) => {
@@ -213,20 +214,21 @@ async function* batches({ calls, chain, plan, status }: Job, progress: Checkpoin
     const ageMs = plan.ttl === "deadline" ? Math.max(0, calls.wallMs() - page.pin.pinnedAtMs) : 0;
     let entries: KeyValue[] = [];
     let bytes = 0;
-    for (const { key, value, ttlMs } of left) {
-      const size = key.length + value.length;
+    for (const saved of left) {
+      const size = sizeOf(saved);
       if (entries.length >= maxKeys || (entries.length > 0 && bytes + size > maxBytes)) {
         yield { keyspace, entries };
         entries = [];
         bytes = 0;
       }
       progress.position += 1;
-      if (prefix.length > 0 && !prefix.equals(key.subarray(0, prefix.length))) continue;
-      if (ttlMs !== undefined && ttlMs <= ageMs) {
+      if (prefix.length > 0 && !prefix.equals(saved.key.subarray(0, prefix.length))) continue;
+      const entry = aged(saved, ageMs);
+      if (entry === undefined) {
         progress.expired += 1;
         continue;
       }
-      entries.push({ key, value, revision: 0, ttlMs: ttlMs && ttlMs - ageMs });
+      entries.push(entry);
       bytes += size;
       progress.keys += 1;
       progress.bytes += size;

@@ -9,6 +9,7 @@ import { checkOptions } from "@titan/platform";
 import type { KeyValue, ShardPin } from "@titan/proto";
 import { throwIfAborted } from "../retry/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
+import { hasValues, sizeOf } from "./entries.js";
 import { corrupt, mismatch } from "./errors.js";
 import { Frames, HEADER_BYTES } from "./frames.js";
 import { type BackupManifest, checkManifest } from "./manifest.js";
@@ -76,14 +77,25 @@ export async function* readBackup(
     const names = new Map(chain.manifest.keyspaces.map(({ id, name }) => [id, name]));
     for await (const { pin, keyspaceId, entries } of chain.pages()) {
       const keyspace = names.get(keyspaceId) ?? "";
-      for (const { key, value, revision, ttlMs } of entries) {
-        const expiresAtMs = ttlMs === undefined ? undefined : pin.pinnedAtMs + ttlMs;
-        yield { keyspace, key, value, shard: pin.shard, revision, expiresAtMs };
-      }
+      for (const entry of entries) yield toBackupEntry(keyspace, entry, pin);
     }
   } finally {
     await chain.close();
   }
+}
+
+function toBackupEntry(keyspace: string, entry: KeyValue, pin: ShardPin): BackupEntry {
+  const { key, revision, versions } = entry;
+  const withDeadline = ({ value, ttlMs }: Pick<KeyValue, "value" | "ttlMs">) => ({
+    value,
+    expiresAtMs: ttlMs === undefined ? undefined : pin.pinnedAtMs + ttlMs,
+  });
+  const siblings = versions?.siblings.map((one) => ({
+    ...withDeadline(one),
+    writtenAtMs: one.writtenAtMs,
+  }));
+  const newest = withDeadline(versions?.siblings[0] ?? entry);
+  return { keyspace, key, shard: pin.shard, revision, ...newest, ...(siblings && { siblings }) };
 }
 
 /** Verifies backups, given in any order, and that they form a chain. @throws BackupError */
@@ -158,7 +170,7 @@ async function checkValues(
   let bytes = 0;
   for await (const { entries } of pages) {
     keys += entries.length;
-    for (const { key, value } of entries) bytes += key.length + value.length;
+    for (const entry of entries) bytes += sizeOf(entry);
     await onProgress?.({ phase: "verify", keys, bytes, fraction: keys / manifest.keys });
   }
 }
@@ -188,7 +200,7 @@ async function* withValues(
   for await (const page of pages) {
     let entries: KeyValue[] = [];
     for (const entry of page.entries) {
-      let value = entry.revision > page.sinceRevision ? entry.value : undefined;
+      let value = hasValues(entry, page.sinceRevision) ? entry.value : undefined;
       while (value === undefined) {
         const old = base?.entries[at++];
         if (base === undefined || old === undefined) {

@@ -13,12 +13,16 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { Calls } from "../rpc/calls.js";
+import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
+import { checkReader, restoreSiblings } from "./quorum-entries.js";
+
+type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router; pins: ClusterPins };
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createBackupService(
-  parts: () => Pick<Cluster, "map" | "meta"> & { router: Router; pins: ClusterPins },
+  parts: () => Parts,
   calls: Calls,
   requestTimeoutMs: number,
 ): BackupServiceImplementation {
@@ -32,27 +36,18 @@ export function createBackupService(
     };
     return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
   };
-  const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => {
-    const { router } = parts();
-    const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
-    const { revisionFloor } = request;
-    const revisionsRaised =
-      revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
-    const puts = request.entries.map(({ key, value, ttlMs = 0 }) => {
-      return { type: "put", key, value, ttlMs } as const;
-    });
-    await router.batch(puts, true, { keyspace, writeId: undefined, limits });
-    return { revisionsRaised };
-  };
+  const restore = (request: RestoreEntriesRequest, limits: RequestScope) =>
+    restoreEntries(parts(), request, limits);
   return {
     pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {
       const { pins, map, meta } = parts();
       const taken = await pins.pin(request, timeoutMs);
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
-      const keyspaces = map.current.keyspaces.map(({ name, number, defaultTtlMs }) => {
-        return { name, id: number, defaultTtlMs };
-      });
+      const keyspaces = map.current.keyspaces.map((keyspace) => ({
+        ...toKeyspaceMessage(keyspace, map.current.replicationFactor),
+        id: keyspace.number,
+      }));
       return { pins: taken, keyspaces };
     }),
     renewPins: read(0, async (request: RenewPinsRequest, timeoutMs) => ({
@@ -63,6 +58,9 @@ export function createBackupService(
       if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
         throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);
       }
+      const { map, meta } = parts();
+      if (keyspaceId >= map.current.nextKeyspaceNumber) await meta.refresh({ timeoutMs });
+      checkReader(map.current, request);
       return parts().pins.read(request, timeoutMs);
     }),
     restoreEntries: calls.unary(
@@ -72,6 +70,32 @@ export function createBackupService(
   };
 }
 
+async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limits: RequestScope) {
+  const { router } = parts;
+  const { entries, revisionFloor } = request;
+  const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
+  const isQuorum = keyspace.quorum !== undefined;
+  if (entries.some(({ versions }) => (versions?.siblings[0] !== undefined) !== isQuorum)) {
+    const kind = isQuorum ? "quorum" : "Raft";
+    throw invalidField("entries", `are not from a ${kind} keyspace, but "${keyspace.name}" is one`);
+  }
+  const revisionsRaised =
+    revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
+  if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
+  else {
+    const puts = entries.map(({ key, value, ttlMs = 0 }) => {
+      return { type: "put", key, value, ttlMs } as const;
+    });
+    await router.batch(puts, true, { keyspace, writeId: undefined, limits });
+  }
+  return { revisionsRaised, supportsQuorum: true };
+}
+
 function bytesOf({ entries }: RestoreEntriesRequest): number {
-  return entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0);
+  let bytes = 0;
+  for (const entry of entries) {
+    bytes += entry.key.length;
+    for (const { value } of entry.versions?.siblings ?? [entry]) bytes += value.length;
+  }
+  return bytes;
 }

@@ -16,6 +16,9 @@ import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
+/** Reads a page on the node that holds its pin. */
+export type PageReader = (request: ReadPinRequest, scope: RequestScope) => Promise<ReadPinResponse>;
+
 /** A node that hangs holds up a renewal no longer than this. */
 const RENEW_MS = 5_000;
 /** Failures which mean that a replica is gone, and not just busy. */
@@ -30,7 +33,11 @@ const GONE: ReadonlySet<KvErrorCode> = new Set([
 ]);
 
 /** Registers the peers' calls. It must be called once, before the transport starts. */
-export function servePins(peers: Pick<PeerCalls, "serve">, local: LocalPins): void {
+export function servePins(
+  peers: Pick<PeerCalls, "serve">,
+  local: LocalPins,
+  read: PageReader,
+): void {
   peers.serve("pinShard", async (_from, body, limits) => {
     const { backupId, shards, stale } = PinShardsRequest.decode(body);
     const pin = await local.pin(backupId, shards[0]?.shard ?? 0, stale, limits);
@@ -40,18 +47,20 @@ export function servePins(peers: Pick<PeerCalls, "serve">, local: LocalPins): vo
     const { backupId, fromShard } = RenewPinsRequest.decode(body);
     return RenewPinsResponse.encode({ pins: local.renew(backupId, fromShard) }).finish();
   });
-  peers.serve("readPin", async (_from, body) =>
-    ReadPinResponse.encode(await local.read(ReadPinRequest.decode(body))).finish(),
+  peers.serve("readPin", async (_from, body, limits) =>
+    ReadPinResponse.encode(await read(ReadPinRequest.decode(body), limits)).finish(),
   );
 }
 
 export class ClusterPins {
   readonly #view: ClusterView;
   readonly #local: LocalPins;
+  readonly #read: PageReader;
 
-  constructor(view: ClusterView, local: LocalPins) {
+  constructor(view: ClusterView, local: LocalPins, read: PageReader) {
     this.#view = view;
     this.#local = local;
+    this.#read = read;
   }
 
   async pin(request: PinShardsRequest, timeoutMs: number): Promise<ShardPin[]> {
@@ -83,9 +92,9 @@ export class ClusterPins {
     const node = map.nodes.find(({ number }) => number === request.pin?.node);
     if (node === undefined) throw invalidField("pin", "does not name a node of this cluster");
     try {
-      if (node.number === nodeNumber) return await this.#local.read(request);
-      const body = ReadPinRequest.encode(request).finish();
       const limits = { timeoutMs: timeoutMs / 2 };
+      if (node.number === nodeNumber) return await this.#read(request, limits);
+      const body = ReadPinRequest.encode(request).finish();
       return ReadPinResponse.decode(await peers.call(node.number, "readPin", body, limits));
     } catch (error) {
       return lostPin(`${node.id}: ${goneOrThrow(error).message}`);

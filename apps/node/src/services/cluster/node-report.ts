@@ -32,6 +32,17 @@ const shardSchema = z.object({
   learners: z.array(count),
   lag: countsByNode,
 });
+const quorumSchema = z.object({
+  storeOpen: z.boolean(),
+  keys: count,
+  tombstones: count,
+  hints: count,
+  hintBytes: count,
+  maxHintBytes: count,
+  damagedRecords: count,
+  comparisonOverdueMs: count,
+  collectionStalledMs: count,
+});
 /** A field that may be absent is one that older releases do not send. */
 export const reportSchema = z.object({
   version: z.string(),
@@ -61,6 +72,8 @@ export const reportSchema = z.object({
   isDiskLow: z.boolean().optional(),
   /** The id of the key that it encrypts its data with, if it does. */
   keyId: count.optional(),
+  /** The fields of `QuorumStatus` in cluster.proto. */
+  quorum: quorumSchema.optional(),
   leaders: leaderReportSchema.optional(),
   /** The nodes that do not answer it, with the milliseconds since it noticed. */
   silent: countsByNode.prefault([]),

@@ -215,14 +215,14 @@ export class QuotaGate {
 }
 
 /** A unit in which a write adds more than there is room for. */
-function excess(growth: Usage, room: Usage): keyof Usage | undefined {
+export function excess(growth: Usage, room: Usage): keyof Usage | undefined {
   return UNITS.find((unit) => growth[unit] > Math.max(0, room[unit]));
 }
 
-function add(a: Usage, b: Usage): Usage {
+export function add(a: Usage, b: Usage): Usage {
   return { keys: a.keys + b.keys, bytes: a.bytes + b.bytes };
 }
 
-function subtract(a: Usage, b: Usage): Usage {
+export function subtract(a: Usage, b: Usage): Usage {
   return { keys: a.keys - b.keys, bytes: a.bytes - b.bytes };
 }

@@ -8,19 +8,22 @@ import { z } from "zod";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import type { Quota } from "../../model/map/cluster-map.js";
+import type { MapKeyspace, MapShard, Quota } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { keyspaceOfRecord } from "../../routing/quorum/store-keys.js";
 import { type CommandBody, decodeCommand } from "../../shard/commands/command-codec.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
 import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
-import { type GatedWrite, NO_USAGE, QuotaGate } from "./quota-gate.js";
+import type { QuorumUsage } from "./quorum-usage.js";
+import { add, excess, type GatedWrite, NO_USAGE, QuotaGate, subtract } from "./quota-gate.js";
 import { KeyspaceRate } from "./rates.js";
 
 interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replicas" | "clock"> {
   /** How long a peer may take to answer. */
   readonly askMs: number;
+  readonly quorumUsage: QuorumUsage;
 }
 
 /** A replica's complete count as of an index of its log. */
@@ -41,6 +44,7 @@ type Report = z.output<typeof reportSchema>;
 interface Limited {
   readonly name: string;
   readonly number: number;
+  readonly isQuorum: boolean;
   quota: Quota;
   readonly gate: QuotaGate;
   readonly rate: KeyspaceRate;
@@ -116,6 +120,20 @@ export class Quotas {
     return limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
   }
 
+  /**
+   * Admits a put to a quorum keyspace by what this node knows, since it must not wait for others.
+   * @throws KvError `QUOTA_EXCEEDED`
+   */
+  admitQuorumWrite(storeKey: Uint8Array, growth: Usage): void {
+    const limited = this.#byNumber.get(keyspaceOfRecord(storeKey));
+    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return;
+    const { quorumUsage } = this.#deps;
+    const used = add(this.#usageOf(limited), quorumUsage.reserved(limited.number));
+    const unit = excess(growth, subtract(limitOf(limited.quota), used));
+    if (unit !== undefined) throw quotaExceeded(limited, unit, used[unit]);
+    quorumUsage.reserve(storeKey, growth);
+  }
+
   /** Every quota with its usage, as far as this node knows it. */
   list() {
     return [...this.#byNumber.values()].map((limited) => {
@@ -127,15 +145,23 @@ export class Quotas {
     });
   }
 
-  #usageOf({ number, samples }: Limited): Usage & { isCounted: boolean } {
-    const { map, replicas } = this.#deps;
+  /** This node's count for a shard. Quorum replicas have no log, so their index is always 0. */
+  #ownCount({ number, isQuorum }: Limited, { shard, replicas: nodes }: MapShard) {
+    const { self, replicas, quorumUsage } = this.#deps;
+    if (isQuorum) {
+      return { own: nodes.includes(self) ? quorumUsage.of(number, shard) : undefined, index: 0 };
+    }
+    const replica = replicas.replica(shard);
+    return { own: replica?.usage?.of(number), index: replica?.appliedIndex ?? 0 };
+  }
+
+  #usageOf(limited: Limited): Usage & { isCounted: boolean } {
     const total = { keys: 0, bytes: 0, isCounted: true };
-    for (const { shard } of map.current.shards) {
-      const replica = replicas.replica(shard);
-      const own = replica?.usage?.of(number);
-      const told = samples.get(shard);
+    for (const place of this.#deps.map.current.shards) {
+      const { own, index } = this.#ownCount(limited, place);
+      const told = limited.samples.get(place.shard);
       const isComplete = own !== undefined && own.cursor === undefined;
-      const isCurrent = isComplete && (replica?.appliedIndex ?? 0) >= (told?.index ?? 0);
+      const isCurrent = isComplete && index >= (told?.index ?? 0);
       const best = isCurrent ? own : (told ?? own);
       total.keys += best?.keys ?? 0;
       total.bytes += best?.bytes ?? 0;
@@ -145,9 +171,10 @@ export class Quotas {
   }
 
   #followMap(): void {
-    const all = this.#deps.map.current.keyspaces.flatMap(({ name, number, quota }): Limited[] => {
+    const all = this.#deps.map.current.keyspaces.flatMap((keyspace): Limited[] => {
+      const { number, quota } = keyspace;
       if (quota === undefined) return [];
-      const limited = this.#byNumber.get(number) ?? this.#createLimited(name, number, quota);
+      const limited = this.#byNumber.get(number) ?? this.#createLimited(keyspace, quota);
       limited.quota = quota;
       return [limited];
     });
@@ -157,36 +184,43 @@ export class Quotas {
     if (this.#cancel === undefined) this.#round();
   }
 
-  #createLimited(name: string, number: number, quota: Quota): Limited {
+  #createLimited({ name, number, quorum }: MapKeyspace, quota: Quota): Limited {
     const { self, clock, map, replicas } = this.#deps;
     const gate = new QuotaGate({
       self,
       clock,
       nodeCount: () => map.current.nodes.length,
-      limit: () => {
-        const { maxKeys = 0, maxBytes = 0 } = this.#byNumber.get(number)?.quota ?? {};
-        return { keys: maxKeys || Infinity, bytes: maxBytes || Infinity };
-      },
+      limit: () => limitOf(this.#byNumber.get(number)?.quota),
       used: () => this.#usageOf(limited),
       sizeOf: (shard, key) => sizeIn(replicas.replica(shard)?.usage, toStoreKey(number, key)),
       exchange: () => this.refresh(this.#silent),
       refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
     });
     const counts = { rate: new KeyspaceRate(), samples: new Map(), demands: new Map() };
-    const limited: Limited = { name, number, quota, gate, ...counts };
+    const limited: Limited = {
+      name,
+      number,
+      isQuorum: quorum !== undefined,
+      quota,
+      gate,
+      ...counts,
+    };
     return limited;
   }
 
   #track(): void {
     const keyspaces = new Set(this.#byNumber.keys());
     for (const { usage } of this.#deps.replicas.replicas()) usage?.track(keyspaces);
+    const quorum = [...this.#byNumber.values()].filter(({ isQuorum }) => isQuorum);
+    this.#deps.quorumUsage.track(new Set(quorum.map(({ number }) => number)));
     if (this.#cancelCount === undefined) this.#count();
   }
 
   /** Counts the data that exists already, one replica at a time. */
   #count(): void {
-    const { replicas, clock } = this.#deps;
-    const hasMore = this.#isRunning && replicas.replicas().some(({ usage }) => countSlice(usage));
+    const { replicas, quorumUsage, clock } = this.#deps;
+    const counters = [quorumUsage, ...replicas.replicas().map(({ usage }) => usage)];
+    const hasMore = this.#isRunning && counters.some(countSlice);
     this.#cancelCount = hasMore ? clock.schedule(COUNT_PAUSE_MS, () => this.#count()) : undefined;
   }
 
@@ -248,21 +282,24 @@ export class Quotas {
   }
 
   #report(): Report {
-    const replicas = this.#deps.replicas.replicas();
-    return [...this.#byNumber.values()].map(({ number, rate, gate }) => ({
-      keyspace: number,
-      demand: rate.demand,
-      claims: gate.claims,
-      samples: replicas.flatMap(({ shard, usage, appliedIndex }) => {
-        const count = usage?.of(number);
-        if (count === undefined || count.cursor !== undefined) return [];
-        return [{ shard, index: appliedIndex, keys: count.keys, bytes: count.bytes }];
+    return [...this.#byNumber.values()].map((limited) => ({
+      keyspace: limited.number,
+      demand: limited.rate.demand,
+      claims: limited.gate.claims,
+      samples: this.#deps.map.current.shards.flatMap((place) => {
+        const { own, index } = this.#ownCount(limited, place);
+        if (own === undefined || own.cursor !== undefined) return [];
+        return [{ shard: place.shard, index, keys: own.keys, bytes: own.bytes }];
       }),
     }));
   }
 }
 
-function countSlice(usage: ShardUsage | undefined): boolean {
+function limitOf({ maxKeys = 0, maxBytes = 0 }: Partial<Quota> = {}): Usage {
+  return { keys: maxKeys || Infinity, bytes: maxBytes || Infinity };
+}
+
+function countSlice(usage: ShardUsage | QuorumUsage | undefined): boolean {
   try {
     return usage?.countSlice() ?? false;
   } catch {

@@ -8,6 +8,7 @@ import { clusterMetrics } from "./cluster-metrics.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
 import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
+import { quorumMetrics } from "./quorum-metrics.js";
 import { Sampler } from "./sampler.js";
 
 type Watched = WatchedParts & { readonly calls: CallMonitor };
@@ -27,12 +28,14 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   declareDisk(node, disk, reserveBytes);
   const stopProbe = probeEventLoop(registry, clock);
   const sampleCluster = clusterMetrics(registry);
+  const sampleQuorum = quorumMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
     const startMs = clock.monotonicMs();
     node.sample(watched);
     sampleCluster(watched.cluster);
+    sampleQuorum(watched.cluster);
     const text = await registry.metrics();
     const endMs = clock.monotonicMs();
     reuseUntilMs = endMs + Math.min(MAX_REUSE_MS, REUSE_FACTOR * (endMs - startMs));

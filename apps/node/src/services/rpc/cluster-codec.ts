@@ -48,9 +48,16 @@ export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
   };
 }
 
-/** Sums up this node's replicas. */
+/** Sums up this node's replicas and its quorum store. */
 export function toStoreStatus(cluster: Cluster | undefined) {
-  const store = { keys: 0, liveBytes: 0, deadBytes: 0, dataFiles: 0 };
+  const quorum = cluster?.quorum.store.stats();
+  const { records = 0, tombstones = 0 } = (quorum && cluster?.repair.stats) ?? {};
+  const store = {
+    keys: Math.max(0, records - tombstones),
+    liveBytes: quorum?.liveBytes ?? 0,
+    deadBytes: quorum?.deadBytes ?? 0,
+    dataFiles: quorum?.files.length ?? 0,
+  };
   for (const replica of cluster?.replicas.replicas() ?? []) {
     const { keys, liveBytes, deadBytes, dataFiles } = replica.status();
     store.keys += keys;
@@ -63,6 +70,7 @@ export function toStoreStatus(cluster: Cluster | undefined) {
 
 export function toCacheActivity(cluster: Cluster | undefined) {
   const stores = cluster?.replicas.replicas().map((replica) => replica.storeStats()) ?? [];
+  stores.push(cluster?.quorum.store.stats());
   const sum = (name: "hits" | "misses" | "bytes"): number =>
     stores.reduce((total, stats) => total + (stats?.cache[name] ?? 0), 0);
   return { cacheHits: sum("hits"), cacheMisses: sum("misses"), cacheBytes: sum("bytes") };
@@ -97,6 +105,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         replicas: report?.shards.length ?? 0,
         cpuPercent: report?.leaders && Math.round(100 * report.leaders.utilization),
         version: report?.version ?? "",
+        quorum: report?.quorum,
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };
     }),

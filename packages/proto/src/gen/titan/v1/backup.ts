@@ -3,6 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
+import type { QuorumSettings } from "./cluster.js";
 import type { KeyValue } from "./kv.js";
 
 export const protobufPackage = "titan.v1";
@@ -33,6 +34,8 @@ export interface PinnedKeyspace {
   id: number;
   /** Its default time to live, or 0. */
   defaultTtlMs: number;
+  /** Set for a quorum keyspace. */
+  quorum?: QuorumSettings | undefined;
 }
 
 /** One shard of a PinShardsRequest. */
@@ -91,6 +94,14 @@ export interface ReadPinRequest {
   after: Uint8Array;
   /** Entries up to this revision are listed without their values. */
   sinceRevision: number;
+  /** Required for a quorum keyspace, so that a client that does not know siblings fails. */
+  quorum?: ReadPinQuorum | undefined;
+}
+
+/** Reads the current siblings of a quorum keyspace from all reachable replicas, not from the snapshot. */
+export interface ReadPinQuorum {
+  /** Whether fewer than a majority of the replicas are enough. */
+  stale: boolean;
 }
 
 /** A page of a pinned shard. */
@@ -101,13 +112,18 @@ export interface ReadPinResponse {
   more: boolean;
   /** If not empty, why the pin cannot be read. The client pins the shard again and starts it over. */
   lost: string;
+  /** In a quorum keyspace, how many replicas could not be read. */
+  unreadReplicas?: number | undefined;
 }
 
 /** The entries to write, within the limits of a batch. */
 export interface RestoreEntriesRequest {
   /** The name of the keyspace. */
   keyspace: string;
-  /** Their revisions are ignored. An entry without a time to live never expires. */
+  /**
+   * Their revisions are ignored. An entry without a time to live never expires. Entries of a
+   * quorum keyspace have their values in `versions`.
+   */
   entries: KeyValue[];
   /** First raises the revision of every shard to at least this. At most 8 * 10^15. */
   revisionFloor?: number | undefined;
@@ -116,7 +132,11 @@ export interface RestoreEntriesRequest {
 /** All entries were written. */
 export interface RestoreEntriesResponse {
   /** Whether `revision_floor` took effect, which needs feature level 4. */
-  revisionsRaised?: boolean | undefined;
+  revisionsRaised?:
+    | boolean
+    | undefined;
+  /** Whether the node's release can restore quorum keyspaces. */
+  supportsQuorum?: boolean | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

@@ -5,10 +5,10 @@ import * as codec from "./codec.js";
 /** The services of titan.v1. Later releases add to it. No two methods have the same name. */
 export const SERVICES = {
   access: codec.AccessServiceDefinition,
+  cluster: codec.ClusterServiceDefinition,
   kv: codec.KvServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
   backup: codec.BackupServiceDefinition,
-  cluster: codec.ClusterServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
@@ -28,6 +28,16 @@ export type Methods = {
   readonly revokeToken: codec.AccessServiceDefinition["methods"]["revokeToken"];
   readonly exportAccess: codec.AccessServiceDefinition["methods"]["exportAccess"];
   readonly importAccess: codec.AccessServiceDefinition["methods"]["importAccess"];
+  readonly getStatus: codec.ClusterServiceDefinition["methods"]["getStatus"];
+  readonly listKeyspaces: codec.ClusterServiceDefinition["methods"]["listKeyspaces"];
+  readonly createKeyspace: codec.ClusterServiceDefinition["methods"]["createKeyspace"];
+  readonly dropKeyspace: codec.ClusterServiceDefinition["methods"]["dropKeyspace"];
+  readonly getClusterMap: codec.ClusterServiceDefinition["methods"]["getClusterMap"];
+  readonly leave: codec.ClusterServiceDefinition["methods"]["leave"];
+  readonly setBalancer: codec.ClusterServiceDefinition["methods"]["setBalancer"];
+  readonly transferLeader: codec.ClusterServiceDefinition["methods"]["transferLeader"];
+  readonly hello: codec.ClusterServiceDefinition["methods"]["hello"];
+  readonly join: codec.ClusterServiceDefinition["methods"]["join"];
   readonly put: codec.KvServiceDefinition["methods"]["put"];
   readonly get: codec.KvServiceDefinition["methods"]["get"];
   readonly delete: codec.KvServiceDefinition["methods"]["delete"];
@@ -46,16 +56,6 @@ export type Methods = {
   readonly renewPins: codec.BackupServiceDefinition["methods"]["renewPins"];
   readonly readPin: codec.BackupServiceDefinition["methods"]["readPin"];
   readonly restoreEntries: codec.BackupServiceDefinition["methods"]["restoreEntries"];
-  readonly getStatus: codec.ClusterServiceDefinition["methods"]["getStatus"];
-  readonly listKeyspaces: codec.ClusterServiceDefinition["methods"]["listKeyspaces"];
-  readonly createKeyspace: codec.ClusterServiceDefinition["methods"]["createKeyspace"];
-  readonly dropKeyspace: codec.ClusterServiceDefinition["methods"]["dropKeyspace"];
-  readonly getClusterMap: codec.ClusterServiceDefinition["methods"]["getClusterMap"];
-  readonly leave: codec.ClusterServiceDefinition["methods"]["leave"];
-  readonly setBalancer: codec.ClusterServiceDefinition["methods"]["setBalancer"];
-  readonly transferLeader: codec.ClusterServiceDefinition["methods"]["transferLeader"];
-  readonly hello: codec.ClusterServiceDefinition["methods"]["hello"];
-  readonly join: codec.ClusterServiceDefinition["methods"]["join"];
   readonly getLogLevels: codec.MonitoringServiceDefinition["methods"]["getLogLevels"];
   readonly setLogLevel: codec.MonitoringServiceDefinition["methods"]["setLogLevel"];
   readonly pipeline: codec.PipelineServiceDefinition["methods"]["pipeline"];
@@ -67,10 +67,10 @@ export type Methods = {
 /** The definitions of the methods of all {@link SERVICES}. */
 export const METHODS: Methods = {
   ...codec.AccessServiceDefinition.methods,
+  ...codec.ClusterServiceDefinition.methods,
   ...codec.KvServiceDefinition.methods,
   ...codec.KvExtensionServiceDefinition.methods,
   ...codec.BackupServiceDefinition.methods,
-  ...codec.ClusterServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
@@ -191,6 +191,106 @@ export const CALLS = {
   },
   importAccess: {
     service: "access",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  getStatus: {
+    service: "cluster",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  listKeyspaces: {
+    service: "cluster",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  createKeyspace: {
+    service: "cluster",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  dropKeyspace: {
+    service: "cluster",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  getClusterMap: {
+    service: "cluster",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  leave: {
+    service: "cluster",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  setBalancer: {
+    service: "cluster",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  transferLeader: {
+    service: "cluster",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  hello: {
+    service: "cluster",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  join: {
+    service: "cluster",
     kind: "write",
     isUnary: true,
     isOnKeys: false,
@@ -377,106 +477,6 @@ export const CALLS = {
     hasWriteId: false,
     isPipelined: false,
     keyOf: (request: codec.RestoreEntriesRequest) => request.entries[0]?.key,
-    rangeOf: undefined,
-  },
-  getStatus: {
-    service: "cluster",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  listKeyspaces: {
-    service: "cluster",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  createKeyspace: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  dropKeyspace: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  getClusterMap: {
-    service: "cluster",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  leave: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  setBalancer: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  transferLeader: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  hello: {
-    service: "cluster",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  join: {
-    service: "cluster",
-    kind: "write",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
     rangeOf: undefined,
   },
   getLogLevels: {

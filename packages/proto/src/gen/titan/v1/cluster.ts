@@ -215,7 +215,33 @@ export interface NodeStatus {
     | number
     | undefined;
   /** Its recent CPU use, as a percentage of what its main thread or its CPU limit allows. */
-  cpuPercent?: number | undefined;
+  cpuPercent?:
+    | number
+    | undefined;
+  /** Absent if it did not answer, or the cluster has never had a quorum keyspace. */
+  quorum?: QuorumStatus | undefined;
+}
+
+/** A node's part of all quorum keyspaces. */
+export interface QuorumStatus {
+  /** Whether its quorum store is open. */
+  storeOpen: boolean;
+  /** Keys with a value. After a start, they are counted in the background. */
+  keys: number;
+  /** Deleted keys that are still stored. */
+  tombstones: number;
+  /** Hints waiting for delivery. */
+  hints: number;
+  /** The size of those hints. */
+  hintBytes: number;
+  /** The value of --max-hint-bytes. */
+  maxHintBytes: number;
+  /** Damaged records that it has discarded since it started. */
+  damagedRecords: number;
+  /** How long a comparison with all other replicas has been due. */
+  comparisonOverdueMs: number;
+  /** On the meta leader, how long tombstone collection has been blocked. */
+  collectionStalledMs: number;
 }
 
 /** A problem that impairs a node. */

@@ -4,9 +4,9 @@ import { messageType, onTheWire } from "../../../message-type.js";
 import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
 import type * as access from "./access.js";
+import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
 import type * as backup from "./backup.js";
-import type * as cluster from "./cluster.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
@@ -1018,6 +1018,1842 @@ export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAcc
   completeImportAccessResponse,
   writeImportAccessResponse,
   readImportAccessResponse,
+);
+
+function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
+}
+
+function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGetStatusRequest(_$m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
+  return {
+  };
+}
+
+export type GetStatusRequest = cluster.GetStatusRequest;
+export const GetStatusRequest = /* @__PURE__ */ messageType<cluster.GetStatusRequest, cluster.DeepPartial<cluster.GetStatusRequest>>(
+  completeGetStatusRequest,
+  writeGetStatusRequest,
+  readGetStatusRequest,
+);
+
+function writeLimits($w: WireWriter, $m: cluster.DeepPartial<cluster.Limits>): void {
+  if ($m.keyBytes != null && !($m.keyBytes === 0)) $w.uint64(8, $m.keyBytes);
+  if ($m.valueBytes != null && !($m.valueBytes === 0)) $w.uint64(16, $m.valueBytes);
+  if ($m.batchBytes != null && !($m.batchBytes === 0)) $w.uint64(24, $m.batchBytes);
+  if ($m.batchOperations != null && !($m.batchOperations === 0)) $w.uint64(32, $m.batchOperations);
+  if ($m.concurrentRequests != null && !($m.concurrentRequests === 0)) $w.uint64(40, $m.concurrentRequests);
+}
+
+function readLimits($r: WireReader, $end: number): cluster.Limits {
+  let keyBytes: cluster.Limits["keyBytes"] = 0;
+  let valueBytes: cluster.Limits["valueBytes"] = 0;
+  let batchBytes: cluster.Limits["batchBytes"] = 0;
+  let batchOperations: cluster.Limits["batchOperations"] = 0;
+  let concurrentRequests: cluster.Limits["concurrentRequests"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        keyBytes = $r.safeUint64();
+        break;
+      case 16:
+        valueBytes = $r.safeUint64();
+        break;
+      case 24:
+        batchBytes = $r.safeUint64();
+        break;
+      case 32:
+        batchOperations = $r.safeUint64();
+        break;
+      case 40:
+        concurrentRequests = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests };
+}
+
+function completeLimits($m: cluster.DeepPartial<cluster.Limits>): cluster.Limits {
+  return {
+    keyBytes: $m.keyBytes ?? 0,
+    valueBytes: $m.valueBytes ?? 0,
+    batchBytes: $m.batchBytes ?? 0,
+    batchOperations: $m.batchOperations ?? 0,
+    concurrentRequests: $m.concurrentRequests ?? 0,
+  };
+}
+
+export type Limits = cluster.Limits;
+export const Limits = /* @__PURE__ */ messageType<cluster.Limits, cluster.DeepPartial<cluster.Limits>>(
+  completeLimits,
+  writeLimits,
+  readLimits,
+);
+
+function writeStoreStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StoreStatus>): void {
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
+  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(16, $m.liveBytes);
+  if ($m.deadBytes != null && !($m.deadBytes === 0)) $w.uint64(24, $m.deadBytes);
+  if ($m.dataFiles != null && !($m.dataFiles === 0)) $w.uint64(32, $m.dataFiles);
+  if ($m.diskFreeBytes != null && !($m.diskFreeBytes === 0)) $w.uint64(40, $m.diskFreeBytes);
+  if ($m.keyMemoryBytes != null && !($m.keyMemoryBytes === 0)) $w.uint64(48, $m.keyMemoryBytes);
+  if ($m.maxKeyMemoryBytes != null && !($m.maxKeyMemoryBytes === 0)) $w.uint64(56, $m.maxKeyMemoryBytes);
+}
+
+function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
+  let keys: cluster.StoreStatus["keys"] = 0;
+  let liveBytes: cluster.StoreStatus["liveBytes"] = 0;
+  let deadBytes: cluster.StoreStatus["deadBytes"] = 0;
+  let dataFiles: cluster.StoreStatus["dataFiles"] = 0;
+  let diskFreeBytes: cluster.StoreStatus["diskFreeBytes"] = 0;
+  let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
+  let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        keys = $r.safeUint64();
+        break;
+      case 16:
+        liveBytes = $r.safeUint64();
+        break;
+      case 24:
+        deadBytes = $r.safeUint64();
+        break;
+      case 32:
+        dataFiles = $r.safeUint64();
+        break;
+      case 40:
+        diskFreeBytes = $r.safeUint64();
+        break;
+      case 48:
+        keyMemoryBytes = $r.safeUint64();
+        break;
+      case 56:
+        maxKeyMemoryBytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes };
+}
+
+function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): cluster.StoreStatus {
+  return {
+    keys: $m.keys ?? 0,
+    liveBytes: $m.liveBytes ?? 0,
+    deadBytes: $m.deadBytes ?? 0,
+    dataFiles: $m.dataFiles ?? 0,
+    diskFreeBytes: $m.diskFreeBytes ?? 0,
+    keyMemoryBytes: $m.keyMemoryBytes ?? 0,
+    maxKeyMemoryBytes: $m.maxKeyMemoryBytes ?? 0,
+  };
+}
+
+export type StoreStatus = cluster.StoreStatus;
+export const StoreStatus = /* @__PURE__ */ messageType<cluster.StoreStatus, cluster.DeepPartial<cluster.StoreStatus>>(
+  completeStoreStatus,
+  writeStoreStatus,
+  readStoreStatus,
+);
+
+function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusResponse>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.version != null && !($m.version === "")) $w.string(18, $m.version);
+  if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(24, $m.uptimeMs);
+  if ($m.requestsInFlight != null && !($m.requestsInFlight === 0)) $w.uint64(32, $m.requestsInFlight);
+  if ($m.limits != null) { $w.open(42); writeLimits($w, $m.limits); $w.close(); }
+  if ($m.store != null) { $w.open(50); writeStoreStatus($w, $m.store); $w.close(); }
+  if ($m.cluster != null) { $w.open(58); writeClusterStatus($w, $m.cluster); $w.close(); }
+  if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
+  if ($m.exposed != null) { $w.bool(72, $m.exposed); }
+  if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
+  if ($m.encrypted != null) { $w.bool(88, $m.encrypted); }
+  if ($m.requiresClientCertificates != null) { $w.bool(96, $m.requiresClientCertificates); }
+  if ($m.activity != null) { $w.open(106); writeNodeActivity($w, $m.activity); $w.close(); }
+}
+
+function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
+  let nodeId: cluster.GetStatusResponse["nodeId"] = "";
+  let version: cluster.GetStatusResponse["version"] = "";
+  let uptimeMs: cluster.GetStatusResponse["uptimeMs"] = 0;
+  let requestsInFlight: cluster.GetStatusResponse["requestsInFlight"] = 0;
+  let limits: cluster.GetStatusResponse["limits"] = undefined;
+  let store: cluster.GetStatusResponse["store"] = undefined;
+  let cluster: cluster.GetStatusResponse["cluster"] = undefined;
+  let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
+  let exposed: cluster.GetStatusResponse["exposed"] = undefined;
+  let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
+  let encrypted: cluster.GetStatusResponse["encrypted"] = undefined;
+  let requiresClientCertificates: cluster.GetStatusResponse["requiresClientCertificates"] = undefined;
+  let activity: cluster.GetStatusResponse["activity"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.stringVerify();
+        break;
+      case 18:
+        version = $r.stringVerify();
+        break;
+      case 24:
+        uptimeMs = $r.safeUint64();
+        break;
+      case 32:
+        requestsInFlight = $r.safeUint64();
+        break;
+      case 42:
+        limits = readLimits($r, $r.nestedEnd());
+        break;
+      case 50:
+        store = readStoreStatus($r, $r.nestedEnd());
+        break;
+      case 58:
+        cluster = readClusterStatus($r, $r.nestedEnd());
+        break;
+      case 66:
+        accessMode = $r.stringVerify();
+        break;
+      case 72:
+        exposed = $r.bool();
+        break;
+      case 80:
+        verifiesPeers = $r.bool();
+        break;
+      case 88:
+        encrypted = $r.bool();
+        break;
+      case 96:
+        requiresClientCertificates = $r.bool();
+        break;
+      case 106:
+        activity = readNodeActivity($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates, activity };
+}
+
+function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
+  return {
+    nodeId: $m.nodeId ?? "",
+    version: $m.version ?? "",
+    uptimeMs: $m.uptimeMs ?? 0,
+    requestsInFlight: $m.requestsInFlight ?? 0,
+    limits: $m.limits == null ? undefined : completeLimits($m.limits),
+    store: $m.store == null ? undefined : completeStoreStatus($m.store),
+    cluster: $m.cluster == null ? undefined : completeClusterStatus($m.cluster),
+    accessMode: $m.accessMode ?? undefined,
+    exposed: $m.exposed ?? undefined,
+    verifiesPeers: $m.verifiesPeers ?? undefined,
+    encrypted: $m.encrypted ?? undefined,
+    requiresClientCertificates: $m.requiresClientCertificates ?? undefined,
+    activity: $m.activity == null ? undefined : completeNodeActivity($m.activity),
+  };
+}
+
+export type GetStatusResponse = cluster.GetStatusResponse;
+export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusResponse, cluster.DeepPartial<cluster.GetStatusResponse>>(
+  completeGetStatusResponse,
+  writeGetStatusResponse,
+  readGetStatusResponse,
+);
+
+function writeNodeActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeActivity>): void {
+  if ($m.reads != null) { $w.open(10); writeCallActivity($w, $m.reads); $w.close(); }
+  if ($m.writes != null) { $w.open(18); writeCallActivity($w, $m.writes); $w.close(); }
+  if ($m.cacheHits != null && !($m.cacheHits === 0)) $w.uint64(24, $m.cacheHits);
+  if ($m.cacheMisses != null && !($m.cacheMisses === 0)) $w.uint64(32, $m.cacheMisses);
+  if ($m.cacheBytes != null && !($m.cacheBytes === 0)) $w.uint64(40, $m.cacheBytes);
+  if ($m.residentBytes != null && !($m.residentBytes === 0)) $w.uint64(48, $m.residentBytes);
+}
+
+function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
+  let reads: cluster.NodeActivity["reads"] = undefined;
+  let writes: cluster.NodeActivity["writes"] = undefined;
+  let cacheHits: cluster.NodeActivity["cacheHits"] = 0;
+  let cacheMisses: cluster.NodeActivity["cacheMisses"] = 0;
+  let cacheBytes: cluster.NodeActivity["cacheBytes"] = 0;
+  let residentBytes: cluster.NodeActivity["residentBytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        reads = readCallActivity($r, $r.nestedEnd());
+        break;
+      case 18:
+        writes = readCallActivity($r, $r.nestedEnd());
+        break;
+      case 24:
+        cacheHits = $r.safeUint64();
+        break;
+      case 32:
+        cacheMisses = $r.safeUint64();
+        break;
+      case 40:
+        cacheBytes = $r.safeUint64();
+        break;
+      case 48:
+        residentBytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes };
+}
+
+function completeNodeActivity($m: cluster.DeepPartial<cluster.NodeActivity>): cluster.NodeActivity {
+  return {
+    reads: $m.reads == null ? undefined : completeCallActivity($m.reads),
+    writes: $m.writes == null ? undefined : completeCallActivity($m.writes),
+    cacheHits: $m.cacheHits ?? 0,
+    cacheMisses: $m.cacheMisses ?? 0,
+    cacheBytes: $m.cacheBytes ?? 0,
+    residentBytes: $m.residentBytes ?? 0,
+  };
+}
+
+export type NodeActivity = cluster.NodeActivity;
+export const NodeActivity = /* @__PURE__ */ messageType<cluster.NodeActivity, cluster.DeepPartial<cluster.NodeActivity>>(
+  completeNodeActivity,
+  writeNodeActivity,
+  readNodeActivity,
+);
+
+function writeCallActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.CallActivity>): void {
+  if ($m.total != null && !($m.total === 0)) $w.uint64(8, $m.total);
+  if ($m.windowMs != null && !($m.windowMs === 0)) $w.uint64(16, $m.windowMs);
+  if ($m.calls != null && !($m.calls === 0)) $w.uint64(24, $m.calls);
+  if ($m.failed != null && !($m.failed === 0)) $w.uint64(32, $m.failed);
+  if ($m.meanMicros != null && !($m.meanMicros === 0)) $w.uint64(40, $m.meanMicros);
+  if ($m.medianMicros != null && !($m.medianMicros === 0)) $w.uint64(48, $m.medianMicros);
+  if ($m.p99Micros != null && !($m.p99Micros === 0)) $w.uint64(56, $m.p99Micros);
+}
+
+function readCallActivity($r: WireReader, $end: number): cluster.CallActivity {
+  let total: cluster.CallActivity["total"] = 0;
+  let windowMs: cluster.CallActivity["windowMs"] = 0;
+  let calls: cluster.CallActivity["calls"] = 0;
+  let failed: cluster.CallActivity["failed"] = 0;
+  let meanMicros: cluster.CallActivity["meanMicros"] = 0;
+  let medianMicros: cluster.CallActivity["medianMicros"] = 0;
+  let p99Micros: cluster.CallActivity["p99Micros"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        total = $r.safeUint64();
+        break;
+      case 16:
+        windowMs = $r.safeUint64();
+        break;
+      case 24:
+        calls = $r.safeUint64();
+        break;
+      case 32:
+        failed = $r.safeUint64();
+        break;
+      case 40:
+        meanMicros = $r.safeUint64();
+        break;
+      case 48:
+        medianMicros = $r.safeUint64();
+        break;
+      case 56:
+        p99Micros = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { total, windowMs, calls, failed, meanMicros, medianMicros, p99Micros };
+}
+
+function completeCallActivity($m: cluster.DeepPartial<cluster.CallActivity>): cluster.CallActivity {
+  return {
+    total: $m.total ?? 0,
+    windowMs: $m.windowMs ?? 0,
+    calls: $m.calls ?? 0,
+    failed: $m.failed ?? 0,
+    meanMicros: $m.meanMicros ?? 0,
+    medianMicros: $m.medianMicros ?? 0,
+    p99Micros: $m.p99Micros ?? 0,
+  };
+}
+
+export type CallActivity = cluster.CallActivity;
+export const CallActivity = /* @__PURE__ */ messageType<cluster.CallActivity, cluster.DeepPartial<cluster.CallActivity>>(
+  completeCallActivity,
+  writeCallActivity,
+  readCallActivity,
+);
+
+function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterStatus>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(24, $m.nodeNumber);
+  if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { $w.open(42); writeNodeStatus($w, $element); $w.close(); }
+  }
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { $w.open(50); writeShardStatus($w, $element); $w.close(); }
+  }
+  if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
+  if ($m.clockCorrectionMs != null && !($m.clockCorrectionMs === 0)) $w.sint64(64, $m.clockCorrectionMs);
+  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(72, $m.replicationFactor);
+  if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
+  if ($m.divergent != null) {
+    checkCount($m.divergent);
+    for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
+  }
+  if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
+}
+
+function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
+  let clusterId: cluster.ClusterStatus["clusterId"] = "";
+  let epoch: cluster.ClusterStatus["epoch"] = 0;
+  let nodeNumber: cluster.ClusterStatus["nodeNumber"] = 0;
+  let metaLeader: cluster.ClusterStatus["metaLeader"] = 0;
+  let nodes: cluster.ClusterStatus["nodes"] = [];
+  let shards: cluster.ClusterStatus["shards"] = [];
+  let balancerPaused: cluster.ClusterStatus["balancerPaused"] = false;
+  let clockCorrectionMs: cluster.ClusterStatus["clockCorrectionMs"] = 0;
+  let replicationFactor: cluster.ClusterStatus["replicationFactor"] = 0;
+  let balancer: cluster.ClusterStatus["balancer"] = "";
+  let divergent: cluster.ClusterStatus["divergent"] = [];
+  let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      case 16:
+        epoch = $r.safeUint64();
+        break;
+      case 24:
+        nodeNumber = $r.uint32();
+        break;
+      case 32:
+        metaLeader = $r.uint32();
+        break;
+      case 42:
+        append(nodes, readNodeStatus($r, $r.nestedEnd()));
+        break;
+      case 50:
+        append(shards, readShardStatus($r, $r.nestedEnd()));
+        break;
+      case 56:
+        balancerPaused = $r.bool();
+        break;
+      case 64:
+        clockCorrectionMs = $r.safeSint64();
+        break;
+      case 72:
+        replicationFactor = $r.uint32();
+        break;
+      case 82:
+        balancer = $r.stringVerify();
+        break;
+      case 90:
+        append(divergent, readDivergentReplica($r, $r.nestedEnd()));
+        break;
+      case 122:
+        leaderPlacement = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement };
+}
+
+function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
+  return {
+    clusterId: $m.clusterId ?? "",
+    epoch: $m.epoch ?? 0,
+    nodeNumber: $m.nodeNumber ?? 0,
+    metaLeader: $m.metaLeader ?? 0,
+    nodes: $m.nodes?.map(completeNodeStatus) ?? [],
+    shards: $m.shards?.map(completeShardStatus) ?? [],
+    balancerPaused: $m.balancerPaused ?? false,
+    clockCorrectionMs: $m.clockCorrectionMs ?? 0,
+    replicationFactor: $m.replicationFactor ?? 0,
+    balancer: $m.balancer ?? "",
+    divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
+    leaderPlacement: $m.leaderPlacement ?? undefined,
+  };
+}
+
+export type ClusterStatus = cluster.ClusterStatus;
+export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, cluster.DeepPartial<cluster.ClusterStatus>>(
+  completeClusterStatus,
+  writeClusterStatus,
+  readClusterStatus,
+);
+
+function writeDivergentReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.DivergentReplica>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(16, $m.nodeNumber);
+}
+
+function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentReplica {
+  let shard: cluster.DivergentReplica["shard"] = 0;
+  let nodeNumber: cluster.DivergentReplica["nodeNumber"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        nodeNumber = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, nodeNumber };
+}
+
+function completeDivergentReplica($m: cluster.DeepPartial<cluster.DivergentReplica>): cluster.DivergentReplica {
+  return {
+    shard: $m.shard ?? 0,
+    nodeNumber: $m.nodeNumber ?? 0,
+  };
+}
+
+export type DivergentReplica = cluster.DivergentReplica;
+export const DivergentReplica = /* @__PURE__ */ messageType<cluster.DivergentReplica, cluster.DeepPartial<cluster.DivergentReplica>>(
+  completeDivergentReplica,
+  writeDivergentReplica,
+  readDivergentReplica,
+);
+
+function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeStatus>): void {
+  if ($m.node != null) { $w.open(10); writeClusterNode($w, $m.node); $w.close(); }
+  if ($m.reachable != null && !($m.reachable === false)) $w.bool(16, $m.reachable);
+  if ($m.clockOffsetMs != null && !($m.clockOffsetMs === 0)) $w.sint64(24, $m.clockOffsetMs);
+  if ($m.leads != null && !($m.leads === 0)) $w.uint32(32, $m.leads);
+  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(40, $m.replicas);
+  if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
+  if ($m.troubles != null) {
+    checkCount($m.troubles);
+    for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
+  }
+  if ($m.health != null) { $w.string(66, $m.health); }
+  if ($m.incarnation != null) { $w.uint64(72, $m.incarnation); }
+  if ($m.lastSeenAgoMs != null) { $w.uint64(80, $m.lastSeenAgoMs); }
+  if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
+  if ($m.quorum != null) { $w.open(130); writeQuorumStatus($w, $m.quorum); $w.close(); }
+}
+
+function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
+  let node: cluster.NodeStatus["node"] = undefined;
+  let reachable: cluster.NodeStatus["reachable"] = false;
+  let clockOffsetMs: cluster.NodeStatus["clockOffsetMs"] = 0;
+  let leads: cluster.NodeStatus["leads"] = 0;
+  let replicas: cluster.NodeStatus["replicas"] = 0;
+  let version: cluster.NodeStatus["version"] = "";
+  let troubles: cluster.NodeStatus["troubles"] = [];
+  let health: cluster.NodeStatus["health"] = undefined;
+  let incarnation: cluster.NodeStatus["incarnation"] = undefined;
+  let lastSeenAgoMs: cluster.NodeStatus["lastSeenAgoMs"] = undefined;
+  let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
+  let quorum: cluster.NodeStatus["quorum"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        node = readClusterNode($r, $r.nestedEnd());
+        break;
+      case 16:
+        reachable = $r.bool();
+        break;
+      case 24:
+        clockOffsetMs = $r.safeSint64();
+        break;
+      case 32:
+        leads = $r.uint32();
+        break;
+      case 40:
+        replicas = $r.uint32();
+        break;
+      case 50:
+        version = $r.stringVerify();
+        break;
+      case 58:
+        append(troubles, readTrouble($r, $r.nestedEnd()));
+        break;
+      case 66:
+        health = $r.stringVerify();
+        break;
+      case 72:
+        incarnation = $r.safeUint64();
+        break;
+      case 80:
+        lastSeenAgoMs = $r.safeUint64();
+        break;
+      case 120:
+        cpuPercent = $r.uint32();
+        break;
+      case 130:
+        quorum = readQuorumStatus($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum };
+}
+
+function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
+  return {
+    node: $m.node == null ? undefined : completeClusterNode($m.node),
+    reachable: $m.reachable ?? false,
+    clockOffsetMs: $m.clockOffsetMs ?? 0,
+    leads: $m.leads ?? 0,
+    replicas: $m.replicas ?? 0,
+    version: $m.version ?? "",
+    troubles: $m.troubles?.map(completeTrouble) ?? [],
+    health: $m.health ?? undefined,
+    incarnation: $m.incarnation ?? undefined,
+    lastSeenAgoMs: $m.lastSeenAgoMs ?? undefined,
+    cpuPercent: $m.cpuPercent ?? undefined,
+    quorum: $m.quorum == null ? undefined : completeQuorumStatus($m.quorum),
+  };
+}
+
+export type NodeStatus = cluster.NodeStatus;
+export const NodeStatus = /* @__PURE__ */ messageType<cluster.NodeStatus, cluster.DeepPartial<cluster.NodeStatus>>(
+  completeNodeStatus,
+  writeNodeStatus,
+  readNodeStatus,
+);
+
+function writeQuorumStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.QuorumStatus>): void {
+  if ($m.storeOpen != null && !($m.storeOpen === false)) $w.bool(8, $m.storeOpen);
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(16, $m.keys);
+  if ($m.tombstones != null && !($m.tombstones === 0)) $w.uint64(24, $m.tombstones);
+  if ($m.hints != null && !($m.hints === 0)) $w.uint64(32, $m.hints);
+  if ($m.hintBytes != null && !($m.hintBytes === 0)) $w.uint64(40, $m.hintBytes);
+  if ($m.maxHintBytes != null && !($m.maxHintBytes === 0)) $w.uint64(48, $m.maxHintBytes);
+  if ($m.damagedRecords != null && !($m.damagedRecords === 0)) $w.uint64(56, $m.damagedRecords);
+  if ($m.comparisonOverdueMs != null && !($m.comparisonOverdueMs === 0)) $w.uint64(64, $m.comparisonOverdueMs);
+  if ($m.collectionStalledMs != null && !($m.collectionStalledMs === 0)) $w.uint64(72, $m.collectionStalledMs);
+}
+
+function readQuorumStatus($r: WireReader, $end: number): cluster.QuorumStatus {
+  let storeOpen: cluster.QuorumStatus["storeOpen"] = false;
+  let keys: cluster.QuorumStatus["keys"] = 0;
+  let tombstones: cluster.QuorumStatus["tombstones"] = 0;
+  let hints: cluster.QuorumStatus["hints"] = 0;
+  let hintBytes: cluster.QuorumStatus["hintBytes"] = 0;
+  let maxHintBytes: cluster.QuorumStatus["maxHintBytes"] = 0;
+  let damagedRecords: cluster.QuorumStatus["damagedRecords"] = 0;
+  let comparisonOverdueMs: cluster.QuorumStatus["comparisonOverdueMs"] = 0;
+  let collectionStalledMs: cluster.QuorumStatus["collectionStalledMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        storeOpen = $r.bool();
+        break;
+      case 16:
+        keys = $r.safeUint64();
+        break;
+      case 24:
+        tombstones = $r.safeUint64();
+        break;
+      case 32:
+        hints = $r.safeUint64();
+        break;
+      case 40:
+        hintBytes = $r.safeUint64();
+        break;
+      case 48:
+        maxHintBytes = $r.safeUint64();
+        break;
+      case 56:
+        damagedRecords = $r.safeUint64();
+        break;
+      case 64:
+        comparisonOverdueMs = $r.safeUint64();
+        break;
+      case 72:
+        collectionStalledMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { storeOpen, keys, tombstones, hints, hintBytes, maxHintBytes, damagedRecords, comparisonOverdueMs, collectionStalledMs };
+}
+
+function completeQuorumStatus($m: cluster.DeepPartial<cluster.QuorumStatus>): cluster.QuorumStatus {
+  return {
+    storeOpen: $m.storeOpen ?? false,
+    keys: $m.keys ?? 0,
+    tombstones: $m.tombstones ?? 0,
+    hints: $m.hints ?? 0,
+    hintBytes: $m.hintBytes ?? 0,
+    maxHintBytes: $m.maxHintBytes ?? 0,
+    damagedRecords: $m.damagedRecords ?? 0,
+    comparisonOverdueMs: $m.comparisonOverdueMs ?? 0,
+    collectionStalledMs: $m.collectionStalledMs ?? 0,
+  };
+}
+
+export type QuorumStatus = cluster.QuorumStatus;
+export const QuorumStatus = /* @__PURE__ */ messageType<cluster.QuorumStatus, cluster.DeepPartial<cluster.QuorumStatus>>(
+  completeQuorumStatus,
+  writeQuorumStatus,
+  readQuorumStatus,
+);
+
+function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>): void {
+  if ($m.meaning != null && !($m.meaning === "")) $w.string(10, $m.meaning);
+}
+
+function readTrouble($r: WireReader, $end: number): cluster.Trouble {
+  let meaning: cluster.Trouble["meaning"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        meaning = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { meaning };
+}
+
+function completeTrouble($m: cluster.DeepPartial<cluster.Trouble>): cluster.Trouble {
+  return {
+    meaning: $m.meaning ?? "",
+  };
+}
+
+export type Trouble = cluster.Trouble;
+export const Trouble = /* @__PURE__ */ messageType<cluster.Trouble, cluster.DeepPartial<cluster.Trouble>>(
+  completeTrouble,
+  writeTrouble,
+  readTrouble,
+);
+
+function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardStatus>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.leader != null && !($m.leader === 0)) $w.uint32(16, $m.leader);
+  if ($m.term != null && !($m.term === 0)) $w.uint64(24, $m.term);
+  if ($m.commitIndex != null && !($m.commitIndex === 0)) $w.uint64(32, $m.commitIndex);
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
+  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
+  if ($m.replicas != null) {
+    checkCount($m.replicas);
+    for (const $element of $m.replicas) { $w.open(58); writeReplicaStatus($w, $element); $w.close(); }
+  }
+  if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
+  if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
+}
+
+function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
+  let shard: cluster.ShardStatus["shard"] = 0;
+  let leader: cluster.ShardStatus["leader"] = 0;
+  let term: cluster.ShardStatus["term"] = 0;
+  let commitIndex: cluster.ShardStatus["commitIndex"] = 0;
+  let keys: cluster.ShardStatus["keys"] = 0;
+  let liveBytes: cluster.ShardStatus["liveBytes"] = 0;
+  let replicas: cluster.ShardStatus["replicas"] = [];
+  let movingTo: cluster.ShardStatus["movingTo"] = 0;
+  let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        leader = $r.uint32();
+        break;
+      case 24:
+        term = $r.safeUint64();
+        break;
+      case 32:
+        commitIndex = $r.safeUint64();
+        break;
+      case 40:
+        keys = $r.safeUint64();
+        break;
+      case 48:
+        liveBytes = $r.safeUint64();
+        break;
+      case 58:
+        append(replicas, readReplicaStatus($r, $r.nestedEnd()));
+        break;
+      case 64:
+        movingTo = $r.uint32();
+        break;
+      case 72:
+        movingFrom = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom };
+}
+
+function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): cluster.ShardStatus {
+  return {
+    shard: $m.shard ?? 0,
+    leader: $m.leader ?? 0,
+    term: $m.term ?? 0,
+    commitIndex: $m.commitIndex ?? 0,
+    keys: $m.keys ?? 0,
+    liveBytes: $m.liveBytes ?? 0,
+    replicas: $m.replicas?.map(completeReplicaStatus) ?? [],
+    movingTo: $m.movingTo ?? 0,
+    movingFrom: $m.movingFrom ?? 0,
+  };
+}
+
+export type ShardStatus = cluster.ShardStatus;
+export const ShardStatus = /* @__PURE__ */ messageType<cluster.ShardStatus, cluster.DeepPartial<cluster.ShardStatus>>(
+  completeShardStatus,
+  writeShardStatus,
+  readShardStatus,
+);
+
+function writeReplicaStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ReplicaStatus>): void {
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
+  if ($m.voter != null && !($m.voter === false)) $w.bool(16, $m.voter);
+  if ($m.lag != null && !($m.lag === 0)) $w.uint64(24, $m.lag);
+  if ($m.reachable != null && !($m.reachable === false)) $w.bool(32, $m.reachable);
+}
+
+function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus {
+  let nodeNumber: cluster.ReplicaStatus["nodeNumber"] = 0;
+  let voter: cluster.ReplicaStatus["voter"] = false;
+  let lag: cluster.ReplicaStatus["lag"] = 0;
+  let reachable: cluster.ReplicaStatus["reachable"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        nodeNumber = $r.uint32();
+        break;
+      case 16:
+        voter = $r.bool();
+        break;
+      case 24:
+        lag = $r.safeUint64();
+        break;
+      case 32:
+        reachable = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeNumber, voter, lag, reachable };
+}
+
+function completeReplicaStatus($m: cluster.DeepPartial<cluster.ReplicaStatus>): cluster.ReplicaStatus {
+  return {
+    nodeNumber: $m.nodeNumber ?? 0,
+    voter: $m.voter ?? false,
+    lag: $m.lag ?? 0,
+    reachable: $m.reachable ?? false,
+  };
+}
+
+export type ReplicaStatus = cluster.ReplicaStatus;
+export const ReplicaStatus = /* @__PURE__ */ messageType<cluster.ReplicaStatus, cluster.DeepPartial<cluster.ReplicaStatus>>(
+  completeReplicaStatus,
+  writeReplicaStatus,
+  readReplicaStatus,
+);
+
+function writeClusterNode($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterNode>): void {
+  if ($m.number != null && !($m.number === 0)) $w.uint32(8, $m.number);
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
+  if ($m.grpcAddr != null && !($m.grpcAddr === "")) $w.string(26, $m.grpcAddr);
+  if ($m.raftAddr != null && !($m.raftAddr === "")) $w.string(34, $m.raftAddr);
+  if ($m.zone != null && !($m.zone === "")) $w.string(42, $m.zone);
+  if ($m.weightPercent != null && !($m.weightPercent === 0)) $w.uint32(48, $m.weightPercent);
+  if ($m.state != null && !($m.state === 0)) $w.int32(56, $m.state);
+}
+
+function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
+  let number: cluster.ClusterNode["number"] = 0;
+  let nodeId: cluster.ClusterNode["nodeId"] = "";
+  let grpcAddr: cluster.ClusterNode["grpcAddr"] = "";
+  let raftAddr: cluster.ClusterNode["raftAddr"] = "";
+  let zone: cluster.ClusterNode["zone"] = "";
+  let weightPercent: cluster.ClusterNode["weightPercent"] = 0;
+  let state: cluster.ClusterNode["state"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        number = $r.uint32();
+        break;
+      case 18:
+        nodeId = $r.stringVerify();
+        break;
+      case 26:
+        grpcAddr = $r.stringVerify();
+        break;
+      case 34:
+        raftAddr = $r.stringVerify();
+        break;
+      case 42:
+        zone = $r.stringVerify();
+        break;
+      case 48:
+        weightPercent = $r.uint32();
+        break;
+      case 56:
+        state = $r.int32() as never;
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { number, nodeId, grpcAddr, raftAddr, zone, weightPercent, state };
+}
+
+function completeClusterNode($m: cluster.DeepPartial<cluster.ClusterNode>): cluster.ClusterNode {
+  return {
+    number: $m.number ?? 0,
+    nodeId: $m.nodeId ?? "",
+    grpcAddr: $m.grpcAddr ?? "",
+    raftAddr: $m.raftAddr ?? "",
+    zone: $m.zone ?? "",
+    weightPercent: $m.weightPercent ?? 0,
+    state: $m.state ?? 0,
+  };
+}
+
+export type ClusterNode = cluster.ClusterNode;
+export const ClusterNode = /* @__PURE__ */ messageType<cluster.ClusterNode, cluster.DeepPartial<cluster.ClusterNode>>(
+  completeClusterNode,
+  writeClusterNode,
+  readClusterNode,
+);
+
+function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterShard>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
+  if ($m.replicas != null) {
+    checkCount($m.replicas);
+    for (const $element of $m.replicas) { $w.open(26); writeClusterReplica($w, $element); $w.close(); }
+  }
+  if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
+}
+
+function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
+  let shard: cluster.ClusterShard["shard"] = 0;
+  let start: cluster.ClusterShard["start"] = "";
+  let replicas: cluster.ClusterShard["replicas"] = [];
+  let leader: cluster.ClusterShard["leader"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        start = $r.stringVerify();
+        break;
+      case 26:
+        append(replicas, readClusterReplica($r, $r.nestedEnd()));
+        break;
+      case 32:
+        leader = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, start, replicas, leader };
+}
+
+function completeClusterShard($m: cluster.DeepPartial<cluster.ClusterShard>): cluster.ClusterShard {
+  return {
+    shard: $m.shard ?? 0,
+    start: $m.start ?? "",
+    replicas: $m.replicas?.map(completeClusterReplica) ?? [],
+    leader: $m.leader ?? 0,
+  };
+}
+
+export type ClusterShard = cluster.ClusterShard;
+export const ClusterShard = /* @__PURE__ */ messageType<cluster.ClusterShard, cluster.DeepPartial<cluster.ClusterShard>>(
+  completeClusterShard,
+  writeClusterShard,
+  readClusterShard,
+);
+
+function writeClusterReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterReplica>): void {
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
+}
+
+function readClusterReplica($r: WireReader, $end: number): cluster.ClusterReplica {
+  let nodeNumber: cluster.ClusterReplica["nodeNumber"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        nodeNumber = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeNumber };
+}
+
+function completeClusterReplica($m: cluster.DeepPartial<cluster.ClusterReplica>): cluster.ClusterReplica {
+  return {
+    nodeNumber: $m.nodeNumber ?? 0,
+  };
+}
+
+export type ClusterReplica = cluster.ClusterReplica;
+export const ClusterReplica = /* @__PURE__ */ messageType<cluster.ClusterReplica, cluster.DeepPartial<cluster.ClusterReplica>>(
+  completeClusterReplica,
+  writeClusterReplica,
+  readClusterReplica,
+);
+
+function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapRequest>): void {
+  if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
+  if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
+}
+
+function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
+  let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
+  let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        knownEpoch = $r.safeUint64();
+        break;
+      case 16:
+        waitMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { knownEpoch, waitMs };
+}
+
+function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
+  return {
+    knownEpoch: $m.knownEpoch ?? 0,
+    waitMs: $m.waitMs ?? 0,
+  };
+}
+
+export type GetClusterMapRequest = cluster.GetClusterMapRequest;
+export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClusterMapRequest, cluster.DeepPartial<cluster.GetClusterMapRequest>>(
+  completeGetClusterMapRequest,
+  writeGetClusterMapRequest,
+  readGetClusterMapRequest,
+);
+
+function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { $w.open(26); writeClusterNode($w, $element); $w.close(); }
+  }
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { $w.open(34); writeClusterShard($w, $element); $w.close(); }
+  }
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
+  }
+}
+
+function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
+  let clusterId: cluster.GetClusterMapResponse["clusterId"] = "";
+  let epoch: cluster.GetClusterMapResponse["epoch"] = 0;
+  let nodes: cluster.GetClusterMapResponse["nodes"] = [];
+  let shards: cluster.GetClusterMapResponse["shards"] = [];
+  let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      case 16:
+        epoch = $r.safeUint64();
+        break;
+      case 26:
+        append(nodes, readClusterNode($r, $r.nestedEnd()));
+        break;
+      case 34:
+        append(shards, readClusterShard($r, $r.nestedEnd()));
+        break;
+      case 42:
+        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, epoch, nodes, shards, keyspaces };
+}
+
+function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    epoch: $m.epoch ?? 0,
+    nodes: $m.nodes?.map(completeClusterNode) ?? [],
+    shards: $m.shards?.map(completeClusterShard) ?? [],
+    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
+  };
+}
+
+export type GetClusterMapResponse = cluster.GetClusterMapResponse;
+export const GetClusterMapResponse = /* @__PURE__ */ messageType<cluster.GetClusterMapResponse, cluster.DeepPartial<cluster.GetClusterMapResponse>>(
+  completeGetClusterMapResponse,
+  writeGetClusterMapResponse,
+  readGetClusterMapResponse,
+);
+
+function writeLeaveRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.cancel != null && !($m.cancel === false)) $w.bool(16, $m.cancel);
+}
+
+function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
+  let nodeId: cluster.LeaveRequest["nodeId"] = "";
+  let cancel: cluster.LeaveRequest["cancel"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.stringVerify();
+        break;
+      case 16:
+        cancel = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, cancel };
+}
+
+function completeLeaveRequest($m: cluster.DeepPartial<cluster.LeaveRequest>): cluster.LeaveRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+    cancel: $m.cancel ?? false,
+  };
+}
+
+export type LeaveRequest = cluster.LeaveRequest;
+export const LeaveRequest = /* @__PURE__ */ messageType<cluster.LeaveRequest, cluster.DeepPartial<cluster.LeaveRequest>>(
+  completeLeaveRequest,
+  writeLeaveRequest,
+  readLeaveRequest,
+);
+
+function writeLeaveResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveResponse>): void {
+  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(8, $m.replicas);
+}
+
+function readLeaveResponse($r: WireReader, $end: number): cluster.LeaveResponse {
+  let replicas: cluster.LeaveResponse["replicas"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        replicas = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { replicas };
+}
+
+function completeLeaveResponse($m: cluster.DeepPartial<cluster.LeaveResponse>): cluster.LeaveResponse {
+  return {
+    replicas: $m.replicas ?? 0,
+  };
+}
+
+export type LeaveResponse = cluster.LeaveResponse;
+export const LeaveResponse = /* @__PURE__ */ messageType<cluster.LeaveResponse, cluster.DeepPartial<cluster.LeaveResponse>>(
+  completeLeaveResponse,
+  writeLeaveResponse,
+  readLeaveResponse,
+);
+
+function writeSetBalancerRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.SetBalancerRequest>): void {
+  if ($m.paused != null && !($m.paused === false)) $w.bool(8, $m.paused);
+}
+
+function readSetBalancerRequest($r: WireReader, $end: number): cluster.SetBalancerRequest {
+  let paused: cluster.SetBalancerRequest["paused"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        paused = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { paused };
+}
+
+function completeSetBalancerRequest($m: cluster.DeepPartial<cluster.SetBalancerRequest>): cluster.SetBalancerRequest {
+  return {
+    paused: $m.paused ?? false,
+  };
+}
+
+export type SetBalancerRequest = cluster.SetBalancerRequest;
+export const SetBalancerRequest = /* @__PURE__ */ messageType<cluster.SetBalancerRequest, cluster.DeepPartial<cluster.SetBalancerRequest>>(
+  completeSetBalancerRequest,
+  writeSetBalancerRequest,
+  readSetBalancerRequest,
+);
+
+function writeSetBalancerResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.SetBalancerResponse>): void {
+}
+
+function readSetBalancerResponse($r: WireReader, $end: number): cluster.SetBalancerResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetBalancerResponse(_$m: cluster.DeepPartial<cluster.SetBalancerResponse>): cluster.SetBalancerResponse {
+  return {
+  };
+}
+
+export type SetBalancerResponse = cluster.SetBalancerResponse;
+export const SetBalancerResponse = /* @__PURE__ */ messageType<cluster.SetBalancerResponse, cluster.DeepPartial<cluster.SetBalancerResponse>>(
+  completeSetBalancerResponse,
+  writeSetBalancerResponse,
+  readSetBalancerResponse,
+);
+
+function writeTransferLeaderRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.TransferLeaderRequest>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
+}
+
+function readTransferLeaderRequest($r: WireReader, $end: number): cluster.TransferLeaderRequest {
+  let shard: cluster.TransferLeaderRequest["shard"] = 0;
+  let nodeId: cluster.TransferLeaderRequest["nodeId"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        nodeId = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, nodeId };
+}
+
+function completeTransferLeaderRequest($m: cluster.DeepPartial<cluster.TransferLeaderRequest>): cluster.TransferLeaderRequest {
+  return {
+    shard: $m.shard ?? 0,
+    nodeId: $m.nodeId ?? "",
+  };
+}
+
+export type TransferLeaderRequest = cluster.TransferLeaderRequest;
+export const TransferLeaderRequest = /* @__PURE__ */ messageType<cluster.TransferLeaderRequest, cluster.DeepPartial<cluster.TransferLeaderRequest>>(
+  completeTransferLeaderRequest,
+  writeTransferLeaderRequest,
+  readTransferLeaderRequest,
+);
+
+function writeTransferLeaderResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): void {
+}
+
+function readTransferLeaderResponse($r: WireReader, $end: number): cluster.TransferLeaderResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeTransferLeaderResponse(_$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): cluster.TransferLeaderResponse {
+  return {
+  };
+}
+
+export type TransferLeaderResponse = cluster.TransferLeaderResponse;
+export const TransferLeaderResponse = /* @__PURE__ */ messageType<cluster.TransferLeaderResponse, cluster.DeepPartial<cluster.TransferLeaderResponse>>(
+  completeTransferLeaderResponse,
+  writeTransferLeaderResponse,
+  readTransferLeaderResponse,
+);
+
+function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
+  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
+}
+
+function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
+  let nodeId: cluster.HelloRequest["nodeId"] = "";
+  let joinToken: cluster.HelloRequest["joinToken"] = "";
+  let peersDigest: cluster.HelloRequest["peersDigest"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.stringVerify();
+        break;
+      case 18:
+        joinToken = $r.stringVerify();
+        break;
+      case 26:
+        peersDigest = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, joinToken, peersDigest };
+}
+
+function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+    joinToken: $m.joinToken ?? "",
+    peersDigest: $m.peersDigest ?? "",
+  };
+}
+
+export type HelloRequest = cluster.HelloRequest;
+export const HelloRequest = /* @__PURE__ */ messageType<cluster.HelloRequest, cluster.DeepPartial<cluster.HelloRequest>>(
+  completeHelloRequest,
+  writeHelloRequest,
+  readHelloRequest,
+);
+
+function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloResponse>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
+  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
+  if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
+  if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
+}
+
+function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
+  let nodeId: cluster.HelloResponse["nodeId"] = "";
+  let joinToken: cluster.HelloResponse["joinToken"] = "";
+  let peersDigest: cluster.HelloResponse["peersDigest"] = "";
+  let clusterId: cluster.HelloResponse["clusterId"] = "";
+  let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
+  let self: cluster.HelloResponse["self"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.stringVerify();
+        break;
+      case 18:
+        joinToken = $r.stringVerify();
+        break;
+      case 26:
+        peersDigest = $r.stringVerify();
+        break;
+      case 34:
+        clusterId = $r.stringVerify();
+        break;
+      case 42:
+        map = $r.bytes();
+        break;
+      case 50:
+        self = readClusterNode($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, joinToken, peersDigest, clusterId, map, self };
+}
+
+function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
+  return {
+    nodeId: $m.nodeId ?? "",
+    joinToken: $m.joinToken ?? "",
+    peersDigest: $m.peersDigest ?? "",
+    clusterId: $m.clusterId ?? "",
+    map: $m.map ?? EMPTY_BYTES,
+    self: $m.self == null ? undefined : completeClusterNode($m.self),
+  };
+}
+
+export type HelloResponse = cluster.HelloResponse;
+export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, cluster.DeepPartial<cluster.HelloResponse>>(
+  completeHelloResponse,
+  writeHelloResponse,
+  readHelloResponse,
+);
+
+function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(10, $m.joinToken);
+  if ($m.node != null) { $w.open(18); writeClusterNode($w, $m.node); $w.close(); }
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
+  if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
+  if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
+}
+
+function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
+  let joinToken: cluster.JoinRequest["joinToken"] = "";
+  let node: cluster.JoinRequest["node"] = undefined;
+  let clusterId: cluster.JoinRequest["clusterId"] = "";
+  let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
+  let adminToken: cluster.JoinRequest["adminToken"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        joinToken = $r.stringVerify();
+        break;
+      case 18:
+        node = readClusterNode($r, $r.nestedEnd());
+        break;
+      case 26:
+        clusterId = $r.stringVerify();
+        break;
+      case 32:
+        featureLevel = $r.uint32();
+        break;
+      case 42:
+        adminToken = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { joinToken, node, clusterId, featureLevel, adminToken };
+}
+
+function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
+  return {
+    joinToken: $m.joinToken ?? "",
+    node: $m.node == null ? undefined : completeClusterNode($m.node),
+    clusterId: $m.clusterId ?? "",
+    featureLevel: $m.featureLevel ?? 0,
+    adminToken: $m.adminToken ?? undefined,
+  };
+}
+
+export type JoinRequest = cluster.JoinRequest;
+export const JoinRequest = /* @__PURE__ */ messageType<cluster.JoinRequest, cluster.DeepPartial<cluster.JoinRequest>>(
+  completeJoinRequest,
+  writeJoinRequest,
+  readJoinRequest,
+);
+
+function writeJoinResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.number != null && !($m.number === 0)) $w.uint32(16, $m.number);
+  if ($m.map != null && !($m.map.length === 0)) $w.bytes(26, $m.map);
+}
+
+function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
+  let clusterId: cluster.JoinResponse["clusterId"] = "";
+  let number: cluster.JoinResponse["number"] = 0;
+  let map: cluster.JoinResponse["map"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      case 16:
+        number = $r.uint32();
+        break;
+      case 26:
+        map = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, number, map };
+}
+
+function completeJoinResponse($m: cluster.DeepPartial<cluster.JoinResponse>): cluster.JoinResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    number: $m.number ?? 0,
+    map: $m.map ?? EMPTY_BYTES,
+  };
+}
+
+export type JoinResponse = cluster.JoinResponse;
+export const JoinResponse = /* @__PURE__ */ messageType<cluster.JoinResponse, cluster.DeepPartial<cluster.JoinResponse>>(
+  completeJoinResponse,
+  writeJoinResponse,
+  readJoinResponse,
+);
+
+function writeKeyspace($w: WireWriter, $m: cluster.DeepPartial<cluster.Keyspace>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(16, $m.defaultTtlMs);
+  if ($m.quorum != null) { $w.open(26); writeQuorumSettings($w, $m.quorum); $w.close(); }
+}
+
+function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
+  let name: cluster.Keyspace["name"] = "";
+  let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
+  let quorum: cluster.Keyspace["quorum"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        name = $r.stringVerify();
+        break;
+      case 16:
+        defaultTtlMs = $r.safeUint64();
+        break;
+      case 26:
+        quorum = readQuorumSettings($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, defaultTtlMs, quorum };
+}
+
+function completeKeyspace($m: cluster.DeepPartial<cluster.Keyspace>): cluster.Keyspace {
+  return {
+    name: $m.name ?? "",
+    defaultTtlMs: $m.defaultTtlMs ?? 0,
+    quorum: $m.quorum == null ? undefined : completeQuorumSettings($m.quorum),
+  };
+}
+
+export type Keyspace = cluster.Keyspace;
+export const Keyspace = /* @__PURE__ */ messageType<cluster.Keyspace, cluster.DeepPartial<cluster.Keyspace>>(
+  completeKeyspace,
+  writeKeyspace,
+  readKeyspace,
+);
+
+function writeQuorumSettings($w: WireWriter, $m: cluster.DeepPartial<cluster.QuorumSettings>): void {
+  if ($m.r != null && !($m.r === 0)) $w.uint32(8, $m.r);
+  if ($m.w != null && !($m.w === 0)) $w.uint32(16, $m.w);
+  if ($m.sloppy != null && !($m.sloppy === false)) $w.bool(24, $m.sloppy);
+  if ($m.savedRules != null && !($m.savedRules === false)) $w.bool(32, $m.savedRules);
+}
+
+function readQuorumSettings($r: WireReader, $end: number): cluster.QuorumSettings {
+  let r: cluster.QuorumSettings["r"] = 0;
+  let w: cluster.QuorumSettings["w"] = 0;
+  let sloppy: cluster.QuorumSettings["sloppy"] = false;
+  let savedRules: cluster.QuorumSettings["savedRules"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        r = $r.uint32();
+        break;
+      case 16:
+        w = $r.uint32();
+        break;
+      case 24:
+        sloppy = $r.bool();
+        break;
+      case 32:
+        savedRules = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { r, w, sloppy, savedRules };
+}
+
+function completeQuorumSettings($m: cluster.DeepPartial<cluster.QuorumSettings>): cluster.QuorumSettings {
+  return {
+    r: $m.r ?? 0,
+    w: $m.w ?? 0,
+    sloppy: $m.sloppy ?? false,
+    savedRules: $m.savedRules ?? false,
+  };
+}
+
+export type QuorumSettings = cluster.QuorumSettings;
+export const QuorumSettings = /* @__PURE__ */ messageType<cluster.QuorumSettings, cluster.DeepPartial<cluster.QuorumSettings>>(
+  completeQuorumSettings,
+  writeQuorumSettings,
+  readQuorumSettings,
+);
+
+function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): void {
+}
+
+function readListKeyspacesRequest($r: WireReader, $end: number): cluster.ListKeyspacesRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeListKeyspacesRequest(_$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): cluster.ListKeyspacesRequest {
+  return {
+  };
+}
+
+export type ListKeyspacesRequest = cluster.ListKeyspacesRequest;
+export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeyspacesRequest, cluster.DeepPartial<cluster.ListKeyspacesRequest>>(
+  completeListKeyspacesRequest,
+  writeListKeyspacesRequest,
+  readListKeyspacesRequest,
+);
+
+function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspace($w, $element); $w.close(); }
+  }
+}
+
+function readListKeyspacesResponse($r: WireReader, $end: number): cluster.ListKeyspacesResponse {
+  let keyspaces: cluster.ListKeyspacesResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces };
+}
+
+function completeListKeyspacesResponse($m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): cluster.ListKeyspacesResponse {
+  return {
+    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
+  };
+}
+
+export type ListKeyspacesResponse = cluster.ListKeyspacesResponse;
+export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKeyspacesResponse, cluster.DeepPartial<cluster.ListKeyspacesResponse>>(
+  completeListKeyspacesResponse,
+  writeListKeyspacesResponse,
+  readListKeyspacesResponse,
+);
+
+function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
+  if ($m.keyspace != null) { $w.open(10); writeKeyspace($w, $m.keyspace); $w.close(); }
+}
+
+function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
+  let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        keyspace = readKeyspace($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace };
+}
+
+function completeCreateKeyspaceRequest($m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): cluster.CreateKeyspaceRequest {
+  return {
+    keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
+  };
+}
+
+export type CreateKeyspaceRequest = cluster.CreateKeyspaceRequest;
+export const CreateKeyspaceRequest = /* @__PURE__ */ messageType<cluster.CreateKeyspaceRequest, cluster.DeepPartial<cluster.CreateKeyspaceRequest>>(
+  completeCreateKeyspaceRequest,
+  writeCreateKeyspaceRequest,
+  readCreateKeyspaceRequest,
+);
+
+function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): void {
+}
+
+function readCreateKeyspaceResponse($r: WireReader, $end: number): cluster.CreateKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeCreateKeyspaceResponse(_$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): cluster.CreateKeyspaceResponse {
+  return {
+  };
+}
+
+export type CreateKeyspaceResponse = cluster.CreateKeyspaceResponse;
+export const CreateKeyspaceResponse = /* @__PURE__ */ messageType<cluster.CreateKeyspaceResponse, cluster.DeepPartial<cluster.CreateKeyspaceResponse>>(
+  completeCreateKeyspaceResponse,
+  writeCreateKeyspaceResponse,
+  readCreateKeyspaceResponse,
+);
+
+function writeDropKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+}
+
+function readDropKeyspaceRequest($r: WireReader, $end: number): cluster.DropKeyspaceRequest {
+  let name: cluster.DropKeyspaceRequest["name"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        name = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { name };
+}
+
+function completeDropKeyspaceRequest($m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): cluster.DropKeyspaceRequest {
+  return {
+    name: $m.name ?? "",
+  };
+}
+
+export type DropKeyspaceRequest = cluster.DropKeyspaceRequest;
+export const DropKeyspaceRequest = /* @__PURE__ */ messageType<cluster.DropKeyspaceRequest, cluster.DeepPartial<cluster.DropKeyspaceRequest>>(
+  completeDropKeyspaceRequest,
+  writeDropKeyspaceRequest,
+  readDropKeyspaceRequest,
+);
+
+function writeDropKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): void {
+}
+
+function readDropKeyspaceResponse($r: WireReader, $end: number): cluster.DropKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeDropKeyspaceResponse(_$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): cluster.DropKeyspaceResponse {
+  return {
+  };
+}
+
+export type DropKeyspaceResponse = cluster.DropKeyspaceResponse;
+export const DropKeyspaceResponse = /* @__PURE__ */ messageType<cluster.DropKeyspaceResponse, cluster.DeepPartial<cluster.DropKeyspaceResponse>>(
+  completeDropKeyspaceResponse,
+  writeDropKeyspaceResponse,
+  readDropKeyspaceResponse,
 );
 
 function writeShardRevision($w: WireWriter, $m: kv.DeepPartial<kv.ShardRevision>): void {
@@ -3402,12 +5238,14 @@ function writePinnedKeyspace($w: WireWriter, $m: backup.DeepPartial<backup.Pinne
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.id != null && !($m.id === 0)) $w.uint32(16, $m.id);
   if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(24, $m.defaultTtlMs);
+  if ($m.quorum != null) { $w.open(34); writeQuorumSettings($w, $m.quorum); $w.close(); }
 }
 
 function readPinnedKeyspace($r: WireReader, $end: number): backup.PinnedKeyspace {
   let name: backup.PinnedKeyspace["name"] = "";
   let id: backup.PinnedKeyspace["id"] = 0;
   let defaultTtlMs: backup.PinnedKeyspace["defaultTtlMs"] = 0;
+  let quorum: backup.PinnedKeyspace["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3420,12 +5258,15 @@ function readPinnedKeyspace($r: WireReader, $end: number): backup.PinnedKeyspace
       case 24:
         defaultTtlMs = $r.safeUint64();
         break;
+      case 34:
+        quorum = readQuorumSettings($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { name, id, defaultTtlMs };
+  return { name, id, defaultTtlMs, quorum };
 }
 
 function completePinnedKeyspace($m: backup.DeepPartial<backup.PinnedKeyspace>): backup.PinnedKeyspace {
@@ -3433,6 +5274,7 @@ function completePinnedKeyspace($m: backup.DeepPartial<backup.PinnedKeyspace>): 
     name: $m.name ?? "",
     id: $m.id ?? 0,
     defaultTtlMs: $m.defaultTtlMs ?? 0,
+    quorum: $m.quorum == null ? undefined : completeQuorumSettings($m.quorum),
   };
 }
 
@@ -3657,6 +5499,7 @@ function writeReadPinRequest($w: WireWriter, $m: backup.DeepPartial<backup.ReadP
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(34, $m.prefix);
   if ($m.after != null && !($m.after.length === 0)) $w.bytes(42, $m.after);
   if ($m.sinceRevision != null && !($m.sinceRevision === 0)) $w.uint64(48, $m.sinceRevision);
+  if ($m.quorum != null) { $w.open(58); writeReadPinQuorum($w, $m.quorum); $w.close(); }
 }
 
 function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest {
@@ -3666,6 +5509,7 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
   let prefix: backup.ReadPinRequest["prefix"] = EMPTY_BYTES;
   let after: backup.ReadPinRequest["after"] = EMPTY_BYTES;
   let sinceRevision: backup.ReadPinRequest["sinceRevision"] = 0;
+  let quorum: backup.ReadPinRequest["quorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3687,12 +5531,15 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
       case 48:
         sinceRevision = $r.safeUint64();
         break;
+      case 58:
+        quorum = readReadPinQuorum($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, pin, keyspaceId, prefix, after, sinceRevision };
+  return { backupId, pin, keyspaceId, prefix, after, sinceRevision, quorum };
 }
 
 function completeReadPinRequest($m: backup.DeepPartial<backup.ReadPinRequest>): backup.ReadPinRequest {
@@ -3703,6 +5550,7 @@ function completeReadPinRequest($m: backup.DeepPartial<backup.ReadPinRequest>): 
     prefix: $m.prefix ?? EMPTY_BYTES,
     after: $m.after ?? EMPTY_BYTES,
     sinceRevision: $m.sinceRevision ?? 0,
+    quorum: $m.quorum == null ? undefined : completeReadPinQuorum($m.quorum),
   };
 }
 
@@ -3713,6 +5561,39 @@ export const ReadPinRequest = /* @__PURE__ */ messageType<backup.ReadPinRequest,
   readReadPinRequest,
 );
 
+function writeReadPinQuorum($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinQuorum>): void {
+  if ($m.stale != null && !($m.stale === false)) $w.bool(8, $m.stale);
+}
+
+function readReadPinQuorum($r: WireReader, $end: number): backup.ReadPinQuorum {
+  let stale: backup.ReadPinQuorum["stale"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        stale = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { stale };
+}
+
+function completeReadPinQuorum($m: backup.DeepPartial<backup.ReadPinQuorum>): backup.ReadPinQuorum {
+  return {
+    stale: $m.stale ?? false,
+  };
+}
+
+export type ReadPinQuorum = backup.ReadPinQuorum;
+export const ReadPinQuorum = /* @__PURE__ */ messageType<backup.ReadPinQuorum, backup.DeepPartial<backup.ReadPinQuorum>>(
+  completeReadPinQuorum,
+  writeReadPinQuorum,
+  readReadPinQuorum,
+);
+
 function writeReadPinResponse($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinResponse>): void {
   if ($m.entries != null) {
     checkCount($m.entries);
@@ -3720,12 +5601,14 @@ function writeReadPinResponse($w: WireWriter, $m: backup.DeepPartial<backup.Read
   }
   if ($m.more != null && !($m.more === false)) $w.bool(16, $m.more);
   if ($m.lost != null && !($m.lost === "")) $w.string(26, $m.lost);
+  if ($m.unreadReplicas != null) { $w.uint32(32, $m.unreadReplicas); }
 }
 
 function readReadPinResponse($r: WireReader, $end: number): backup.ReadPinResponse {
   let entries: backup.ReadPinResponse["entries"] = [];
   let more: backup.ReadPinResponse["more"] = false;
   let lost: backup.ReadPinResponse["lost"] = "";
+  let unreadReplicas: backup.ReadPinResponse["unreadReplicas"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3738,12 +5621,15 @@ function readReadPinResponse($r: WireReader, $end: number): backup.ReadPinRespon
       case 26:
         lost = $r.stringVerify();
         break;
+      case 32:
+        unreadReplicas = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { entries, more, lost };
+  return { entries, more, lost, unreadReplicas };
 }
 
 function completeReadPinResponse($m: backup.DeepPartial<backup.ReadPinResponse>): backup.ReadPinResponse {
@@ -3751,6 +5637,7 @@ function completeReadPinResponse($m: backup.DeepPartial<backup.ReadPinResponse>)
     entries: $m.entries?.map(completeKeyValue) ?? [],
     more: $m.more ?? false,
     lost: $m.lost ?? "",
+    unreadReplicas: $m.unreadReplicas ?? undefined,
   };
 }
 
@@ -3811,27 +5698,33 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
 
 function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
   if ($m.revisionsRaised != null) { $w.bool(8, $m.revisionsRaised); }
+  if ($m.supportsQuorum != null) { $w.bool(16, $m.supportsQuorum); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
   let revisionsRaised: backup.RestoreEntriesResponse["revisionsRaised"] = undefined;
+  let supportsQuorum: backup.RestoreEntriesResponse["supportsQuorum"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 8:
         revisionsRaised = $r.bool();
         break;
+      case 16:
+        supportsQuorum = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised };
+  return { revisionsRaised, supportsQuorum };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
   return {
     revisionsRaised: $m.revisionsRaised ?? undefined,
+    supportsQuorum: $m.supportsQuorum ?? undefined,
   };
 }
 
@@ -3840,1755 +5733,6 @@ export const RestoreEntriesResponse = /* @__PURE__ */ messageType<backup.Restore
   completeRestoreEntriesResponse,
   writeRestoreEntriesResponse,
   readRestoreEntriesResponse,
-);
-
-function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
-}
-
-function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeGetStatusRequest(_$m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
-  return {
-  };
-}
-
-export type GetStatusRequest = cluster.GetStatusRequest;
-export const GetStatusRequest = /* @__PURE__ */ messageType<cluster.GetStatusRequest, cluster.DeepPartial<cluster.GetStatusRequest>>(
-  completeGetStatusRequest,
-  writeGetStatusRequest,
-  readGetStatusRequest,
-);
-
-function writeLimits($w: WireWriter, $m: cluster.DeepPartial<cluster.Limits>): void {
-  if ($m.keyBytes != null && !($m.keyBytes === 0)) $w.uint64(8, $m.keyBytes);
-  if ($m.valueBytes != null && !($m.valueBytes === 0)) $w.uint64(16, $m.valueBytes);
-  if ($m.batchBytes != null && !($m.batchBytes === 0)) $w.uint64(24, $m.batchBytes);
-  if ($m.batchOperations != null && !($m.batchOperations === 0)) $w.uint64(32, $m.batchOperations);
-  if ($m.concurrentRequests != null && !($m.concurrentRequests === 0)) $w.uint64(40, $m.concurrentRequests);
-}
-
-function readLimits($r: WireReader, $end: number): cluster.Limits {
-  let keyBytes: cluster.Limits["keyBytes"] = 0;
-  let valueBytes: cluster.Limits["valueBytes"] = 0;
-  let batchBytes: cluster.Limits["batchBytes"] = 0;
-  let batchOperations: cluster.Limits["batchOperations"] = 0;
-  let concurrentRequests: cluster.Limits["concurrentRequests"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        keyBytes = $r.safeUint64();
-        break;
-      case 16:
-        valueBytes = $r.safeUint64();
-        break;
-      case 24:
-        batchBytes = $r.safeUint64();
-        break;
-      case 32:
-        batchOperations = $r.safeUint64();
-        break;
-      case 40:
-        concurrentRequests = $r.safeUint64();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests };
-}
-
-function completeLimits($m: cluster.DeepPartial<cluster.Limits>): cluster.Limits {
-  return {
-    keyBytes: $m.keyBytes ?? 0,
-    valueBytes: $m.valueBytes ?? 0,
-    batchBytes: $m.batchBytes ?? 0,
-    batchOperations: $m.batchOperations ?? 0,
-    concurrentRequests: $m.concurrentRequests ?? 0,
-  };
-}
-
-export type Limits = cluster.Limits;
-export const Limits = /* @__PURE__ */ messageType<cluster.Limits, cluster.DeepPartial<cluster.Limits>>(
-  completeLimits,
-  writeLimits,
-  readLimits,
-);
-
-function writeStoreStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StoreStatus>): void {
-  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
-  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(16, $m.liveBytes);
-  if ($m.deadBytes != null && !($m.deadBytes === 0)) $w.uint64(24, $m.deadBytes);
-  if ($m.dataFiles != null && !($m.dataFiles === 0)) $w.uint64(32, $m.dataFiles);
-  if ($m.diskFreeBytes != null && !($m.diskFreeBytes === 0)) $w.uint64(40, $m.diskFreeBytes);
-  if ($m.keyMemoryBytes != null && !($m.keyMemoryBytes === 0)) $w.uint64(48, $m.keyMemoryBytes);
-  if ($m.maxKeyMemoryBytes != null && !($m.maxKeyMemoryBytes === 0)) $w.uint64(56, $m.maxKeyMemoryBytes);
-}
-
-function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
-  let keys: cluster.StoreStatus["keys"] = 0;
-  let liveBytes: cluster.StoreStatus["liveBytes"] = 0;
-  let deadBytes: cluster.StoreStatus["deadBytes"] = 0;
-  let dataFiles: cluster.StoreStatus["dataFiles"] = 0;
-  let diskFreeBytes: cluster.StoreStatus["diskFreeBytes"] = 0;
-  let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
-  let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        keys = $r.safeUint64();
-        break;
-      case 16:
-        liveBytes = $r.safeUint64();
-        break;
-      case 24:
-        deadBytes = $r.safeUint64();
-        break;
-      case 32:
-        dataFiles = $r.safeUint64();
-        break;
-      case 40:
-        diskFreeBytes = $r.safeUint64();
-        break;
-      case 48:
-        keyMemoryBytes = $r.safeUint64();
-        break;
-      case 56:
-        maxKeyMemoryBytes = $r.safeUint64();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes };
-}
-
-function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): cluster.StoreStatus {
-  return {
-    keys: $m.keys ?? 0,
-    liveBytes: $m.liveBytes ?? 0,
-    deadBytes: $m.deadBytes ?? 0,
-    dataFiles: $m.dataFiles ?? 0,
-    diskFreeBytes: $m.diskFreeBytes ?? 0,
-    keyMemoryBytes: $m.keyMemoryBytes ?? 0,
-    maxKeyMemoryBytes: $m.maxKeyMemoryBytes ?? 0,
-  };
-}
-
-export type StoreStatus = cluster.StoreStatus;
-export const StoreStatus = /* @__PURE__ */ messageType<cluster.StoreStatus, cluster.DeepPartial<cluster.StoreStatus>>(
-  completeStoreStatus,
-  writeStoreStatus,
-  readStoreStatus,
-);
-
-function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusResponse>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.version != null && !($m.version === "")) $w.string(18, $m.version);
-  if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(24, $m.uptimeMs);
-  if ($m.requestsInFlight != null && !($m.requestsInFlight === 0)) $w.uint64(32, $m.requestsInFlight);
-  if ($m.limits != null) { $w.open(42); writeLimits($w, $m.limits); $w.close(); }
-  if ($m.store != null) { $w.open(50); writeStoreStatus($w, $m.store); $w.close(); }
-  if ($m.cluster != null) { $w.open(58); writeClusterStatus($w, $m.cluster); $w.close(); }
-  if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
-  if ($m.exposed != null) { $w.bool(72, $m.exposed); }
-  if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
-  if ($m.encrypted != null) { $w.bool(88, $m.encrypted); }
-  if ($m.requiresClientCertificates != null) { $w.bool(96, $m.requiresClientCertificates); }
-  if ($m.activity != null) { $w.open(106); writeNodeActivity($w, $m.activity); $w.close(); }
-}
-
-function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
-  let nodeId: cluster.GetStatusResponse["nodeId"] = "";
-  let version: cluster.GetStatusResponse["version"] = "";
-  let uptimeMs: cluster.GetStatusResponse["uptimeMs"] = 0;
-  let requestsInFlight: cluster.GetStatusResponse["requestsInFlight"] = 0;
-  let limits: cluster.GetStatusResponse["limits"] = undefined;
-  let store: cluster.GetStatusResponse["store"] = undefined;
-  let cluster: cluster.GetStatusResponse["cluster"] = undefined;
-  let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
-  let exposed: cluster.GetStatusResponse["exposed"] = undefined;
-  let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
-  let encrypted: cluster.GetStatusResponse["encrypted"] = undefined;
-  let requiresClientCertificates: cluster.GetStatusResponse["requiresClientCertificates"] = undefined;
-  let activity: cluster.GetStatusResponse["activity"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.stringVerify();
-        break;
-      case 18:
-        version = $r.stringVerify();
-        break;
-      case 24:
-        uptimeMs = $r.safeUint64();
-        break;
-      case 32:
-        requestsInFlight = $r.safeUint64();
-        break;
-      case 42:
-        limits = readLimits($r, $r.nestedEnd());
-        break;
-      case 50:
-        store = readStoreStatus($r, $r.nestedEnd());
-        break;
-      case 58:
-        cluster = readClusterStatus($r, $r.nestedEnd());
-        break;
-      case 66:
-        accessMode = $r.stringVerify();
-        break;
-      case 72:
-        exposed = $r.bool();
-        break;
-      case 80:
-        verifiesPeers = $r.bool();
-        break;
-      case 88:
-        encrypted = $r.bool();
-        break;
-      case 96:
-        requiresClientCertificates = $r.bool();
-        break;
-      case 106:
-        activity = readNodeActivity($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates, activity };
-}
-
-function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
-  return {
-    nodeId: $m.nodeId ?? "",
-    version: $m.version ?? "",
-    uptimeMs: $m.uptimeMs ?? 0,
-    requestsInFlight: $m.requestsInFlight ?? 0,
-    limits: $m.limits == null ? undefined : completeLimits($m.limits),
-    store: $m.store == null ? undefined : completeStoreStatus($m.store),
-    cluster: $m.cluster == null ? undefined : completeClusterStatus($m.cluster),
-    accessMode: $m.accessMode ?? undefined,
-    exposed: $m.exposed ?? undefined,
-    verifiesPeers: $m.verifiesPeers ?? undefined,
-    encrypted: $m.encrypted ?? undefined,
-    requiresClientCertificates: $m.requiresClientCertificates ?? undefined,
-    activity: $m.activity == null ? undefined : completeNodeActivity($m.activity),
-  };
-}
-
-export type GetStatusResponse = cluster.GetStatusResponse;
-export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusResponse, cluster.DeepPartial<cluster.GetStatusResponse>>(
-  completeGetStatusResponse,
-  writeGetStatusResponse,
-  readGetStatusResponse,
-);
-
-function writeNodeActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeActivity>): void {
-  if ($m.reads != null) { $w.open(10); writeCallActivity($w, $m.reads); $w.close(); }
-  if ($m.writes != null) { $w.open(18); writeCallActivity($w, $m.writes); $w.close(); }
-  if ($m.cacheHits != null && !($m.cacheHits === 0)) $w.uint64(24, $m.cacheHits);
-  if ($m.cacheMisses != null && !($m.cacheMisses === 0)) $w.uint64(32, $m.cacheMisses);
-  if ($m.cacheBytes != null && !($m.cacheBytes === 0)) $w.uint64(40, $m.cacheBytes);
-  if ($m.residentBytes != null && !($m.residentBytes === 0)) $w.uint64(48, $m.residentBytes);
-}
-
-function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
-  let reads: cluster.NodeActivity["reads"] = undefined;
-  let writes: cluster.NodeActivity["writes"] = undefined;
-  let cacheHits: cluster.NodeActivity["cacheHits"] = 0;
-  let cacheMisses: cluster.NodeActivity["cacheMisses"] = 0;
-  let cacheBytes: cluster.NodeActivity["cacheBytes"] = 0;
-  let residentBytes: cluster.NodeActivity["residentBytes"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        reads = readCallActivity($r, $r.nestedEnd());
-        break;
-      case 18:
-        writes = readCallActivity($r, $r.nestedEnd());
-        break;
-      case 24:
-        cacheHits = $r.safeUint64();
-        break;
-      case 32:
-        cacheMisses = $r.safeUint64();
-        break;
-      case 40:
-        cacheBytes = $r.safeUint64();
-        break;
-      case 48:
-        residentBytes = $r.safeUint64();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes };
-}
-
-function completeNodeActivity($m: cluster.DeepPartial<cluster.NodeActivity>): cluster.NodeActivity {
-  return {
-    reads: $m.reads == null ? undefined : completeCallActivity($m.reads),
-    writes: $m.writes == null ? undefined : completeCallActivity($m.writes),
-    cacheHits: $m.cacheHits ?? 0,
-    cacheMisses: $m.cacheMisses ?? 0,
-    cacheBytes: $m.cacheBytes ?? 0,
-    residentBytes: $m.residentBytes ?? 0,
-  };
-}
-
-export type NodeActivity = cluster.NodeActivity;
-export const NodeActivity = /* @__PURE__ */ messageType<cluster.NodeActivity, cluster.DeepPartial<cluster.NodeActivity>>(
-  completeNodeActivity,
-  writeNodeActivity,
-  readNodeActivity,
-);
-
-function writeCallActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.CallActivity>): void {
-  if ($m.total != null && !($m.total === 0)) $w.uint64(8, $m.total);
-  if ($m.windowMs != null && !($m.windowMs === 0)) $w.uint64(16, $m.windowMs);
-  if ($m.calls != null && !($m.calls === 0)) $w.uint64(24, $m.calls);
-  if ($m.failed != null && !($m.failed === 0)) $w.uint64(32, $m.failed);
-  if ($m.meanMicros != null && !($m.meanMicros === 0)) $w.uint64(40, $m.meanMicros);
-  if ($m.medianMicros != null && !($m.medianMicros === 0)) $w.uint64(48, $m.medianMicros);
-  if ($m.p99Micros != null && !($m.p99Micros === 0)) $w.uint64(56, $m.p99Micros);
-}
-
-function readCallActivity($r: WireReader, $end: number): cluster.CallActivity {
-  let total: cluster.CallActivity["total"] = 0;
-  let windowMs: cluster.CallActivity["windowMs"] = 0;
-  let calls: cluster.CallActivity["calls"] = 0;
-  let failed: cluster.CallActivity["failed"] = 0;
-  let meanMicros: cluster.CallActivity["meanMicros"] = 0;
-  let medianMicros: cluster.CallActivity["medianMicros"] = 0;
-  let p99Micros: cluster.CallActivity["p99Micros"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        total = $r.safeUint64();
-        break;
-      case 16:
-        windowMs = $r.safeUint64();
-        break;
-      case 24:
-        calls = $r.safeUint64();
-        break;
-      case 32:
-        failed = $r.safeUint64();
-        break;
-      case 40:
-        meanMicros = $r.safeUint64();
-        break;
-      case 48:
-        medianMicros = $r.safeUint64();
-        break;
-      case 56:
-        p99Micros = $r.safeUint64();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { total, windowMs, calls, failed, meanMicros, medianMicros, p99Micros };
-}
-
-function completeCallActivity($m: cluster.DeepPartial<cluster.CallActivity>): cluster.CallActivity {
-  return {
-    total: $m.total ?? 0,
-    windowMs: $m.windowMs ?? 0,
-    calls: $m.calls ?? 0,
-    failed: $m.failed ?? 0,
-    meanMicros: $m.meanMicros ?? 0,
-    medianMicros: $m.medianMicros ?? 0,
-    p99Micros: $m.p99Micros ?? 0,
-  };
-}
-
-export type CallActivity = cluster.CallActivity;
-export const CallActivity = /* @__PURE__ */ messageType<cluster.CallActivity, cluster.DeepPartial<cluster.CallActivity>>(
-  completeCallActivity,
-  writeCallActivity,
-  readCallActivity,
-);
-
-function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterStatus>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(24, $m.nodeNumber);
-  if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
-  if ($m.nodes != null) {
-    checkCount($m.nodes);
-    for (const $element of $m.nodes) { $w.open(42); writeNodeStatus($w, $element); $w.close(); }
-  }
-  if ($m.shards != null) {
-    checkCount($m.shards);
-    for (const $element of $m.shards) { $w.open(50); writeShardStatus($w, $element); $w.close(); }
-  }
-  if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
-  if ($m.clockCorrectionMs != null && !($m.clockCorrectionMs === 0)) $w.sint64(64, $m.clockCorrectionMs);
-  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(72, $m.replicationFactor);
-  if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
-  if ($m.divergent != null) {
-    checkCount($m.divergent);
-    for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
-  }
-  if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
-}
-
-function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
-  let clusterId: cluster.ClusterStatus["clusterId"] = "";
-  let epoch: cluster.ClusterStatus["epoch"] = 0;
-  let nodeNumber: cluster.ClusterStatus["nodeNumber"] = 0;
-  let metaLeader: cluster.ClusterStatus["metaLeader"] = 0;
-  let nodes: cluster.ClusterStatus["nodes"] = [];
-  let shards: cluster.ClusterStatus["shards"] = [];
-  let balancerPaused: cluster.ClusterStatus["balancerPaused"] = false;
-  let clockCorrectionMs: cluster.ClusterStatus["clockCorrectionMs"] = 0;
-  let replicationFactor: cluster.ClusterStatus["replicationFactor"] = 0;
-  let balancer: cluster.ClusterStatus["balancer"] = "";
-  let divergent: cluster.ClusterStatus["divergent"] = [];
-  let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.stringVerify();
-        break;
-      case 16:
-        epoch = $r.safeUint64();
-        break;
-      case 24:
-        nodeNumber = $r.uint32();
-        break;
-      case 32:
-        metaLeader = $r.uint32();
-        break;
-      case 42:
-        append(nodes, readNodeStatus($r, $r.nestedEnd()));
-        break;
-      case 50:
-        append(shards, readShardStatus($r, $r.nestedEnd()));
-        break;
-      case 56:
-        balancerPaused = $r.bool();
-        break;
-      case 64:
-        clockCorrectionMs = $r.safeSint64();
-        break;
-      case 72:
-        replicationFactor = $r.uint32();
-        break;
-      case 82:
-        balancer = $r.stringVerify();
-        break;
-      case 90:
-        append(divergent, readDivergentReplica($r, $r.nestedEnd()));
-        break;
-      case 122:
-        leaderPlacement = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement };
-}
-
-function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
-  return {
-    clusterId: $m.clusterId ?? "",
-    epoch: $m.epoch ?? 0,
-    nodeNumber: $m.nodeNumber ?? 0,
-    metaLeader: $m.metaLeader ?? 0,
-    nodes: $m.nodes?.map(completeNodeStatus) ?? [],
-    shards: $m.shards?.map(completeShardStatus) ?? [],
-    balancerPaused: $m.balancerPaused ?? false,
-    clockCorrectionMs: $m.clockCorrectionMs ?? 0,
-    replicationFactor: $m.replicationFactor ?? 0,
-    balancer: $m.balancer ?? "",
-    divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
-    leaderPlacement: $m.leaderPlacement ?? undefined,
-  };
-}
-
-export type ClusterStatus = cluster.ClusterStatus;
-export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, cluster.DeepPartial<cluster.ClusterStatus>>(
-  completeClusterStatus,
-  writeClusterStatus,
-  readClusterStatus,
-);
-
-function writeDivergentReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.DivergentReplica>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(16, $m.nodeNumber);
-}
-
-function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentReplica {
-  let shard: cluster.DivergentReplica["shard"] = 0;
-  let nodeNumber: cluster.DivergentReplica["nodeNumber"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 16:
-        nodeNumber = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, nodeNumber };
-}
-
-function completeDivergentReplica($m: cluster.DeepPartial<cluster.DivergentReplica>): cluster.DivergentReplica {
-  return {
-    shard: $m.shard ?? 0,
-    nodeNumber: $m.nodeNumber ?? 0,
-  };
-}
-
-export type DivergentReplica = cluster.DivergentReplica;
-export const DivergentReplica = /* @__PURE__ */ messageType<cluster.DivergentReplica, cluster.DeepPartial<cluster.DivergentReplica>>(
-  completeDivergentReplica,
-  writeDivergentReplica,
-  readDivergentReplica,
-);
-
-function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeStatus>): void {
-  if ($m.node != null) { $w.open(10); writeClusterNode($w, $m.node); $w.close(); }
-  if ($m.reachable != null && !($m.reachable === false)) $w.bool(16, $m.reachable);
-  if ($m.clockOffsetMs != null && !($m.clockOffsetMs === 0)) $w.sint64(24, $m.clockOffsetMs);
-  if ($m.leads != null && !($m.leads === 0)) $w.uint32(32, $m.leads);
-  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(40, $m.replicas);
-  if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
-  if ($m.troubles != null) {
-    checkCount($m.troubles);
-    for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
-  }
-  if ($m.health != null) { $w.string(66, $m.health); }
-  if ($m.incarnation != null) { $w.uint64(72, $m.incarnation); }
-  if ($m.lastSeenAgoMs != null) { $w.uint64(80, $m.lastSeenAgoMs); }
-  if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
-}
-
-function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
-  let node: cluster.NodeStatus["node"] = undefined;
-  let reachable: cluster.NodeStatus["reachable"] = false;
-  let clockOffsetMs: cluster.NodeStatus["clockOffsetMs"] = 0;
-  let leads: cluster.NodeStatus["leads"] = 0;
-  let replicas: cluster.NodeStatus["replicas"] = 0;
-  let version: cluster.NodeStatus["version"] = "";
-  let troubles: cluster.NodeStatus["troubles"] = [];
-  let health: cluster.NodeStatus["health"] = undefined;
-  let incarnation: cluster.NodeStatus["incarnation"] = undefined;
-  let lastSeenAgoMs: cluster.NodeStatus["lastSeenAgoMs"] = undefined;
-  let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        node = readClusterNode($r, $r.nestedEnd());
-        break;
-      case 16:
-        reachable = $r.bool();
-        break;
-      case 24:
-        clockOffsetMs = $r.safeSint64();
-        break;
-      case 32:
-        leads = $r.uint32();
-        break;
-      case 40:
-        replicas = $r.uint32();
-        break;
-      case 50:
-        version = $r.stringVerify();
-        break;
-      case 58:
-        append(troubles, readTrouble($r, $r.nestedEnd()));
-        break;
-      case 66:
-        health = $r.stringVerify();
-        break;
-      case 72:
-        incarnation = $r.safeUint64();
-        break;
-      case 80:
-        lastSeenAgoMs = $r.safeUint64();
-        break;
-      case 120:
-        cpuPercent = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent };
-}
-
-function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
-  return {
-    node: $m.node == null ? undefined : completeClusterNode($m.node),
-    reachable: $m.reachable ?? false,
-    clockOffsetMs: $m.clockOffsetMs ?? 0,
-    leads: $m.leads ?? 0,
-    replicas: $m.replicas ?? 0,
-    version: $m.version ?? "",
-    troubles: $m.troubles?.map(completeTrouble) ?? [],
-    health: $m.health ?? undefined,
-    incarnation: $m.incarnation ?? undefined,
-    lastSeenAgoMs: $m.lastSeenAgoMs ?? undefined,
-    cpuPercent: $m.cpuPercent ?? undefined,
-  };
-}
-
-export type NodeStatus = cluster.NodeStatus;
-export const NodeStatus = /* @__PURE__ */ messageType<cluster.NodeStatus, cluster.DeepPartial<cluster.NodeStatus>>(
-  completeNodeStatus,
-  writeNodeStatus,
-  readNodeStatus,
-);
-
-function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>): void {
-  if ($m.meaning != null && !($m.meaning === "")) $w.string(10, $m.meaning);
-}
-
-function readTrouble($r: WireReader, $end: number): cluster.Trouble {
-  let meaning: cluster.Trouble["meaning"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        meaning = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { meaning };
-}
-
-function completeTrouble($m: cluster.DeepPartial<cluster.Trouble>): cluster.Trouble {
-  return {
-    meaning: $m.meaning ?? "",
-  };
-}
-
-export type Trouble = cluster.Trouble;
-export const Trouble = /* @__PURE__ */ messageType<cluster.Trouble, cluster.DeepPartial<cluster.Trouble>>(
-  completeTrouble,
-  writeTrouble,
-  readTrouble,
-);
-
-function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardStatus>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.leader != null && !($m.leader === 0)) $w.uint32(16, $m.leader);
-  if ($m.term != null && !($m.term === 0)) $w.uint64(24, $m.term);
-  if ($m.commitIndex != null && !($m.commitIndex === 0)) $w.uint64(32, $m.commitIndex);
-  if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
-  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
-  if ($m.replicas != null) {
-    checkCount($m.replicas);
-    for (const $element of $m.replicas) { $w.open(58); writeReplicaStatus($w, $element); $w.close(); }
-  }
-  if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
-  if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
-}
-
-function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
-  let shard: cluster.ShardStatus["shard"] = 0;
-  let leader: cluster.ShardStatus["leader"] = 0;
-  let term: cluster.ShardStatus["term"] = 0;
-  let commitIndex: cluster.ShardStatus["commitIndex"] = 0;
-  let keys: cluster.ShardStatus["keys"] = 0;
-  let liveBytes: cluster.ShardStatus["liveBytes"] = 0;
-  let replicas: cluster.ShardStatus["replicas"] = [];
-  let movingTo: cluster.ShardStatus["movingTo"] = 0;
-  let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 16:
-        leader = $r.uint32();
-        break;
-      case 24:
-        term = $r.safeUint64();
-        break;
-      case 32:
-        commitIndex = $r.safeUint64();
-        break;
-      case 40:
-        keys = $r.safeUint64();
-        break;
-      case 48:
-        liveBytes = $r.safeUint64();
-        break;
-      case 58:
-        append(replicas, readReplicaStatus($r, $r.nestedEnd()));
-        break;
-      case 64:
-        movingTo = $r.uint32();
-        break;
-      case 72:
-        movingFrom = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom };
-}
-
-function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): cluster.ShardStatus {
-  return {
-    shard: $m.shard ?? 0,
-    leader: $m.leader ?? 0,
-    term: $m.term ?? 0,
-    commitIndex: $m.commitIndex ?? 0,
-    keys: $m.keys ?? 0,
-    liveBytes: $m.liveBytes ?? 0,
-    replicas: $m.replicas?.map(completeReplicaStatus) ?? [],
-    movingTo: $m.movingTo ?? 0,
-    movingFrom: $m.movingFrom ?? 0,
-  };
-}
-
-export type ShardStatus = cluster.ShardStatus;
-export const ShardStatus = /* @__PURE__ */ messageType<cluster.ShardStatus, cluster.DeepPartial<cluster.ShardStatus>>(
-  completeShardStatus,
-  writeShardStatus,
-  readShardStatus,
-);
-
-function writeReplicaStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ReplicaStatus>): void {
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
-  if ($m.voter != null && !($m.voter === false)) $w.bool(16, $m.voter);
-  if ($m.lag != null && !($m.lag === 0)) $w.uint64(24, $m.lag);
-  if ($m.reachable != null && !($m.reachable === false)) $w.bool(32, $m.reachable);
-}
-
-function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus {
-  let nodeNumber: cluster.ReplicaStatus["nodeNumber"] = 0;
-  let voter: cluster.ReplicaStatus["voter"] = false;
-  let lag: cluster.ReplicaStatus["lag"] = 0;
-  let reachable: cluster.ReplicaStatus["reachable"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        nodeNumber = $r.uint32();
-        break;
-      case 16:
-        voter = $r.bool();
-        break;
-      case 24:
-        lag = $r.safeUint64();
-        break;
-      case 32:
-        reachable = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeNumber, voter, lag, reachable };
-}
-
-function completeReplicaStatus($m: cluster.DeepPartial<cluster.ReplicaStatus>): cluster.ReplicaStatus {
-  return {
-    nodeNumber: $m.nodeNumber ?? 0,
-    voter: $m.voter ?? false,
-    lag: $m.lag ?? 0,
-    reachable: $m.reachable ?? false,
-  };
-}
-
-export type ReplicaStatus = cluster.ReplicaStatus;
-export const ReplicaStatus = /* @__PURE__ */ messageType<cluster.ReplicaStatus, cluster.DeepPartial<cluster.ReplicaStatus>>(
-  completeReplicaStatus,
-  writeReplicaStatus,
-  readReplicaStatus,
-);
-
-function writeClusterNode($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterNode>): void {
-  if ($m.number != null && !($m.number === 0)) $w.uint32(8, $m.number);
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
-  if ($m.grpcAddr != null && !($m.grpcAddr === "")) $w.string(26, $m.grpcAddr);
-  if ($m.raftAddr != null && !($m.raftAddr === "")) $w.string(34, $m.raftAddr);
-  if ($m.zone != null && !($m.zone === "")) $w.string(42, $m.zone);
-  if ($m.weightPercent != null && !($m.weightPercent === 0)) $w.uint32(48, $m.weightPercent);
-  if ($m.state != null && !($m.state === 0)) $w.int32(56, $m.state);
-}
-
-function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
-  let number: cluster.ClusterNode["number"] = 0;
-  let nodeId: cluster.ClusterNode["nodeId"] = "";
-  let grpcAddr: cluster.ClusterNode["grpcAddr"] = "";
-  let raftAddr: cluster.ClusterNode["raftAddr"] = "";
-  let zone: cluster.ClusterNode["zone"] = "";
-  let weightPercent: cluster.ClusterNode["weightPercent"] = 0;
-  let state: cluster.ClusterNode["state"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        number = $r.uint32();
-        break;
-      case 18:
-        nodeId = $r.stringVerify();
-        break;
-      case 26:
-        grpcAddr = $r.stringVerify();
-        break;
-      case 34:
-        raftAddr = $r.stringVerify();
-        break;
-      case 42:
-        zone = $r.stringVerify();
-        break;
-      case 48:
-        weightPercent = $r.uint32();
-        break;
-      case 56:
-        state = $r.int32() as never;
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { number, nodeId, grpcAddr, raftAddr, zone, weightPercent, state };
-}
-
-function completeClusterNode($m: cluster.DeepPartial<cluster.ClusterNode>): cluster.ClusterNode {
-  return {
-    number: $m.number ?? 0,
-    nodeId: $m.nodeId ?? "",
-    grpcAddr: $m.grpcAddr ?? "",
-    raftAddr: $m.raftAddr ?? "",
-    zone: $m.zone ?? "",
-    weightPercent: $m.weightPercent ?? 0,
-    state: $m.state ?? 0,
-  };
-}
-
-export type ClusterNode = cluster.ClusterNode;
-export const ClusterNode = /* @__PURE__ */ messageType<cluster.ClusterNode, cluster.DeepPartial<cluster.ClusterNode>>(
-  completeClusterNode,
-  writeClusterNode,
-  readClusterNode,
-);
-
-function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterShard>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
-  if ($m.replicas != null) {
-    checkCount($m.replicas);
-    for (const $element of $m.replicas) { $w.open(26); writeClusterReplica($w, $element); $w.close(); }
-  }
-  if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
-}
-
-function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
-  let shard: cluster.ClusterShard["shard"] = 0;
-  let start: cluster.ClusterShard["start"] = "";
-  let replicas: cluster.ClusterShard["replicas"] = [];
-  let leader: cluster.ClusterShard["leader"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 18:
-        start = $r.stringVerify();
-        break;
-      case 26:
-        append(replicas, readClusterReplica($r, $r.nestedEnd()));
-        break;
-      case 32:
-        leader = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, start, replicas, leader };
-}
-
-function completeClusterShard($m: cluster.DeepPartial<cluster.ClusterShard>): cluster.ClusterShard {
-  return {
-    shard: $m.shard ?? 0,
-    start: $m.start ?? "",
-    replicas: $m.replicas?.map(completeClusterReplica) ?? [],
-    leader: $m.leader ?? 0,
-  };
-}
-
-export type ClusterShard = cluster.ClusterShard;
-export const ClusterShard = /* @__PURE__ */ messageType<cluster.ClusterShard, cluster.DeepPartial<cluster.ClusterShard>>(
-  completeClusterShard,
-  writeClusterShard,
-  readClusterShard,
-);
-
-function writeClusterReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterReplica>): void {
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
-}
-
-function readClusterReplica($r: WireReader, $end: number): cluster.ClusterReplica {
-  let nodeNumber: cluster.ClusterReplica["nodeNumber"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        nodeNumber = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeNumber };
-}
-
-function completeClusterReplica($m: cluster.DeepPartial<cluster.ClusterReplica>): cluster.ClusterReplica {
-  return {
-    nodeNumber: $m.nodeNumber ?? 0,
-  };
-}
-
-export type ClusterReplica = cluster.ClusterReplica;
-export const ClusterReplica = /* @__PURE__ */ messageType<cluster.ClusterReplica, cluster.DeepPartial<cluster.ClusterReplica>>(
-  completeClusterReplica,
-  writeClusterReplica,
-  readClusterReplica,
-);
-
-function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapRequest>): void {
-  if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
-  if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
-}
-
-function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
-  let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
-  let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        knownEpoch = $r.safeUint64();
-        break;
-      case 16:
-        waitMs = $r.safeUint64();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { knownEpoch, waitMs };
-}
-
-function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
-  return {
-    knownEpoch: $m.knownEpoch ?? 0,
-    waitMs: $m.waitMs ?? 0,
-  };
-}
-
-export type GetClusterMapRequest = cluster.GetClusterMapRequest;
-export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClusterMapRequest, cluster.DeepPartial<cluster.GetClusterMapRequest>>(
-  completeGetClusterMapRequest,
-  writeGetClusterMapRequest,
-  readGetClusterMapRequest,
-);
-
-function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapResponse>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
-  if ($m.nodes != null) {
-    checkCount($m.nodes);
-    for (const $element of $m.nodes) { $w.open(26); writeClusterNode($w, $element); $w.close(); }
-  }
-  if ($m.shards != null) {
-    checkCount($m.shards);
-    for (const $element of $m.shards) { $w.open(34); writeClusterShard($w, $element); $w.close(); }
-  }
-  if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
-  }
-}
-
-function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
-  let clusterId: cluster.GetClusterMapResponse["clusterId"] = "";
-  let epoch: cluster.GetClusterMapResponse["epoch"] = 0;
-  let nodes: cluster.GetClusterMapResponse["nodes"] = [];
-  let shards: cluster.GetClusterMapResponse["shards"] = [];
-  let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.stringVerify();
-        break;
-      case 16:
-        epoch = $r.safeUint64();
-        break;
-      case 26:
-        append(nodes, readClusterNode($r, $r.nestedEnd()));
-        break;
-      case 34:
-        append(shards, readClusterShard($r, $r.nestedEnd()));
-        break;
-      case 42:
-        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces };
-}
-
-function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
-  return {
-    clusterId: $m.clusterId ?? "",
-    epoch: $m.epoch ?? 0,
-    nodes: $m.nodes?.map(completeClusterNode) ?? [],
-    shards: $m.shards?.map(completeClusterShard) ?? [],
-    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
-  };
-}
-
-export type GetClusterMapResponse = cluster.GetClusterMapResponse;
-export const GetClusterMapResponse = /* @__PURE__ */ messageType<cluster.GetClusterMapResponse, cluster.DeepPartial<cluster.GetClusterMapResponse>>(
-  completeGetClusterMapResponse,
-  writeGetClusterMapResponse,
-  readGetClusterMapResponse,
-);
-
-function writeLeaveRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveRequest>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.cancel != null && !($m.cancel === false)) $w.bool(16, $m.cancel);
-}
-
-function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
-  let nodeId: cluster.LeaveRequest["nodeId"] = "";
-  let cancel: cluster.LeaveRequest["cancel"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.stringVerify();
-        break;
-      case 16:
-        cancel = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, cancel };
-}
-
-function completeLeaveRequest($m: cluster.DeepPartial<cluster.LeaveRequest>): cluster.LeaveRequest {
-  return {
-    nodeId: $m.nodeId ?? "",
-    cancel: $m.cancel ?? false,
-  };
-}
-
-export type LeaveRequest = cluster.LeaveRequest;
-export const LeaveRequest = /* @__PURE__ */ messageType<cluster.LeaveRequest, cluster.DeepPartial<cluster.LeaveRequest>>(
-  completeLeaveRequest,
-  writeLeaveRequest,
-  readLeaveRequest,
-);
-
-function writeLeaveResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveResponse>): void {
-  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(8, $m.replicas);
-}
-
-function readLeaveResponse($r: WireReader, $end: number): cluster.LeaveResponse {
-  let replicas: cluster.LeaveResponse["replicas"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        replicas = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { replicas };
-}
-
-function completeLeaveResponse($m: cluster.DeepPartial<cluster.LeaveResponse>): cluster.LeaveResponse {
-  return {
-    replicas: $m.replicas ?? 0,
-  };
-}
-
-export type LeaveResponse = cluster.LeaveResponse;
-export const LeaveResponse = /* @__PURE__ */ messageType<cluster.LeaveResponse, cluster.DeepPartial<cluster.LeaveResponse>>(
-  completeLeaveResponse,
-  writeLeaveResponse,
-  readLeaveResponse,
-);
-
-function writeSetBalancerRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.SetBalancerRequest>): void {
-  if ($m.paused != null && !($m.paused === false)) $w.bool(8, $m.paused);
-}
-
-function readSetBalancerRequest($r: WireReader, $end: number): cluster.SetBalancerRequest {
-  let paused: cluster.SetBalancerRequest["paused"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        paused = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { paused };
-}
-
-function completeSetBalancerRequest($m: cluster.DeepPartial<cluster.SetBalancerRequest>): cluster.SetBalancerRequest {
-  return {
-    paused: $m.paused ?? false,
-  };
-}
-
-export type SetBalancerRequest = cluster.SetBalancerRequest;
-export const SetBalancerRequest = /* @__PURE__ */ messageType<cluster.SetBalancerRequest, cluster.DeepPartial<cluster.SetBalancerRequest>>(
-  completeSetBalancerRequest,
-  writeSetBalancerRequest,
-  readSetBalancerRequest,
-);
-
-function writeSetBalancerResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.SetBalancerResponse>): void {
-}
-
-function readSetBalancerResponse($r: WireReader, $end: number): cluster.SetBalancerResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeSetBalancerResponse(_$m: cluster.DeepPartial<cluster.SetBalancerResponse>): cluster.SetBalancerResponse {
-  return {
-  };
-}
-
-export type SetBalancerResponse = cluster.SetBalancerResponse;
-export const SetBalancerResponse = /* @__PURE__ */ messageType<cluster.SetBalancerResponse, cluster.DeepPartial<cluster.SetBalancerResponse>>(
-  completeSetBalancerResponse,
-  writeSetBalancerResponse,
-  readSetBalancerResponse,
-);
-
-function writeTransferLeaderRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.TransferLeaderRequest>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
-}
-
-function readTransferLeaderRequest($r: WireReader, $end: number): cluster.TransferLeaderRequest {
-  let shard: cluster.TransferLeaderRequest["shard"] = 0;
-  let nodeId: cluster.TransferLeaderRequest["nodeId"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 18:
-        nodeId = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, nodeId };
-}
-
-function completeTransferLeaderRequest($m: cluster.DeepPartial<cluster.TransferLeaderRequest>): cluster.TransferLeaderRequest {
-  return {
-    shard: $m.shard ?? 0,
-    nodeId: $m.nodeId ?? "",
-  };
-}
-
-export type TransferLeaderRequest = cluster.TransferLeaderRequest;
-export const TransferLeaderRequest = /* @__PURE__ */ messageType<cluster.TransferLeaderRequest, cluster.DeepPartial<cluster.TransferLeaderRequest>>(
-  completeTransferLeaderRequest,
-  writeTransferLeaderRequest,
-  readTransferLeaderRequest,
-);
-
-function writeTransferLeaderResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): void {
-}
-
-function readTransferLeaderResponse($r: WireReader, $end: number): cluster.TransferLeaderResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeTransferLeaderResponse(_$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): cluster.TransferLeaderResponse {
-  return {
-  };
-}
-
-export type TransferLeaderResponse = cluster.TransferLeaderResponse;
-export const TransferLeaderResponse = /* @__PURE__ */ messageType<cluster.TransferLeaderResponse, cluster.DeepPartial<cluster.TransferLeaderResponse>>(
-  completeTransferLeaderResponse,
-  writeTransferLeaderResponse,
-  readTransferLeaderResponse,
-);
-
-function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloRequest>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
-  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
-}
-
-function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
-  let nodeId: cluster.HelloRequest["nodeId"] = "";
-  let joinToken: cluster.HelloRequest["joinToken"] = "";
-  let peersDigest: cluster.HelloRequest["peersDigest"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.stringVerify();
-        break;
-      case 18:
-        joinToken = $r.stringVerify();
-        break;
-      case 26:
-        peersDigest = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest };
-}
-
-function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
-  return {
-    nodeId: $m.nodeId ?? "",
-    joinToken: $m.joinToken ?? "",
-    peersDigest: $m.peersDigest ?? "",
-  };
-}
-
-export type HelloRequest = cluster.HelloRequest;
-export const HelloRequest = /* @__PURE__ */ messageType<cluster.HelloRequest, cluster.DeepPartial<cluster.HelloRequest>>(
-  completeHelloRequest,
-  writeHelloRequest,
-  readHelloRequest,
-);
-
-function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloResponse>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
-  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
-  if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
-  if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
-}
-
-function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
-  let nodeId: cluster.HelloResponse["nodeId"] = "";
-  let joinToken: cluster.HelloResponse["joinToken"] = "";
-  let peersDigest: cluster.HelloResponse["peersDigest"] = "";
-  let clusterId: cluster.HelloResponse["clusterId"] = "";
-  let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
-  let self: cluster.HelloResponse["self"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.stringVerify();
-        break;
-      case 18:
-        joinToken = $r.stringVerify();
-        break;
-      case 26:
-        peersDigest = $r.stringVerify();
-        break;
-      case 34:
-        clusterId = $r.stringVerify();
-        break;
-      case 42:
-        map = $r.bytes();
-        break;
-      case 50:
-        self = readClusterNode($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self };
-}
-
-function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
-  return {
-    nodeId: $m.nodeId ?? "",
-    joinToken: $m.joinToken ?? "",
-    peersDigest: $m.peersDigest ?? "",
-    clusterId: $m.clusterId ?? "",
-    map: $m.map ?? EMPTY_BYTES,
-    self: $m.self == null ? undefined : completeClusterNode($m.self),
-  };
-}
-
-export type HelloResponse = cluster.HelloResponse;
-export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, cluster.DeepPartial<cluster.HelloResponse>>(
-  completeHelloResponse,
-  writeHelloResponse,
-  readHelloResponse,
-);
-
-function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(10, $m.joinToken);
-  if ($m.node != null) { $w.open(18); writeClusterNode($w, $m.node); $w.close(); }
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
-  if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
-  if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
-}
-
-function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
-  let joinToken: cluster.JoinRequest["joinToken"] = "";
-  let node: cluster.JoinRequest["node"] = undefined;
-  let clusterId: cluster.JoinRequest["clusterId"] = "";
-  let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
-  let adminToken: cluster.JoinRequest["adminToken"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        joinToken = $r.stringVerify();
-        break;
-      case 18:
-        node = readClusterNode($r, $r.nestedEnd());
-        break;
-      case 26:
-        clusterId = $r.stringVerify();
-        break;
-      case 32:
-        featureLevel = $r.uint32();
-        break;
-      case 42:
-        adminToken = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { joinToken, node, clusterId, featureLevel, adminToken };
-}
-
-function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
-  return {
-    joinToken: $m.joinToken ?? "",
-    node: $m.node == null ? undefined : completeClusterNode($m.node),
-    clusterId: $m.clusterId ?? "",
-    featureLevel: $m.featureLevel ?? 0,
-    adminToken: $m.adminToken ?? undefined,
-  };
-}
-
-export type JoinRequest = cluster.JoinRequest;
-export const JoinRequest = /* @__PURE__ */ messageType<cluster.JoinRequest, cluster.DeepPartial<cluster.JoinRequest>>(
-  completeJoinRequest,
-  writeJoinRequest,
-  readJoinRequest,
-);
-
-function writeJoinResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinResponse>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.number != null && !($m.number === 0)) $w.uint32(16, $m.number);
-  if ($m.map != null && !($m.map.length === 0)) $w.bytes(26, $m.map);
-}
-
-function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
-  let clusterId: cluster.JoinResponse["clusterId"] = "";
-  let number: cluster.JoinResponse["number"] = 0;
-  let map: cluster.JoinResponse["map"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.stringVerify();
-        break;
-      case 16:
-        number = $r.uint32();
-        break;
-      case 26:
-        map = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, number, map };
-}
-
-function completeJoinResponse($m: cluster.DeepPartial<cluster.JoinResponse>): cluster.JoinResponse {
-  return {
-    clusterId: $m.clusterId ?? "",
-    number: $m.number ?? 0,
-    map: $m.map ?? EMPTY_BYTES,
-  };
-}
-
-export type JoinResponse = cluster.JoinResponse;
-export const JoinResponse = /* @__PURE__ */ messageType<cluster.JoinResponse, cluster.DeepPartial<cluster.JoinResponse>>(
-  completeJoinResponse,
-  writeJoinResponse,
-  readJoinResponse,
-);
-
-function writeKeyspace($w: WireWriter, $m: cluster.DeepPartial<cluster.Keyspace>): void {
-  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
-  if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(16, $m.defaultTtlMs);
-  if ($m.quorum != null) { $w.open(26); writeQuorumSettings($w, $m.quorum); $w.close(); }
-}
-
-function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
-  let name: cluster.Keyspace["name"] = "";
-  let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
-  let quorum: cluster.Keyspace["quorum"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        name = $r.stringVerify();
-        break;
-      case 16:
-        defaultTtlMs = $r.safeUint64();
-        break;
-      case 26:
-        quorum = readQuorumSettings($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { name, defaultTtlMs, quorum };
-}
-
-function completeKeyspace($m: cluster.DeepPartial<cluster.Keyspace>): cluster.Keyspace {
-  return {
-    name: $m.name ?? "",
-    defaultTtlMs: $m.defaultTtlMs ?? 0,
-    quorum: $m.quorum == null ? undefined : completeQuorumSettings($m.quorum),
-  };
-}
-
-export type Keyspace = cluster.Keyspace;
-export const Keyspace = /* @__PURE__ */ messageType<cluster.Keyspace, cluster.DeepPartial<cluster.Keyspace>>(
-  completeKeyspace,
-  writeKeyspace,
-  readKeyspace,
-);
-
-function writeQuorumSettings($w: WireWriter, $m: cluster.DeepPartial<cluster.QuorumSettings>): void {
-  if ($m.r != null && !($m.r === 0)) $w.uint32(8, $m.r);
-  if ($m.w != null && !($m.w === 0)) $w.uint32(16, $m.w);
-  if ($m.sloppy != null && !($m.sloppy === false)) $w.bool(24, $m.sloppy);
-  if ($m.savedRules != null && !($m.savedRules === false)) $w.bool(32, $m.savedRules);
-}
-
-function readQuorumSettings($r: WireReader, $end: number): cluster.QuorumSettings {
-  let r: cluster.QuorumSettings["r"] = 0;
-  let w: cluster.QuorumSettings["w"] = 0;
-  let sloppy: cluster.QuorumSettings["sloppy"] = false;
-  let savedRules: cluster.QuorumSettings["savedRules"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        r = $r.uint32();
-        break;
-      case 16:
-        w = $r.uint32();
-        break;
-      case 24:
-        sloppy = $r.bool();
-        break;
-      case 32:
-        savedRules = $r.bool();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { r, w, sloppy, savedRules };
-}
-
-function completeQuorumSettings($m: cluster.DeepPartial<cluster.QuorumSettings>): cluster.QuorumSettings {
-  return {
-    r: $m.r ?? 0,
-    w: $m.w ?? 0,
-    sloppy: $m.sloppy ?? false,
-    savedRules: $m.savedRules ?? false,
-  };
-}
-
-export type QuorumSettings = cluster.QuorumSettings;
-export const QuorumSettings = /* @__PURE__ */ messageType<cluster.QuorumSettings, cluster.DeepPartial<cluster.QuorumSettings>>(
-  completeQuorumSettings,
-  writeQuorumSettings,
-  readQuorumSettings,
-);
-
-function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): void {
-}
-
-function readListKeyspacesRequest($r: WireReader, $end: number): cluster.ListKeyspacesRequest {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeListKeyspacesRequest(_$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): cluster.ListKeyspacesRequest {
-  return {
-  };
-}
-
-export type ListKeyspacesRequest = cluster.ListKeyspacesRequest;
-export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeyspacesRequest, cluster.DeepPartial<cluster.ListKeyspacesRequest>>(
-  completeListKeyspacesRequest,
-  writeListKeyspacesRequest,
-  readListKeyspacesRequest,
-);
-
-function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
-  if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspace($w, $element); $w.close(); }
-  }
-}
-
-function readListKeyspacesResponse($r: WireReader, $end: number): cluster.ListKeyspacesResponse {
-  let keyspaces: cluster.ListKeyspacesResponse["keyspaces"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyspaces };
-}
-
-function completeListKeyspacesResponse($m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): cluster.ListKeyspacesResponse {
-  return {
-    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
-  };
-}
-
-export type ListKeyspacesResponse = cluster.ListKeyspacesResponse;
-export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKeyspacesResponse, cluster.DeepPartial<cluster.ListKeyspacesResponse>>(
-  completeListKeyspacesResponse,
-  writeListKeyspacesResponse,
-  readListKeyspacesResponse,
-);
-
-function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
-  if ($m.keyspace != null) { $w.open(10); writeKeyspace($w, $m.keyspace); $w.close(); }
-}
-
-function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
-  let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        keyspace = readKeyspace($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyspace };
-}
-
-function completeCreateKeyspaceRequest($m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): cluster.CreateKeyspaceRequest {
-  return {
-    keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
-  };
-}
-
-export type CreateKeyspaceRequest = cluster.CreateKeyspaceRequest;
-export const CreateKeyspaceRequest = /* @__PURE__ */ messageType<cluster.CreateKeyspaceRequest, cluster.DeepPartial<cluster.CreateKeyspaceRequest>>(
-  completeCreateKeyspaceRequest,
-  writeCreateKeyspaceRequest,
-  readCreateKeyspaceRequest,
-);
-
-function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): void {
-}
-
-function readCreateKeyspaceResponse($r: WireReader, $end: number): cluster.CreateKeyspaceResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeCreateKeyspaceResponse(_$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): cluster.CreateKeyspaceResponse {
-  return {
-  };
-}
-
-export type CreateKeyspaceResponse = cluster.CreateKeyspaceResponse;
-export const CreateKeyspaceResponse = /* @__PURE__ */ messageType<cluster.CreateKeyspaceResponse, cluster.DeepPartial<cluster.CreateKeyspaceResponse>>(
-  completeCreateKeyspaceResponse,
-  writeCreateKeyspaceResponse,
-  readCreateKeyspaceResponse,
-);
-
-function writeDropKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): void {
-  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
-}
-
-function readDropKeyspaceRequest($r: WireReader, $end: number): cluster.DropKeyspaceRequest {
-  let name: cluster.DropKeyspaceRequest["name"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        name = $r.stringVerify();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { name };
-}
-
-function completeDropKeyspaceRequest($m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): cluster.DropKeyspaceRequest {
-  return {
-    name: $m.name ?? "",
-  };
-}
-
-export type DropKeyspaceRequest = cluster.DropKeyspaceRequest;
-export const DropKeyspaceRequest = /* @__PURE__ */ messageType<cluster.DropKeyspaceRequest, cluster.DeepPartial<cluster.DropKeyspaceRequest>>(
-  completeDropKeyspaceRequest,
-  writeDropKeyspaceRequest,
-  readDropKeyspaceRequest,
-);
-
-function writeDropKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): void {
-}
-
-function readDropKeyspaceResponse($r: WireReader, $end: number): cluster.DropKeyspaceResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeDropKeyspaceResponse(_$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): cluster.DropKeyspaceResponse {
-  return {
-  };
-}
-
-export type DropKeyspaceResponse = cluster.DropKeyspaceResponse;
-export const DropKeyspaceResponse = /* @__PURE__ */ messageType<cluster.DropKeyspaceResponse, cluster.DeepPartial<cluster.DropKeyspaceResponse>>(
-  completeDropKeyspaceResponse,
-  writeDropKeyspaceResponse,
-  readDropKeyspaceResponse,
 );
 
 function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): void {
@@ -6649,6 +6793,94 @@ export const AccessServiceDefinition = {
 } as const;
 export type AccessServiceDefinition = typeof AccessServiceDefinition;
 
+export const ClusterServiceDefinition = {
+  name: "ClusterService",
+  fullName: "titan.v1.ClusterService",
+  methods: {
+    getStatus: {
+      name: "GetStatus",
+      requestType: /* @__PURE__ */ onTheWire(GetStatusRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetStatusResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    listKeyspaces: {
+      name: "ListKeyspaces",
+      requestType: /* @__PURE__ */ onTheWire(ListKeyspacesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListKeyspacesResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    createKeyspace: {
+      name: "CreateKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(CreateKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(CreateKeyspaceResponse),
+      responseStream: false,
+      options: {},
+    },
+    dropKeyspace: {
+      name: "DropKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(DropKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(DropKeyspaceResponse),
+      responseStream: false,
+      options: {},
+    },
+    getClusterMap: {
+      name: "GetClusterMap",
+      requestType: /* @__PURE__ */ onTheWire(GetClusterMapRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetClusterMapResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    leave: {
+      name: "Leave",
+      requestType: /* @__PURE__ */ onTheWire(LeaveRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(LeaveResponse),
+      responseStream: false,
+      options: {},
+    },
+    setBalancer: {
+      name: "SetBalancer",
+      requestType: /* @__PURE__ */ onTheWire(SetBalancerRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetBalancerResponse),
+      responseStream: false,
+      options: {},
+    },
+    transferLeader: {
+      name: "TransferLeader",
+      requestType: /* @__PURE__ */ onTheWire(TransferLeaderRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(TransferLeaderResponse),
+      responseStream: false,
+      options: {},
+    },
+    hello: {
+      name: "Hello",
+      requestType: /* @__PURE__ */ onTheWire(HelloRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(HelloResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    join: {
+      name: "Join",
+      requestType: /* @__PURE__ */ onTheWire(JoinRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(JoinResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type ClusterServiceDefinition = typeof ClusterServiceDefinition;
+
 export const KvServiceDefinition = {
   name: "KvService",
   fullName: "titan.v1.KvService",
@@ -6816,94 +7048,6 @@ export const BackupServiceDefinition = {
   },
 } as const;
 export type BackupServiceDefinition = typeof BackupServiceDefinition;
-
-export const ClusterServiceDefinition = {
-  name: "ClusterService",
-  fullName: "titan.v1.ClusterService",
-  methods: {
-    getStatus: {
-      name: "GetStatus",
-      requestType: /* @__PURE__ */ onTheWire(GetStatusRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(GetStatusResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    listKeyspaces: {
-      name: "ListKeyspaces",
-      requestType: /* @__PURE__ */ onTheWire(ListKeyspacesRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(ListKeyspacesResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    createKeyspace: {
-      name: "CreateKeyspace",
-      requestType: /* @__PURE__ */ onTheWire(CreateKeyspaceRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(CreateKeyspaceResponse),
-      responseStream: false,
-      options: {},
-    },
-    dropKeyspace: {
-      name: "DropKeyspace",
-      requestType: /* @__PURE__ */ onTheWire(DropKeyspaceRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(DropKeyspaceResponse),
-      responseStream: false,
-      options: {},
-    },
-    getClusterMap: {
-      name: "GetClusterMap",
-      requestType: /* @__PURE__ */ onTheWire(GetClusterMapRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(GetClusterMapResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    leave: {
-      name: "Leave",
-      requestType: /* @__PURE__ */ onTheWire(LeaveRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(LeaveResponse),
-      responseStream: false,
-      options: {},
-    },
-    setBalancer: {
-      name: "SetBalancer",
-      requestType: /* @__PURE__ */ onTheWire(SetBalancerRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(SetBalancerResponse),
-      responseStream: false,
-      options: {},
-    },
-    transferLeader: {
-      name: "TransferLeader",
-      requestType: /* @__PURE__ */ onTheWire(TransferLeaderRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(TransferLeaderResponse),
-      responseStream: false,
-      options: {},
-    },
-    hello: {
-      name: "Hello",
-      requestType: /* @__PURE__ */ onTheWire(HelloRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(HelloResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    join: {
-      name: "Join",
-      requestType: /* @__PURE__ */ onTheWire(JoinRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(JoinResponse),
-      responseStream: false,
-      options: {},
-    },
-  },
-} as const;
-export type ClusterServiceDefinition = typeof ClusterServiceDefinition;
 
 export const MonitoringServiceDefinition = {
   name: "MonitoringService",

@@ -3,16 +3,16 @@
 export * from "./codec.js";
 export { CALLS, METHODS, type Methods, SERVICES } from "./calls.js";
 export type { DeepPartial } from "./kv.js";
+export { NodeState } from "./cluster.js";
 export { Consistency } from "./kv.js";
 export { QuorumLevel } from "./kv.js";
 export { CompareOperator } from "./kv.js";
 export { ChangeKind } from "./kv.js";
-export { NodeState } from "./cluster.js";
 export type { AccessServiceClient, AccessServiceImplementation } from "./access.js";
+export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
 export type { KvServiceClient, KvServiceImplementation } from "./kv.js";
 export type { KvExtensionServiceClient, KvExtensionServiceImplementation } from "./kv.js";
 export type { BackupServiceClient, BackupServiceImplementation } from "./backup.js";
-export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
 export type { MonitoringServiceClient, MonitoringServiceImplementation } from "./monitoring.js";
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";

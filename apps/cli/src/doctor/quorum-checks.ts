@@ -1,0 +1,61 @@
+/** Checks the hints, anti-entropy and tombstone collection of quorum keyspaces. */
+
+import type { ClusterNodeStatus, ClusterStatus } from "@titan/client";
+import { counted, formatDuration, formatSize } from "../output/format.js";
+import { type Finding, listed, ok, orFine, problem, warning } from "./finding.js";
+
+const NEARLY_FULL = 0.8;
+/** Restarts and moves explain shorter delays. */
+const MAX_DELAY_MS = 5 * 60_000;
+
+export function checkQuorum({ nodes }: ClusterStatus): readonly Finding[] {
+  if (nodes.every(({ quorum }) => quorum === undefined)) return [];
+  const down = nodes.filter(({ reachable }) => !reachable);
+  const advice =
+    down.length > 0
+      ? `Restart or reconnect ${listed(down.map(({ nodeId }) => nodeId))}.`
+      : "If this persists, check the logs and the free disk space of all nodes.";
+  const found = [...nodes.flatMap((node) => [...checkNode(node, advice)]), ...down.map(awaited)];
+  return orFine(
+    found,
+    ok("quorum", "Quorum keyspaces have no undelivered hints or overdue repairs."),
+  );
+}
+
+function awaited({ nodeId }: ClusterNodeStatus): Finding {
+  return warning(
+    "quorum",
+    `${nodeId} may have quorum writes that no other node has. Until it returns, it cannot leave and no tombstones are collected.`,
+    `If it is permanently lost, give up those writes: \`titan leave ${nodeId} --force\`.`,
+  );
+}
+
+function* checkNode({ nodeId, quorum }: ClusterNodeStatus, advice: string): Generator<Finding> {
+  if (quorum === undefined) return;
+  const { hints, hintBytes, maxHintBytes, comparisonOverdueMs, collectionStalledMs } = quorum;
+  if (!quorum.storeOpen) {
+    const meaning = `The quorum store of ${nodeId} is not open: it does not count toward any quorum.`;
+    const finding = problem("quorum", meaning, "Unless the node has just started, check its log.");
+    yield { ...finding, delaysRestart: true };
+  }
+  if (hints > 0) {
+    const held = `${nodeId} has ${counted(hints, "undelivered hint")} (${formatSize(hintBytes)} of ${formatSize(maxHintBytes)})`;
+    const finding =
+      hintBytes > NEARLY_FULL * maxHintBytes
+        ? problem("quorum", `${held}: at --max-hint-bytes, sloppy writes can fail.`, advice)
+        : warning("quorum", `${held}: some replicas lack recent writes.`, advice);
+    yield { ...finding, delaysRestart: true };
+  }
+  if (comparisonOverdueMs > MAX_DELAY_MS) {
+    const meaning = `Anti-entropy on ${nodeId} is ${formatDuration(comparisonOverdueMs)} overdue: replicas may differ.`;
+    yield warning("quorum", meaning, advice);
+  }
+  if (collectionStalledMs > MAX_DELAY_MS) {
+    const meaning = `Tombstone collection has been blocked for ${formatDuration(collectionStalledMs)}: deleted keys still use memory.`;
+    yield warning("quorum", meaning, advice);
+  }
+  if (quorum.damagedRecords > 0) {
+    const meaning = `${nodeId} has discarded ${counted(quorum.damagedRecords, "damaged quorum record")} since it started.`;
+    yield warning("quorum", meaning, "Other replicas restore them. Check that node's disk.");
+  }
+}

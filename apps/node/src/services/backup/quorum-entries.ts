@@ -1,0 +1,104 @@
+/** Reads and restores the entries of quorum keyspaces, which are not in a shard's snapshot. */
+
+import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { type ClusterMap, holdersOf, type MapKeyspace } from "../../model/map/cluster-map.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { withUnknownOutcome } from "../../routing/attempts.js";
+import type { Router } from "../../routing/router.js";
+import { behind, toShardRange } from "../../routing/scan-range.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import type { Cluster } from "../admin/cluster.js";
+import { PAGE_BYTES } from "./local-pins.js";
+
+const PAGE = { maxKeys: 1024, maxBytes: PAGE_BYTES, keysOnly: false };
+const CONCURRENT_WRITES = 256;
+const NOTHING = new Uint8Array(0);
+const FORWARD = { start: NOTHING, end: NOTHING, cursor: NOTHING, reverse: false };
+
+interface ReaderDeps {
+  readonly view: Pick<ClusterView, "map" | "peers">;
+  readonly router: Pick<Router, "quorum">;
+  readonly clock: Pick<Cluster["clock"], "wallMs">;
+}
+
+/** A client that does not know quorum keyspaces would save them as empty. @throws KvError */
+export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequest): void {
+  const keyspace = map.keyspaces.find(({ number }) => number === keyspaceId);
+  if (keyspace?.quorum === undefined || quorum !== undefined) return;
+  const message =
+    `"${keyspace.name}" is a quorum keyspace, and this backup was started by a release that cannot ` +
+    "save it: start a new one with an upgraded client, or choose other keyspaces with --keyspace";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
+
+/**
+ * Merges all reachable replicas, because any call may have written to a single one. It must run on
+ * the node that holds the pin, by whose clock the times to live count.
+ */
+export async function readQuorumPage(
+  { view: { map, peers }, router, clock }: ReaderDeps,
+  { keyspaceId, pin, prefix, after, quorum }: ReadPinRequest,
+  scope: RequestScope,
+): Promise<ReadPinResponse> {
+  const keyspace = keyspaceOf(map, keyspaceId);
+  const place = pin && map.shards[pin.shard];
+  if (pin === undefined || place === undefined) throw invalidField("pin", "does not name a shard");
+  const whole = toShardRange({ ...FORWARD, keyspace: keyspaceId, prefix });
+  const range = whole && after.length > 0 ? behind(whole, after) : whole;
+  if (range === undefined) return { entries: [], more: false, lost: "" };
+  const unreadReplicas = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
+  const reachable = Math.min(place.replicas.length - unreadReplicas, map.replicationFactor);
+  const isEnough = quorum?.stale === true || 2 * reachable > place.replicas.length;
+  const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
+  const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
+  const page = await router.quorum.list(strict, { range, page: PAGE, shard: pin.shard }, scope);
+  const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
+  const entries = page.entries.map(({ key, siblings: values, nowMs }): KeyValue => {
+    const siblings = values.map(({ value, writtenAtMs, expiresAtMs }) => ({
+      value,
+      writtenAtMs,
+      ttlMs: expiresAtMs === undefined ? undefined : Math.max(1, expiresAtMs - nowMs + pinAgeMs),
+    }));
+    return { key, value: NOTHING, revision: 0, versions: { count: siblings.length, siblings } };
+  });
+  return { entries, more: page.isMore, lost: "", unreadReplicas };
+}
+
+function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
+  const keyspace = map.keyspaces.find(({ number }) => number === id);
+  if (keyspace !== undefined) return keyspace;
+  if (id >= map.nextKeyspaceNumber) {
+    throw new KvError({ code: "NOT_SERVING", message: "the node does not know the keyspace yet" });
+  }
+  const message = "a quorum keyspace was dropped before it was copied: start a new backup";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
+
+/** Uses at least a majority for R and W, so that a repeated call replaces the earlier one. */
+export async function restoreSiblings(
+  { router, map, clusterClock }: Pick<Cluster, "map" | "clusterClock"> & { router: Router },
+  keyspace: MapKeyspace,
+  entries: readonly KeyValue[],
+  scope: RequestScope,
+): Promise<void> {
+  const { w: usual = 1 } = keyspace.quorum ?? {};
+  const w =
+    typeof usual === "number" && 2 * usual <= map.current.replicationFactor ? "quorum" : usual;
+  const strict = { ...keyspace, quorum: { r: "quorum", w, sloppy: false } } as const;
+  const nowMs = clusterClock.nowMs();
+  const restore = ({ key, versions }: KeyValue): Promise<void> => {
+    const values = (versions?.siblings ?? []).map(({ value, writtenAtMs, ttlMs }) => {
+      return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? undefined : nowMs + ttlMs };
+    });
+    return router.quorum.restore(strict, key, values, scope);
+  };
+  for (let at = 0; at < entries.length; at += CONCURRENT_WRITES) {
+    const results = await Promise.allSettled(
+      entries.slice(at, at + CONCURRENT_WRITES).map(restore),
+    );
+    const error: unknown = results.find((result) => result.status === "rejected")?.reason;
+    if (error instanceof KvError) throw withUnknownOutcome(error);
+    if (error instanceof Error) throw error;
+  }
+}
