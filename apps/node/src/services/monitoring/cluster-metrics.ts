@@ -25,7 +25,7 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
     whole.sample(cluster);
     quotas.sample(cluster?.quotas.list());
     shards.sample(replicas?.map((replica) => replica.status()));
-    stores.sample(replicas?.map((replica) => [replica, replica.storeStats()]));
+    stores.sample(cluster && storesOf(cluster));
   };
 }
 
@@ -179,6 +179,11 @@ function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
 
 type Stores = readonly (readonly [replica: object, stats: StoreStats | undefined])[];
 type StoreFigure = (stats: StoreStats) => number;
+
+function storesOf({ replicas, quorum }: Cluster): Stores {
+  const shards = replicas.replicas().map((replica) => [replica, replica.storeStats()] as const);
+  return [...shards, [quorum, quorum.store.stats()]];
+}
 
 function declareStores(add: Sampler<Stores>): void {
   const sum = (name: string, help: string, read: StoreFigure) =>
