@@ -103,6 +103,15 @@ const PROCESS_FAULTS = {
     await restarted;
   },
 
+  async "crash in an index save"(strike: Strike) {
+    const { dice, node, last, tell } = strike;
+    await nextOperation(strike, /^create .*keydir\.image/);
+    const where = await nextOperation(strike, /store-/, dice.nextInt(16));
+    const how = dice.pick(["kill", "power cut"]);
+    tell(`${how} of ${node.id} at ${where}`);
+    await node.restart(how, last);
+  },
+
   async freeze(strike: Strike) {
     const machines = someMachines(strike);
     strike.tell(names(machines));

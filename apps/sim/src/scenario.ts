@@ -35,7 +35,7 @@ export interface Selection {
   readonly workloads?: readonly string[] | undefined;
 }
 
-const SPECIAL: readonly FaultName[] = ["upgrade", "frozen leader"];
+const SPECIAL: readonly FaultName[] = ["upgrade", "frozen leader", "crash in an index save"];
 const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
 /** Most bugs need a change of members or a restart beside some other fault. */
 const FAVOURED: readonly FaultName[] = [
@@ -48,6 +48,7 @@ const FAVOURED: readonly FaultName[] = [
   "crash in a write",
 ];
 const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
+const FREQUENT_IMAGES = { imageTailRecords: 1, imageCheckMs: 200 };
 const LONG_EVERY = 20;
 const LONGEST_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
@@ -150,6 +151,12 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_000;
     schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
   }
+  const savesIndexes = seed % 8 === 6 && !isUpgrade;
+  for (let crash = 0; savesIndexes && crash < 3; crash++) {
+    const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_500;
+    const name = "crash in an index save";
+    schedule.push({ number: schedule.length + 1, name, atMs, forMs: 900, seed: seed + crash });
+  }
   const everyEntries = dice.pick([8, 20, 50]);
   const keepEntries = dice.pick([0, 4, 30]);
   return {
@@ -175,7 +182,10 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     ticks: isLong ? LONG_TICKS : {},
     cacheBytes: dice.pick([0, 0, 65_536]),
     log: LOG,
-    store: dice.chance(0.3) ? { dataFileMaxBytes: 4_096 } : {},
+    store: {
+      ...(dice.chance(0.3) && { dataFileMaxBytes: 4_096 }),
+      ...(savesIndexes && FREQUENT_IMAGES),
+    },
     compaction: dice.pick([
       {},
       { everyEntries, keepEntries },

@@ -25,7 +25,7 @@ export interface ClusterPlan {
   /** Always set, since the default cache is shared by all stores of a real process. */
   readonly cacheBytes: number;
   readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
-  readonly store: { readonly dataFileMaxBytes?: number };
+  readonly store: Partial<Record<"dataFileMaxBytes" | "imageTailRecords" | "imageCheckMs", number>>;
   readonly ticks: RaftHostOptions;
   readonly compaction: CompactionOptions;
   readonly faults: readonly { readonly atMs: number; readonly forMs: number }[];

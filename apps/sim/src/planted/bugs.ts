@@ -12,6 +12,22 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     suits: ({ nodes }) => nodes === 1,
   },
   {
+    name: "index-image-covers-unsynced-records",
+    part: "state machine",
+    file: "packages/bitcask/src/open/image-saver.ts",
+    before: "log.syncInBackground()",
+    after: "Promise.resolve()",
+    needs: ["crash in an index save"],
+  },
+  {
+    name: "index-tail-skips-deletions",
+    part: "state machine",
+    file: "packages/bitcask/src/open/image-tail.ts",
+    before: "yield* this.#drain(this.#deletions, this.#delete);",
+    after: "",
+    needs: ["queue", "crash in an index save"],
+  },
+  {
     name: "unanswered-join-founds-a-cluster",
     part: "node",
     file: "apps/node/src/services/join/membership.ts",
