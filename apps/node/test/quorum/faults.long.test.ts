@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { QuorumNodes, SCOPE, text, turns } from "../support/quorum-nodes.js";
 
 const BLIND = { context: new Uint8Array(0) };
-const HANG = { fault: { type: "delay", milliseconds: Infinity }, kind: "sync" } as const;
+const SLOW_SYNC = { fault: { type: "delay", milliseconds: 60_000 }, kind: "sync" } as const;
 const NO_SPACE = {
   fault: { type: "error", code: "ENOSPC" },
   kind: "write",
@@ -148,8 +148,9 @@ describe("dots", () => {
     await world.node(1).put("k", "a", { w: 3 });
     await world.node(1).quorum.close();
     await world.restart(1);
-    world.node(1).disk.faults.add(HANG);
+    world.node(1).disk.faults.add(SLOW_SYNC);
     await world.node(1).put("k", "b", BLIND);
+    expect(world.clock.monotonicMs()).toBe(0);
     expect(world.node(2).record("k")?.context.size).toBe(1);
     await world.restart(1);
     expect(world.node(1).stored("k")).toEqual(["a"]);

@@ -71,7 +71,12 @@ export async function openQuorumEngine(
   onSalvaged?: (damage: unknown) => void,
 ): Promise<ShardStore> {
   const maxKeyBytes = MAX_KEY_BYTES + MAX_KEY_OVERHEAD_BYTES;
-  const options = { ...storeOptions(resolveShardOptions(shard), ports), maxKeyBytes };
+  // A sync on the event loop would let a slow disk stall the whole node.
+  const options = {
+    ...storeOptions(resolveShardOptions(shard), ports),
+    maxKeyBytes,
+    blockingSyncs: false,
+  };
   const engine = await openShardStore(path, options).catch(async (error: unknown) => {
     if (toKvError(error)?.code !== "CORRUPT") throw error;
     await salvageStore(path, options);
