@@ -309,6 +309,22 @@ describe("moves", () => {
     expect(rig.counts()).toEqual([3, 3, 1, 0]);
   });
 
+  test("a majority of the old holders must take part", async () => {
+    const rig = await diverged();
+    rig.away.add(2).add(3);
+    rig.change({ type: "begin-move", shard: 0, move: MOVE });
+    expect((await rig.transfers()).copy).toBe("too few replicas are responding");
+  });
+
+  test.each([[false, 3], [true, 2]])("a forced node copies if it can (broken: %s)", async (isBroken, copied) => {
+    const rig = await diverged();
+    rig.node(3).isCrashed = isBroken;
+    rig.change({ type: "force-leave", node: 3 });
+    rig.change({ type: "begin-move", shard: 0, move: MOVE });
+    expect((await rig.transfers()).copy).toBeUndefined();
+    expect(rig.counts()[3]).toBe(copied);
+  });
+
   test("a full disk holds the move back and is named", async () => {
     const rig = await diverged();
     rig.node(4).isFull = true;

@@ -18,7 +18,7 @@ export async function pollTransfers(
     try {
       return (await peers.call(node, map.epoch, { type: "task", task })) ? undefined : pending;
     } catch (error) {
-      return `${pending}: ${reasonOf(error)}`;
+      return nodeOf(map, node)?.isForced === true ? undefined : `${pending}: ${reasonOf(error)}`;
     }
   };
   const moving = map.shards.find(({ move }) => move !== undefined);
@@ -33,9 +33,11 @@ export async function pollTransfers(
       );
     }
   } else {
+    const sources = moving.replicas.filter((node) => reachable.has(node));
+    // The others could have a write that a majority acknowledged, or still accept one.
+    if (sources.length * 2 <= moving.replicas.length) copy = "too few replicas are responding";
     // One source at a time, so that the later ones send only what is still missing.
-    for (const source of moving.replicas) {
-      if (!reachable.has(source) || nodeOf(map, source)?.isForced === true) continue;
+    for (const source of sources) {
       copy ??= await poll(source, { kind: "copy", id: `${map.quorumFence}` }, "copy");
     }
   }
