@@ -352,6 +352,8 @@ export interface LeaveRequest {
   nodeId: string;
   /** Cancels the removal: the node stays, and gets replicas again. */
   cancel: boolean;
+  /** Does not wait for the node to hand over its quorum data. Writes that only it has are lost. */
+  force?: boolean | undefined;
 }
 
 /** Response to a LeaveRequest. */

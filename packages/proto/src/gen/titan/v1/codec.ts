@@ -2172,11 +2172,13 @@ export const GetClusterMapResponse = /* @__PURE__ */ messageType<cluster.GetClus
 function writeLeaveRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveRequest>): void {
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
   if ($m.cancel != null && !($m.cancel === false)) $w.bool(16, $m.cancel);
+  if ($m.force != null) { $w.bool(24, $m.force); }
 }
 
 function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
   let nodeId: cluster.LeaveRequest["nodeId"] = "";
   let cancel: cluster.LeaveRequest["cancel"] = false;
+  let force: cluster.LeaveRequest["force"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2186,18 +2188,22 @@ function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
       case 16:
         cancel = $r.bool();
         break;
+      case 24:
+        force = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, cancel };
+  return { nodeId, cancel, force };
 }
 
 function completeLeaveRequest($m: cluster.DeepPartial<cluster.LeaveRequest>): cluster.LeaveRequest {
   return {
     nodeId: $m.nodeId ?? "",
     cancel: $m.cancel ?? false,
+    force: $m.force ?? undefined,
   };
 }
 
