@@ -173,6 +173,14 @@ describe("join", () => {
 });
 
 describe("orders", () => {
+  test("leave is forced only with --force", async () => {
+    const client = clientOf();
+    const call = vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
+    await titan(["leave", "n2"], { client });
+    await titan(["leave", "n2", "--force"], { client });
+    expect(call.mock.calls.map(([, options]) => options?.force)).toEqual([undefined, true]);
+  });
+
   test.each([
     [["leave", "n2"], "leave", ["n2"], "OK: n2 is leaving; 5 replicas to move away first\n"],
     [["leave", "n2", "--cancel"], "stay", ["n2"], "OK: n2 stays\n"],
@@ -201,6 +209,7 @@ describe("orders", () => {
   });
 
   test.each([
+    [["leave", "n2", "--force", "--cancel"], "--force cannot be used with --cancel"],
     [["leave"], "missing required argument"],
     [["transfer", "x", "n1"], "a shard must be a number, not 'x'"],
     [["transfer", "-1", "n1"], ""],

@@ -26,6 +26,7 @@ export type {
   ClusterAdmin,
   CreateKeyspaceOptions,
   KeyspaceInfo,
+  LeaveOptions,
   QuorumSettings,
 } from "./admin/cluster-admin.js";
 export type {

@@ -36,6 +36,10 @@ export function registerCluster(program: CliCommand): void {
     )
     .argument("<node>", "the node's id")
     .option("--cancel", "cancel the removal")
+    .option(
+      "--force",
+      "do not wait for a lost node's quorum data; writes that only it has are lost",
+    )
     .run(leave);
   program
     .define("transfer", "<shard> <node>", "transfer a shard's leadership")
@@ -146,13 +150,21 @@ async function join(
   await context.print.done(`On the new machine, run:\n  ${command}`, { node, command });
 }
 
-async function leave(context: CommandContext, node: string, flags: { cancel?: true }): Ending {
+async function leave(
+  context: CommandContext,
+  node: string,
+  flags: { cancel?: true; force?: true },
+): Ending {
   const { client, call, print } = context;
+  if (flags.cancel && flags.force) throw new UsageError("--force cannot be used with --cancel");
   if (flags.cancel) {
     await client.admin.stay(node, call);
     return print.done(`${node} stays`, { node, leaves: false });
   }
-  const { replicas } = await client.admin.leave(node, call);
+  const { replicas } = await client.admin.leave(
+    node,
+    flags.force ? { ...call, force: true } : call,
+  );
   const left = replicas === 0 ? "" : `; ${counted(replicas, "replica")} to move away first`;
   await print.done(`${node} is leaving${left}`, { node, leaves: true, replicas });
 }

@@ -316,7 +316,10 @@ describe("moves", () => {
     expect((await rig.transfers()).copy).toBe("too few replicas are responding");
   });
 
-  test.each([[false, 3], [true, 2]])("a forced node copies if it can (broken: %s)", async (isBroken, copied) => {
+  test.each([
+    [false, 3],
+    [true, 2],
+  ])("a forced node copies if it can (broken: %s)", async (isBroken, copied) => {
     const rig = await diverged();
     rig.node(3).isCrashed = isBroken;
     rig.change({ type: "force-leave", node: 3 });

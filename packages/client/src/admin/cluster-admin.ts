@@ -18,7 +18,7 @@ export interface ClusterAdmin {
    * Drains a node, one replica at a time, and removes it from the cluster. Its process then ends.
    * @returns how many replicas still have to move
    */
-  leave(nodeId: string, options?: CallOptions): Promise<{ readonly replicas: number }>;
+  leave(nodeId: string, options?: LeaveOptions): Promise<{ readonly replicas: number }>;
   /** Cancels {@link ClusterAdmin.leave}, as long as the node has not left. */
   stay(nodeId: string, options?: CallOptions): Promise<void>;
   /** Stops moving replicas and leaders. Moves that are under way are finished. */
@@ -36,6 +36,14 @@ export interface ClusterAdmin {
   dropKeyspace(name: string, options?: CallOptions): Promise<void>;
   /** Makes one of a shard's replicas its leader. The balancer may move the leadership again. */
   transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void>;
+}
+
+export interface LeaveOptions extends CallOptions {
+  /**
+   * Does not wait for the node to hand over the data of quorum keyspaces. Writes that only it has
+   * are lost, so use it only for a node that will not return. @default false
+   */
+  readonly force?: boolean | undefined;
 }
 
 export interface CreateKeyspaceOptions extends CallOptions {
@@ -72,8 +80,12 @@ export interface KeyspaceInfo {
 const QUORUM_SETTINGS = { r: true, w: true, sloppy: true, savedRules: true } as const;
 
 export function createClusterAdmin(caller: Caller): ClusterAdmin {
-  const leave = async (nodeId: string, cancel: boolean, options: CallOptions | undefined) => {
-    const request = { nodeId: checkNodeId(nodeId), cancel };
+  const leave = async (nodeId: string, cancel: boolean, options: LeaveOptions | undefined) => {
+    const request = {
+      nodeId: checkNodeId(nodeId),
+      cancel,
+      ...(options?.force === true && { force: true }),
+    };
     const { answer } = await caller.call("leave", request, options, REPEATABLE_WRITE);
     return { replicas: answer.replicas };
   };

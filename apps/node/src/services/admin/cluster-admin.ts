@@ -19,6 +19,7 @@ export const ADMIN_CHANGE: RequestScope = { timeoutMs: 10_000 };
 /**
  * Marks a node as draining, so that it is emptied and removed, or cancels that.
  * @param id "" for this node
+ * @param isForced waives the handover of its quorum data
  * @returns how many replicas it keeps at the moment
  * @throws KvError `NODE_UNKNOWN`, `CLUSTER_STATE`, and as `MetaGroup.change`
  */
@@ -26,7 +27,9 @@ export async function leave(
   cluster: ClusterParts,
   id: string,
   isCancelled: boolean,
+  isForced = false,
 ): Promise<number> {
+  if (isCancelled && isForced) throw invalidField("force", "cannot be combined with cancel");
   const { map, meta } = cluster;
   // A call that is repeated for a lost answer may find its work done.
   const hasLeft =
@@ -37,6 +40,10 @@ export async function leave(
     ? (["active", "draining"] as const)
     : (["draining", "active"] as const);
   await meta.change({ type: "set-node-state", node: number, state, ifState }, ADMIN_CHANGE);
+  // Without a fence there is no quorum data, and older nodes may not know the command.
+  if (isForced && map.current.quorumFence !== undefined) {
+    await meta.change({ type: "force-leave", node: number }, ADMIN_CHANGE);
+  }
   return map.current.shards.filter((shard) => holdersOf(shard).includes(number)).length;
 }
 

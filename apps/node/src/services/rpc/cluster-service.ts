@@ -58,8 +58,8 @@ export function createClusterService(
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
       return toMapResponse(cluster());
     }),
-    leave: calls.write(async ({ nodeId, cancel }) => ({
-      replicas: await leave(cluster(), nodeId, cancel),
+    leave: calls.write(async ({ nodeId, cancel, force }) => ({
+      replicas: await leave(cluster(), nodeId, cancel, force),
     })),
     setBalancer: calls.write(({ paused }) => change({ type: "pause-balancer", isPaused: paused })),
     transferLeader: calls.write(async ({ shard, nodeId }) => {
