@@ -135,7 +135,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   try {
     return await startWork(setup, { ...foundation, repair }, host, late);
   } catch (error) {
-    await host.close().finally(() => foundation.quorum.close());
+    await Promise.all([host.close(), foundation.quorum.close()]);
     throw error;
   }
 }
@@ -182,7 +182,8 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     isMemoryFull: (storeKey) => isMemoryFull(quorum.placement.of(storeKey).shard),
     isDiskLow,
   });
-  const quorum: Cluster["quorum"] = openQuorum(setup, { ...shared, ...limits });
+  const onRequest = (shard: number): void => countRequest(replicas.replica(shard));
+  const quorum: Cluster["quorum"] = openQuorum(setup, { ...shared, ...limits, onRequest });
   const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...shared,
@@ -228,6 +229,10 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     onSilence: () => finder.look(),
   });
   return { quorum, replicas, reports, leaders, keyMemory, quotas };
+}
+
+function countRequest(replica: OpenShardReplica | undefined): void {
+  if (replica !== undefined) replica.requests += 1;
 }
 
 function replicaInit(

@@ -21,7 +21,7 @@ interface QuorumSetup {
 
 type Shared = Pick<
   QuorumDeps,
-  "self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal"
+  "self" | "map" | "calls" | "clock" | "clusterClock" | "admit" | "refusal" | "onRequest"
 >;
 
 const REOPEN_PAUSE_MS = 2_000;

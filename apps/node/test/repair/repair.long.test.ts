@@ -121,7 +121,8 @@ async function deleted(
   };
   rig.onMessage = hold;
   await rig.store(HOLDERS, [KEY], TOMBSTONE);
-  if (copy === "hint") await rig.node(1).quorum.peers.replicate(4, rig.map.epoch, KEY, VALUE, 2);
+  if (copy === "hint")
+    await rig.node(1).quorum.peers.replicate(4, rig.map.epoch, KEY, VALUE, { hintFor: 2 });
   else await rig.store([4], [KEY], VALUE);
   return { rig, hold };
 }

@@ -80,14 +80,9 @@ class WriteRound {
       const stored =
         holder === self
           ? synced
-          : peers.replicate(
-              holder,
-              this.#epoch,
-              this.#storeKey,
-              record,
-              0,
-              deferred.includes(holder),
-            );
+          : peers.replicate(holder, this.#epoch, this.#storeKey, record, {
+              isDeferred: deferred.includes(holder),
+            });
       stored.then(
         () => {
           if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
@@ -108,10 +103,12 @@ class WriteRound {
       this.#hintHere(holder).catch(() => undefined);
       return;
     }
-    this.#parts.peers.replicate(fallback, this.#epoch, this.#storeKey, record, holder).then(
-      () => tally.succeed(holder),
-      (next: unknown) => this.#handOff(tally, holder, record, next),
-    );
+    this.#parts.peers
+      .replicate(fallback, this.#epoch, this.#storeKey, record, { hintFor: holder })
+      .then(
+        () => tally.succeed(holder),
+        (next: unknown) => this.#handOff(tally, holder, record, next),
+      );
   }
 
   /** The record is read again, because a fence may have passed since the round began. */

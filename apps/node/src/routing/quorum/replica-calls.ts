@@ -62,15 +62,14 @@ export class ReplicaCalls {
 
   /**
    * Resolves when the node has synced the record.
-   * @param hintFor the holder that the node stands in for, or 0
+   * With `hintFor`, the node stands in for that holder.
    */
   replicate(
     to: number,
     epoch: number,
     storeKey: Uint8Array,
     record: QuorumRecord,
-    hintFor = 0,
-    isDeferred = false,
+    { hintFor = 0, isDeferred = false } = {},
   ): Promise<void> {
     return new Promise((resolve, reject) => {
       if (to === this.#parts.self) {

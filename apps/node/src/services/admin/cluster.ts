@@ -54,7 +54,11 @@ export function runningCluster(
     // A worker may wait for an answer that only the closing of the host brings.
     void endWork();
     await replicas.close();
-    await host.close().finally(() => parts.quorum.close());
+    try {
+      await host.close();
+    } finally {
+      await parts.quorum.close();
+    }
     await workEnded;
   };
   return {
