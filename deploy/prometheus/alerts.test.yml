@@ -84,6 +84,10 @@ tests:
     input_series:
       - series: titan_raft_elections_won_total{job="titan-healthy", instance="n1"}
         values: 32+0x90
+      - series: titan_raft_elections_won_total{job="titan-healthy", instance="n2"}
+        values: 0+2x90
+      - series: titan_raft_transfers_received_total{job="titan-healthy", instance="n2"}
+        values: 0+2x90
       - series: titan_raft_elections_won_total{job="titan", instance="n1"}
         values: 0+1x90
     alert_rule_test:

@@ -57,7 +57,9 @@ groups:
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanpeerunreachable
 
       - alert: TitanFrequentElections
-        expr: increase(titan_raft_elections_won_total[10m]) > 3
+        expr: |
+          increase(titan_raft_elections_won_total[10m]) > 3
+          unless increase(titan_raft_elections_won_total[10m]) - increase(titan_raft_transfers_received_total[10m]) <= 3
         for: 20m
         labels: { severity: warning }
         annotations:
