@@ -75,6 +75,7 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
   "leave",
   "leave",
   "lost machine",
+  "last holder lost",
 ];
 
 export function scenarioOf(
@@ -98,6 +99,8 @@ function some<Item>(dice: Dice, items: readonly Item[], most: number): Item[] {
 function quorumScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
   const names = [...some(dice, QUORUM_FAVOURED, 3), ...some(dice, USUAL, 2)];
   const nodes = dice.pick([1, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5]);
+  // Raft is nearly idle in these runs, so most save its ticks.
+  const hasSlowTicks = dice.chance(0.8);
   return {
     seed,
     nodes,
@@ -120,8 +123,9 @@ function quorumScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
       repairInterval: dice.pick([300, 1_000, 1_000]),
       maxHintBytes: dice.pick([300, 1_000_000, 1_000_000]),
       maxSiblings: dice.pick([3, 64, 64]),
+      ...(hasSlowTicks && LONG_SETTINGS),
     },
-    ticks: {},
+    ticks: hasSlowTicks ? LONG_TICKS : {},
     cacheBytes: dice.pick([0, 65_536]),
     log: LOG,
     store: dice.chance(0.2) ? { dataFileMaxBytes: 4_096 } : {},

@@ -1,5 +1,6 @@
 /** The bugs that `pnpm sim --planted` has to find. Real ones name the commit that mended them. */
 import type { PlantedBug } from "./planted-bug.js";
+import { QUORUM_BUGS } from "./quorum-bugs.js";
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
@@ -369,4 +370,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     after: 'phase === "sent" && this.#nature.writes && scope.end?.kind !== "aborted"',
     needs: ["ledger", "overload"],
   },
+  ...QUORUM_BUGS,
 ];

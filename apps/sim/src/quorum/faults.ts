@@ -49,6 +49,18 @@ export const QUORUM_FAULTS = {
     });
   },
 
+  /** The writes that one holder takes meanwhile survive only as hints on fallbacks. */
+  async "last holder lost"({ cluster, last, tell }: Strike) {
+    const numbers = cluster.replicas.map?.shards[0]?.replicas ?? [];
+    const [lost, ...others] = cluster.nodes.filter(({ raft }) =>
+      numbers.includes(raft?.nodeId ?? 0),
+    );
+    if (lost === undefined || !cluster.sacrifice(lost)) return;
+    tell(lost.id);
+    const replaced = last().then(() => cluster.replace(lost));
+    await Promise.all([replaced, ...others.map((node) => node.restart("kill", () => replaced))]);
+  },
+
   /** Peers and clients see writes that the node then forgets. */
   async "power cut before a sync"({ cluster, dice, node, tell }: Strike) {
     const nodes = dice.chance(0.3) ? cluster.nodes : [node];
