@@ -62,6 +62,9 @@ test("export and import keep siblings, and a repeated import adds none", async (
   expect((await run("import", stdout)).stderr).toContain("only the newest sibling");
   expect(await client.get("a")).toBe("milk");
 
+  const reordered = stdout.split("\n").reverse().join("\n");
+  expect((await run("import --dry-run", reordered)).stderr).toContain("sibling does not follow");
+
   const firstExpired = stdout.replace('"tea"', '"tea","expiresAtMs":1');
   await run("import --keyspace copy", firstExpired);
   expect((await client.quorum("copy").get("a")).values).toEqual(["milk"]);

@@ -282,6 +282,9 @@ function describe(manifest: BackupManifest): string {
     `keyspaces  ${manifest.keyspaces.map(({ name }) => name).join(", ")}`,
   ];
   if (selection.prefix !== "") lines.push(`prefix     ${prefix}`);
+  const quorum = manifest.keyspaces.flatMap((one) => (one.quorum ? one.name : []));
+  if (quorum.length > 0)
+    lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
   if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
   if (missingShards.length > 0) {
     lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);

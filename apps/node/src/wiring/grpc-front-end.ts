@@ -221,7 +221,7 @@ export class GrpcFrontEnd {
     return {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),
       ...createPipelineService(shards, calls, requestTimeout),
-      ...createBackupService(opened, calls, requestTimeout),
+      ...createBackupService(opened, calls, this.#settings),
       ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
       ...createQuotaService(opened, adminCalls),
       ...createMonitoringService(opened, adminCalls),

@@ -148,6 +148,23 @@ test("a restore checks each keyspace first, and drops only the expired siblings"
   ]);
 });
 
+test("the largest key that the default limits allow is restored with the default limits", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  await using own = clientOf(cluster);
+  await own.admin.createKeyspace("carts", { quorum: true });
+  const carts = own.quorum("carts");
+  for (let count = 0; count < 4; count += 1)
+    await carts.put("big", "x".repeat(2 ** 20), { context: "" });
+  await backup(own, path("big"));
+  await own.put("first", "page");
+  const onProgress = () => own.admin.dropKeyspace("carts");
+  await expect(backup(own, path("dropped"), { onProgress })).rejects.toThrow("was dropped");
+  await restore(own, path("big"), { keyspaces: ["carts"] });
+  expect((await carts.get("big")).values.map(({ length }) => length)).toEqual(
+    Array(4).fill(2 ** 20),
+  );
+});
+
 test("release 2b353c36 refuses quorum keyspaces, and shares backups of the others", async () => {
   const { sdk } = installRelease("2b353c36", path("release"));
   const require = createRequire(sdk);

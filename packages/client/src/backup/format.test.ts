@@ -112,6 +112,16 @@ test("a manifest may be saved in another encoding, but not edited", async () => 
   expect(() => parseManifest(edited, "it")).toThrow("altered");
 });
 
+test("a backup that was written in version 2 keeps its siblings", async () => {
+  const found = [];
+  for await (const { value, siblings = [] } of readBackup(
+    `${import.meta.dirname}/../../test/golden/backup-v2.titan`,
+  )) {
+    found.push(value, ...siblings.map((one) => one.value));
+  }
+  expect(found.map((value) => Buffer.from(value).toString())).toEqual(["milk", "milk", "tea"]);
+});
+
 test("a backup that was written in version 1 stays readable", async () => {
   const path = `${import.meta.dirname}/../../test/golden/backup-v1.titan`;
   const found = [];

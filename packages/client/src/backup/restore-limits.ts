@@ -12,7 +12,7 @@ const SECOND_KEY_BYTES = 11;
 type Usage = Record<"keys" | "bytes", { all: number; added: number }>;
 
 interface Demand {
-  readonly largest: { keyBytes: number; valueBytes: number; batchBytes: number };
+  readonly largest: Record<"keyBytes" | "valueBytes" | "batchBytes" | "siblingBytes", number>;
   readonly keyspaces: Map<string, Usage>;
   indexBytes: number;
   bytes: number;
@@ -21,6 +21,7 @@ interface Demand {
 interface Capacity {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
+  readonly maxSiblingBytes?: number;
 }
 
 /**
@@ -31,7 +32,7 @@ interface Capacity {
 export async function checkLimits(
   batches: AsyncIterable<RestoreEntriesRequest>,
   mayExist: number,
-  { status, quotas }: Capacity,
+  { status, quotas, maxSiblingBytes = 0 }: Capacity,
 ): Promise<void> {
   const demand = await measure(batches, mayExist);
   const problems = [
@@ -39,6 +40,12 @@ export async function checkLimits(
     ...quotaProblems(demand, quotas),
     ...spaceProblems(demand, status),
   ];
+  const { siblingBytes } = demand.largest;
+  if (siblingBytes > maxSiblingBytes) {
+    problems.push(
+      `the largest key with its siblings has ${siblingBytes} bytes, so raise --max-batch-bytes to that on every node`,
+    );
+  }
   if (problems.length === 0) return;
   throw mismatch(`the backup does not fit this cluster: ${problems.join("; ")}`);
 }
@@ -47,7 +54,7 @@ async function measure(
   batches: AsyncIterable<RestoreEntriesRequest>,
   mayExist: number,
 ): Promise<Demand> {
-  const largest = { keyBytes: 0, valueBytes: 0, batchBytes: 0 };
+  const largest = { keyBytes: 0, valueBytes: 0, batchBytes: 0, siblingBytes: 0 };
   const demand: Demand = { largest, keyspaces: new Map(), indexBytes: 0, bytes: 0 };
   let count = 0;
   for await (const { keyspace, entries } of batches) {
@@ -64,7 +71,8 @@ async function measure(
       for (const { value } of versions?.siblings ?? [entry]) {
         largest.valueBytes = Math.max(largest.valueBytes, value.length);
       }
-      largest.batchBytes = Math.max(largest.batchBytes, bytes);
+      const whole = versions === undefined ? "batchBytes" : "siblingBytes";
+      largest[whole] = Math.max(largest[whole], bytes);
       usage.keys.all += 1;
       usage.bytes.all += bytes;
       if (count <= mayExist) continue;

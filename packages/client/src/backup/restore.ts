@@ -71,11 +71,15 @@ export async function restore(
     const plan = planOf(chain.manifest, options);
     const target = new RestoreTarget(calls, plan);
     // An empty write shows that the node can restore and that the caller may.
-    const { supportsQuorum } = await calls.read("restoreEntries", { keyspace: "", entries: [] });
+    const { maxSiblingBytes = 0 } = await calls.read("restoreEntries", {
+      keyspace: "",
+      entries: [],
+    });
     const status = await calls.read("getStatus", {});
+    const supportsQuorum = maxSiblingBytes > 0;
     const resumed = await target.check(options.resume === true, { status, supportsQuorum });
     const job = { calls, chain, plan, target, options, status, resumed };
-    const prepared = await prepare(job);
+    const prepared = await prepare(job, maxSiblingBytes);
     return await run(job, prepared).catch((error: unknown) => {
       throw partlyRestored(error);
     });
@@ -100,7 +104,7 @@ function planOf(manifest: BackupManifest, options: RestoreOptions): RestorePlan 
 }
 
 /** Makes the checks that can refuse a restore. It writes nothing. */
-async function prepare(job: Job): Promise<Prepared> {
+async function prepare(job: Job, maxSiblingBytes: number): Promise<Prepared> {
   const { calls, chain, plan, target, options, status, resumed } = job;
   const access = await planAccess(calls, chain.settings, status, {
     access: options.access,
@@ -109,7 +113,7 @@ async function prepare(job: Job): Promise<Prepared> {
   });
   const { quotas } = await calls.read("listQuotas", {});
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
-  await checkLimits(previewBatches(job), mayExist, { status, quotas });
+  await checkLimits(previewBatches(job), mayExist, { status, quotas, maxSiblingBytes });
   const warnings = [
     ...access.warnings,
     ...protectionWarnings(chain.settings, status),

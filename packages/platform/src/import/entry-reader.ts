@@ -96,6 +96,12 @@ export class EntryReader {
     const key = entry.key.toString("latin1");
     const isSibling = entry.isSibling === true && key === this.#lastKey;
     this.#lastKey = key;
+    if (entry.isSibling === true && !isSibling) {
+      this.#decoder.warn(
+        "the sibling does not follow a line with its key, so it replaces the key's values",
+        entry,
+      );
+    }
     if (isSibling && this.#decoder.options.handlesSiblings === true) return;
     const { length } = key;
     if (this.#seen.has(key)) {

@@ -10,6 +10,7 @@ import type {
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { Calls } from "../rpc/calls.js";
@@ -18,14 +19,19 @@ import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
 
+/** What a request with one key may take beside the key and its values. */
+const ENCODING_BYTES = 64 * 1024;
+
 type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router; pins: ClusterPins };
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createBackupService(
   parts: () => Parts,
   calls: Calls,
-  requestTimeoutMs: number,
+  settings: Settings,
 ): BackupServiceImplementation {
+  const requestTimeoutMs = settings.requestTimeout;
+  const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
     bytes: number,
     answer: (request: Request, timeoutMs: number) => Promise<Response>,
@@ -36,8 +42,10 @@ export function createBackupService(
     };
     return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
   };
-  const restore = (request: RestoreEntriesRequest, limits: RequestScope) =>
-    restoreEntries(parts(), request, limits);
+  const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => ({
+    ...(await restoreEntries(parts(), request, limits)),
+    maxSiblingBytes,
+  });
   return {
     pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {
       const { pins, map, meta } = parts();
@@ -88,7 +96,7 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limi
     });
     await router.batch(puts, true, { keyspace, writeId: undefined, limits });
   }
-  return { revisionsRaised, supportsQuorum: true };
+  return { revisionsRaised };
 }
 
 function bytesOf({ entries }: RestoreEntriesRequest): number {

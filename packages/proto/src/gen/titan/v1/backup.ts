@@ -135,8 +135,11 @@ export interface RestoreEntriesResponse {
   revisionsRaised?:
     | boolean
     | undefined;
-  /** Whether the node's release can restore quorum keyspaces. */
-  supportsQuorum?: boolean | undefined;
+  /**
+   * The maximum size of a key with all its siblings, which may exceed that of a batch.
+   * Absent if the node's release has no quorum keyspaces.
+   */
+  maxSiblingBytes?: number | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

@@ -5704,12 +5704,12 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
 
 function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
   if ($m.revisionsRaised != null) { $w.bool(8, $m.revisionsRaised); }
-  if ($m.supportsQuorum != null) { $w.bool(16, $m.supportsQuorum); }
+  if ($m.maxSiblingBytes != null) { $w.uint64(16, $m.maxSiblingBytes); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
   let revisionsRaised: backup.RestoreEntriesResponse["revisionsRaised"] = undefined;
-  let supportsQuorum: backup.RestoreEntriesResponse["supportsQuorum"] = undefined;
+  let maxSiblingBytes: backup.RestoreEntriesResponse["maxSiblingBytes"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5717,20 +5717,20 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
         revisionsRaised = $r.bool();
         break;
       case 16:
-        supportsQuorum = $r.bool();
+        maxSiblingBytes = $r.safeUint64();
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised, supportsQuorum };
+  return { revisionsRaised, maxSiblingBytes };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
   return {
     revisionsRaised: $m.revisionsRaised ?? undefined,
-    supportsQuorum: $m.supportsQuorum ?? undefined,
+    maxSiblingBytes: $m.maxSiblingBytes ?? undefined,
   };
 }
 
