@@ -1,16 +1,20 @@
 /** The time from starting all three nodes until every shard takes a write, compared with etcd's. */
+import { cp, open, readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { KvServiceDefinition } from "@titan/proto";
 import { type Channel, createChannel, createClient, waitForChannelReady } from "nice-grpc";
 import { fixed, table } from "../../figures.js";
-import { KEYS, keyOf, repeat, untilAnswered, VALUE } from "../load.js";
+import { keyOf, repeat, untilAnswered, VALUE } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { etcdKv } from "../servers/etcd-rpc.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
-const SIZES = [KEYS.length, 1_000_000];
+const SIZES = [100_000, 1_000_000];
 const ETCD_TXN_PUTS = 100;
+
+type End = "kill" | "terminate";
 
 export const restart: Part = async (stage) => {
   const rows = [];
@@ -37,23 +41,48 @@ async function sampleTitan(stage: Stage, count: number): Promise<void> {
     return put().catch(() => untilAnswered(put));
   };
   await repeat(load, 2048, count);
+  const stop = (end: End) => Promise.all(titan.nodes.map(({ process }) => process[end]()));
+  await stop("kill");
   await client.close();
-  const once = async (end: "kill" | "terminate") => {
-    await Promise.all(titan.nodes.map(({ process }) => process[end]()));
+  const saved = `${titan.directory}-saved`;
+  // Every round starts from the same files, because a restarted node soon saves its indexes.
+  const once = async () => {
+    await copyDurably(saved, titan.directory);
     const startedAt = performance.now();
-    for (const { process } of titan.nodes) process.start();
-    const listening = titan.nodes.map((node) => node.process.listening().then(() => node));
-    await probe((await Promise.any(listening)).address, (channel) => {
-      const kv = createClient(KvServiceDefinition, channel);
-      const put = (key: Buffer) => untilAnswered((limit) => kv.put({ key, value: VALUE }, limit));
-      return Promise.all(keys.map(put));
-    });
+    await startAndWrite(titan, keys);
     const figures = { ms: performance.now() - startedAt, cpuMs: cpuMicros(titan.pids) / 1_000 };
-    await titan.cluster.listening();
+    await stop("kill");
     return figures;
   };
-  for (const end of ["kill", "terminate"] as const) {
-    await stage.interleave([[`${count} keys, ${end}`, () => once(end)]]);
+  const sample = async (end: End): Promise<void> => {
+    await copyDurably(titan.directory, saved);
+    await stage.interleave([[`${count} keys, ${end}`, once]]);
+  };
+  await sample("kill");
+  await startAndWrite(titan, keys);
+  await titan.cluster.listening();
+  await stop("terminate");
+  await sample("terminate");
+}
+
+async function startAndWrite(titan: Titan, keys: readonly Buffer[]): Promise<void> {
+  for (const { process } of titan.nodes) process.start();
+  await probe(titan.first.address, async (channel) => {
+    const kv = createClient(KvServiceDefinition, channel);
+    const put = (key: Buffer) => untilAnswered((limit) => kv.put({ key, value: VALUE }, limit));
+    // One key goes first, so that retries take little CPU time from the starting nodes.
+    await Promise.all(keys.slice(0, 1).map(put));
+    await Promise.all(keys.slice(1).map(put));
+  });
+}
+
+/** Syncs the copy, or a starting node's first syncs would have to write all of it. */
+async function copyDurably(from: string, to: string): Promise<void> {
+  await rm(to, { recursive: true, force: true });
+  await cp(from, to, { recursive: true });
+  for (const name of await readdir(to, { recursive: true })) {
+    await using file = await open(join(to, name));
+    await file.sync();
   }
 }
 

@@ -28,6 +28,8 @@ function scriptOf(checkout: string): string {
 export class Titan {
   readonly cluster: ProcessCluster;
   readonly nodes: TitanNode[];
+  /** Contains the data directories of all nodes. */
+  readonly directory: string;
   readonly #stage: Stage;
 
   /** Resolves when all nodes listen. */
@@ -36,10 +38,11 @@ export class Titan {
     const directory = await mkdtemp(join(stage.settings.directory, "titan-"));
     const cluster = stage.use(await ProcessCluster.start({ script, directory, nodes, args }));
     await cluster.listening();
-    return new Titan(stage, cluster);
+    return new Titan(stage, cluster, directory);
   }
 
-  private constructor(stage: Stage, cluster: ProcessCluster) {
+  private constructor(stage: Stage, cluster: ProcessCluster, directory: string) {
+    this.directory = directory;
     this.#stage = stage;
     this.cluster = cluster;
     this.nodes = cluster.nodes.map((node) => this.#withClients(node));
