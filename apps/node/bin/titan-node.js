@@ -1,4 +1,6 @@
 #!/usr/bin/env node
+import { createRequire } from "node:module";
+
 // While the program loads, there is nothing to shut down or reload. Handlers are still needed,
 // because the first process of a container ignores signals that have none.
 const stop = () => process.exit(0);
@@ -7,5 +9,6 @@ const hasTerminal = process.stdout.isTTY || process.stderr.isTTY;
 if (hasTerminal && !process.env.TITAN_CONTAINER_HOSTNAME) signals.push("SIGHUP");
 else process.on("SIGHUP", () => undefined);
 for (const signal of signals) process.on(signal, stop);
-await import("../dist/main.js");
+// The CommonJS build loads a fifth faster than the ES modules.
+createRequire(import.meta.url)("../dist/main.cjs");
 for (const signal of signals) process.off(signal, stop);

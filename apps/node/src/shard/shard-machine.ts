@@ -72,6 +72,7 @@ export class ShardMachine implements OnDiskStateMachine {
   #latestChange = 0;
   #failGroup: ((error: unknown) => void) | undefined;
   #loadHistory: (() => Promise<void>) | undefined;
+  #committedAtOpen = 0;
   #isClosed = false;
   #isStopping = false;
   #loss: KvError | undefined;
@@ -193,6 +194,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   async open(fail?: (error: unknown) => void): Promise<number> {
     this.#failGroup = fail;
+    this.#committedAtOpen = this.#deps.committed?.() ?? 0;
     let cause: unknown = this.#deps.lostBy;
     try {
       if (cause === undefined) return await this.#open();
@@ -226,7 +228,8 @@ export class ShardMachine implements OnDiskStateMachine {
     if (this.#loss !== undefined) return 0;
     const index = this.#appliedIndex;
     const { db, store } = this.#require();
-    this.#startLoadingHistory();
+    // During the replay of the log, loading would delay the shards that are still opening.
+    if (index > this.#committedAtOpen) this.#startLoadingHistory();
     await this.#deps.syncLog?.();
     await store.write();
     await db.sync();

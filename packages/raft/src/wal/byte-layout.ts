@@ -49,7 +49,10 @@ const CRC_TABLE = Int32Array.from(
 
 /** CRC-32 (IEEE) of `[from, to)`, begun with `seed`. */
 export function checksum(buffer: Buffer, from: number, to: number, seed: number): number {
-  if (to - from >= NATIVE_FROM_BYTES) return crc32(buffer.subarray(from, to), seed);
+  if (to - from >= NATIVE_FROM_BYTES) {
+    // A plain view is much cheaper to create than a Buffer.
+    return crc32(new Uint8Array(buffer.buffer, buffer.byteOffset + from, to - from), seed);
+  }
   let sum = ~seed;
   for (let at = from; at < to; at += 1) {
     sum = (sum >>> 8) ^ (CRC_TABLE[(sum ^ (buffer[at] as number)) & 255] as number);

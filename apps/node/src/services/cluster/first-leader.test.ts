@@ -6,11 +6,16 @@ import { campaignEarly } from "./first-leader.js";
 test("the preferred member campaigns once it reaches a majority, until it is a candidate", () => {
   const clock = new ManualClock();
   const campaign = vi.fn<() => void>();
-  const group = { role: "follower" as RaftGroup["role"], leader: undefined, campaign };
+  const group = {
+    state: "running" as const,
+    role: "follower" as RaftGroup["role"],
+    leader: undefined,
+    campaign,
+  };
   let isUp = false;
   const calls = { isReachable: () => isUp };
   for (const self of [1, 2]) campaignEarly(group, () => [1, 2, 3], { self, calls, clock });
-  clock.advance(1000);
+  clock.advance(10_000);
   expect(campaign).not.toHaveBeenCalled();
   isUp = true;
   clock.advance(50);

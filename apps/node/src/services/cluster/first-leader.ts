@@ -1,7 +1,7 @@
 /**
  * Shortens the first election of a group that has just been opened. Its preferred member campaigns
  * as soon as it can reach a majority, instead of waiting for an election timeout. A campaign begins
- * with a pre-vote, so it does not disturb a leader that exists.
+ * with a pre-vote, so it does not disturb a leader that exists, and voters keep their lease promises.
  */
 import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
@@ -10,9 +10,11 @@ import type { MapView } from "../../model/map/map-source.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 
-const LOOK_MS = 50;
-/** Peers may take this many looks to open their replicas. After that, election timeouts decide. */
-const LOOKS = 40;
+const POLL_MS = 50;
+/** Peers may take 30 seconds to start. After that, election timeouts decide. */
+const MAX_POLLS = 600;
+/** Reachable peers may take this many polls to open their replicas. */
+const MAX_CAMPAIGNS = 100;
 
 interface FirstLeaderDeps {
   readonly self: number;
@@ -30,23 +32,28 @@ export function leadWhenPreferred(
 
 /** @param votersOf gives the group's voters, the preferred one first */
 export function campaignEarly(
-  group: Pick<RaftGroup, "role" | "leader" | "campaign">,
+  group: Pick<RaftGroup, "state" | "role" | "leader" | "campaign">,
   votersOf: () => readonly number[],
   { self, calls, clock }: FirstLeaderDeps,
 ): void {
-  let looks = 0;
-  const look = (): void => {
+  let polls = 0;
+  let campaigns = 0;
+  const poll = (): void => {
     const voters = votersOf();
     // A candidate waits for votes to reach the disks, and another campaign would discard them.
     if (voters[0] !== self || group.leader !== undefined || group.role === "candidate") return;
     const reachable = voters.filter((node) => node === self || calls.isReachable(node));
-    try {
-      if (reachable.length * 2 > voters.length) group.campaign();
-    } catch {
-      return; // The group has been closed.
+    if (group.state !== "running") return;
+    if (reachable.length * 2 > voters.length) {
+      campaigns += 1;
+      try {
+        group.campaign();
+      } catch {
+        return; // The host is closing.
+      }
     }
-    looks += 1;
-    if (looks < LOOKS) clock.schedule(LOOK_MS, look);
+    polls += 1;
+    if (polls < MAX_POLLS && campaigns < MAX_CAMPAIGNS) clock.schedule(POLL_MS, poll);
   };
-  look();
+  poll();
 }

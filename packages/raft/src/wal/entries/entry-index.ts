@@ -161,7 +161,8 @@ export class EntryIndex {
     this.#first -= before;
     this.#count = needed;
     this.#clear(this.#first, this.#first + before);
-    this.#clear(this.end - after, this.end);
+    // The caller fills the last slot, so appending clears nothing.
+    this.#clear(this.end - after, this.end - 1);
     return true;
   }
 
