@@ -156,7 +156,7 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
   }
   const savesIndexes = seed % 8 === 6 && !isUpgrade;
-  for (let crash = 0; savesIndexes && crash < 3; crash++) {
+  for (const crash of savesIndexes ? [0, 1, 2] : []) {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_500;
     const name = "crash in an index save";
     schedule.push({ number: schedule.length + 1, name, atMs, forMs: 900, seed: seed + crash });
