@@ -30,6 +30,7 @@ test("quorum data follows a join, a departure and a forced removal under load", 
   const stored = (): number => quorum.store.keys(Buffer.of(), undefined, Infinity).length;
   expect(stored()).toBe(written);
 
+  await cluster.stop("n1");
   await client.admin.pauseBalancer();
   await cluster.crash(await cluster.add());
   await carts.delete("k0");
