@@ -6,7 +6,15 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
-const SUITES = ["backup-restore", "chaos", "elastic", "histories", "lifecycle"];
+const SUITES = [
+  "backup-restore",
+  "chaos",
+  "demos",
+  "elastic",
+  "histories",
+  "lifecycle",
+  "quorum-chaos",
+];
 const [name, ...flags] = process.argv.slice(2);
 if (!SUITES.includes(name)) {
   console.error(`usage: suite.mjs ${SUITES.join("|")} [flags]`);

@@ -1,7 +1,13 @@
 /** What the suites of scripts/suite.mjs share: a cluster of processes, reporting and the exit code. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
+import { TitanClient } from "@titan/client";
+import {
+  type ClusterNode,
+  ProcessCluster,
+  waitUntil,
+  withTemporaryDirectory,
+} from "@titan/testkit";
 
 /** Suites run in the package's directory. */
 export const SERVER = resolve("bin", "titan-node.js");
@@ -17,6 +23,8 @@ interface ClusterShape {
   readonly nodes: number;
   readonly shards: number | string;
   readonly isProxied?: boolean;
+  /** Further flags of every node. */
+  readonly args?: readonly string[];
   /** Prints the nodes' logs at the end. */
   readonly verbose?: boolean;
 }
@@ -44,6 +52,7 @@ export function withCluster<T>(
 ): Promise<T> {
   return withTemporaryDirectory("titan-suite", async (directory) => {
     const args = ["--shards", String(shards), "--log-level", verbose ? "info" : "warn"];
+    args.push(...(shape.args ?? []));
     const cluster = await ProcessCluster.start({ ...shape, script: SERVER, directory, args });
     try {
       await within(cluster.listening(), START_TIMEOUT_MS, "the nodes to serve");
@@ -57,6 +66,20 @@ export function withCluster<T>(
       await cluster.close();
     }
   });
+}
+
+/** A client that talks to one node only, and so stays on its side of a partition. */
+export function clientOf({ address }: ClusterNode): TitanClient {
+  return new TitanClient({ endpoints: [address], discovery: false, timeoutMs: 30_000 });
+}
+
+/** Waits until the client's node knows a quorum keyspace, and is connected to all other nodes. */
+export async function untilKeyspace(client: TitanClient, keyspace: string): Promise<void> {
+  const isReady = async () => {
+    await client.keyspace(keyspace).get("ready", { consistency: "all" });
+    return (await client.status()).cluster?.nodes.every(({ reachable }) => reachable);
+  };
+  await waitUntil(isReady, { what: `the keyspace ${keyspace}` });
 }
 
 /** Removes all network faults, and resumes or restarts every node. */

@@ -1,0 +1,97 @@
+/** What the demos share: three server processes, a client for each, and checked output. */
+import assert from "node:assert/strict";
+import { inspect } from "node:util";
+import { ClientError, type TitanClient } from "@titan/client";
+import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
+import { ORSet } from "@titan/versions";
+import { clientOf, crashesOf, say, untilKeyspace, withCluster } from "../support/process-suite.js";
+
+export const KEYSPACE = "shop";
+const WAIT_MS = 60_000;
+
+export interface DemoNode extends ClusterNode {
+  /** It talks to this node only. */
+  readonly client: TitanClient;
+}
+
+interface Stage {
+  readonly nodes: readonly [DemoNode, DemoNode, DemoNode];
+  /** It numbers the nodes from 0. */
+  readonly network: ProcessCluster["network"];
+}
+
+export interface Demo {
+  readonly title: string;
+  /** Flags of the servers. */
+  readonly args?: readonly string[];
+  run(stage: Stage): Promise<void>;
+}
+
+/** Prints a result. @throws AssertionError unless it is the expected one */
+export function show(label: string, actual: unknown, expected: unknown): void {
+  say(`  ${label}: ${inspect(actual)}`);
+  assert.deepEqual(actual, expected);
+}
+
+/** As `show`, for a result that takes time to appear. */
+export async function showEventually(
+  label: string,
+  read: () => Promise<unknown>,
+  expected: unknown,
+): Promise<void> {
+  const check = async () => {
+    assert.deepEqual(await read(), expected);
+    return true;
+  };
+  await waitUntil(check, { what: label, timeoutMs: WAIT_MS });
+  say(`  ${label}: ${inspect(expected)}`);
+}
+
+/** "ok", or the code with which a call failed. */
+export async function resultOf(call: Promise<unknown>): Promise<string> {
+  try {
+    await call;
+    return "ok";
+  } catch (error) {
+    if (error instanceof ClientError) return error.reason ?? error.code;
+    throw error;
+  }
+}
+
+/** Waits until `titan members` on `observer` would show these states, in the order of the nodes. */
+export function showMembers(observer: DemoNode, ...expected: readonly string[]): Promise<void> {
+  const read = async () => {
+    const { cluster } = await observer.client.status();
+    return cluster?.nodes.map(({ nodeId, health }) => `${nodeId} ${health}`);
+  };
+  const lines = expected.map((health, index) => `node${index + 1} ${health}`);
+  return showEventually(`members, as ${observer.id} sees them`, read, lines);
+}
+
+/** @returns the crashes of nodes */
+export function runDemo(demo: Demo): Promise<readonly string[]> {
+  say(`\n== ${demo.title} ==`);
+  say(`Starting three nodes with the quorum keyspace '${KEYSPACE}' (N = 3, R = 2, W = 2).`);
+  const args = ["--probe-interval", "200ms", ...(demo.args ?? [])];
+  return withCluster({ nodes: 3, shards: 1, isProxied: true, args }, async (cluster) => {
+    const nodes = cluster.nodes.map((node) => ({ ...node, client: clientOf(node) }));
+    const [first, second, third] = nodes;
+    assert.ok(first && second && third);
+    try {
+      await first.client.admin.createKeyspace(KEYSPACE, { quorum: true });
+      for (const { client } of nodes) await untilKeyspace(client, KEYSPACE);
+      await demo.run({ nodes: [first, second, third], network: cluster.network });
+      return crashesOf(cluster);
+    } finally {
+      await Promise.all(nodes.map(({ client }) => client.close()));
+    }
+  });
+}
+
+export function cartsOf({ client }: DemoNode) {
+  return client.quorum<ORSet<string>>(KEYSPACE, { values: "json", merge: ORSet.merge });
+}
+
+export function itemsOf(cart: ORSet<string> | undefined): string[] {
+  return ORSet.values(cart).toSorted();
+}
