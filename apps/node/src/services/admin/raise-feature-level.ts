@@ -9,7 +9,7 @@ import type { ClusterParts } from "./cluster.js";
 
 const LIMITS = { timeoutMs: 2_000 };
 const ATTEMPTS = 3;
-const FOUNDING = { withinMs: 10_000, pauseMs: 100 };
+const FOUNDING = { withinMs: 10_000, connectMs: 3_000, pauseMs: 100 };
 
 /**
  * Raises the level to what all nodes know. It stays while the balancer is paused, a node is silent
@@ -52,6 +52,14 @@ export function whileFounding(
   };
 }
 
+/** A new cluster serves once a majority is connected, but raising its level needs every node. */
+async function waitForFounders({ map, calls, clock }: ClusterParts): Promise<void> {
+  const isConnecting = () =>
+    map.current.epoch === 1 && !map.current.nodes.every(({ number }) => calls.isReachable(number));
+  const endMs = clock.monotonicMs() + FOUNDING.connectMs;
+  while (isConnecting() && clock.monotonicMs() < endMs) await sleep(clock, FOUNDING.pauseMs);
+}
+
 export function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {
   return requireFeatureLevel(cluster, FEATURE_LEVELS.operations, need);
 }
@@ -63,7 +71,10 @@ export async function requireFeatureLevel(
   need: string,
 ): Promise<void> {
   const isReached = () => featureLevelOf(cluster.map.current) >= level;
-  if (!isReached()) await raiseFeatureLevel(cluster);
+  if (!isReached()) {
+    await waitForFounders(cluster);
+    await raiseFeatureLevel(cluster);
+  }
   if (isReached()) return;
   const message =
     `${need} feature level ${level}: upgrade and start every node, and resume ` +
