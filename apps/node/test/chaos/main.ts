@@ -20,6 +20,7 @@ import {
   crashesOf,
   describe,
   heal,
+  placementOf,
   runSuite,
   SEED_FLAG,
   say,
@@ -161,7 +162,8 @@ const isStale = flags["stale-reads"];
 const success = isStale ? "Stale reads were detected, as expected." : "Linearizable, nothing lost.";
 await runSuite({ success, seed: flags.seed }, async () => {
   const { shards, verbose } = flags;
-  const shape = { nodes: Number(flags.nodes), shards, verbose, isProxied: true };
+  const placement = placementOf(flags.seed);
+  const shape = { nodes: Number(flags.nodes), placement, shards, verbose, isProxied: true };
   const { problems, violations, summary } = await withCluster(shape, run);
   say(summary);
   if (!isStale) return [...problems, ...violations];

@@ -12,6 +12,7 @@ import { Nemesis } from "../chaos/nemesis.js";
 import {
   crashesOf,
   heal,
+  placementOf,
   runSuite,
   SEED_FLAG,
   say,
@@ -91,5 +92,8 @@ async function run(cluster: ProcessCluster): Promise<string[]> {
 
 const success = "Nothing lost, nothing taken twice, mirrors equal.";
 await runSuite({ success, seed: flags.seed }, () =>
-  withCluster({ nodes: PLACES.length, shards: 4, isProxied: true }, run),
+  withCluster(
+    { nodes: PLACES.length, shards: 4, placement: placementOf(flags.seed), isProxied: true },
+    run,
+  ),
 );

@@ -23,10 +23,17 @@ interface ClusterShape {
   readonly nodes: number;
   readonly shards: number | string;
   readonly isProxied?: boolean;
+  /** With `even`, a fault on any node strikes a leader. @default "load" */
+  readonly placement?: string;
   /** Further flags of every node. */
   readonly args?: readonly string[];
   /** Prints the nodes' logs at the end. */
   readonly verbose?: boolean;
+}
+
+/** Odd seeds spread the leaders evenly. */
+export function placementOf(seed: string): string {
+  return Number(seed) % 2 === 1 ? "even" : "load";
 }
 
 export function say(text: string): void {
@@ -47,12 +54,13 @@ export function within<T>(promise: Promise<T>, ms: number, what: string): Promis
 
 /** Runs `work` on a new cluster, and then destroys it. A failure prints the end of each log. */
 export function withCluster<T>(
-  { shards, verbose = false, ...shape }: ClusterShape,
+  { shards, verbose = false, placement = "load", ...shape }: ClusterShape,
   work: (cluster: ProcessCluster) => Promise<T>,
 ): Promise<T> {
   return withTemporaryDirectory("titan-suite", async (directory) => {
     const args = ["--shards", String(shards), "--log-level", verbose ? "info" : "warn"];
     args.push(...(shape.args ?? []));
+    args.push("--leader-placement", placement);
     const cluster = await ProcessCluster.start({ ...shape, script: SERVER, directory, args });
     try {
       await within(cluster.listening(), START_TIMEOUT_MS, "the nodes to serve");

@@ -180,6 +180,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     before: "if (atMs <= since)",
     after: "if (atMs === since)",
     needs: ["transfer leader"],
+    suits: ({ settings }) => settings.leaderPlacement === "even",
   },
   {
     name: "sessions-are-not-loaded",
