@@ -140,6 +140,14 @@ test("exactlyOnce follows a keyspace that is recreated as the other kind", async
   }
 });
 
+test("a lease is refused in a quorum keyspace that was missing at first", async () => {
+  const { admin, client } = await start();
+  const lease = client.keyspace("later").lease();
+  await expect(lease.put("k", "v")).rejects.toMatchObject({ reason: "KEYSPACE_UNKNOWN" });
+  await admin.createKeyspace("later", { quorum: true });
+  await expect(lease.put("k", "v")).rejects.toMatchObject({ reason: "NEEDS_CONSENSUS" });
+});
+
 test("an older server gets neither an ordinary creation nor a write with quorum options", async () => {
   const { server, client, sent } = await start();
   server.failNext({ reason: "NOT_IMPLEMENTED" });

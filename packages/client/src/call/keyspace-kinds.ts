@@ -110,7 +110,7 @@ export class KeyspaceKinds {
       throw error;
     });
     const found = map?.keyspaces.find(({ name }) => name === (keyspace || "default"));
-    this.#note(keyspace, found?.quorum !== undefined);
+    if (found || !map) this.#note(keyspace, found?.quorum !== undefined);
     if (quorum && found && !found.quorum) throw notQuorumKeyspace(found.name, "not-applied");
   }
 

@@ -1,6 +1,6 @@
 /**
  * Chooses the coordinator of a call on a quorum keyspace: the key's first replica that answers
- * promptly. Using the same one keeps contexts small, and lets a client read its writes at R = 1.
+ * promptly. Using the same one keeps contexts small and batches large.
  * A node that was slow or found no quorum is avoided until it answers a probe in time.
  */
 

@@ -14,7 +14,7 @@ const FAULT_MS = 1_500;
 /** A slow node alternates between being stopped and running. */
 const SLOW = { stoppedMs: 280, runningMs: 20 };
 /** Lets the client and the nodes return to a recovered node, so that the next fault hits calls. */
-const RECOVERY_MS = 2_500;
+const RECOVERY_MS = 1_500;
 
 type Works = Readonly<Record<string, Call>>;
 type Fault = (node: TitanNode) => Promise<void>;
@@ -78,7 +78,7 @@ async function measureRates(stage: Stage, works: Works): Promise<string> {
     await repeat(call, 256, KEYS.length);
     await measure(call, 16, ms);
   }
-  // The cells of one round share two measurements' time per call.
+  // Shorter measurements keep the whole part below 90 s.
   const cellMs = (2 * ms) / CALLERS.length;
   const cells = CALLERS.flatMap((callers) =>
     Object.entries(works).map(
@@ -100,22 +100,24 @@ async function measureRates(stage: Stage, works: Works): Promise<string> {
   return table(head, [...rows, ["Put with a context, relative to Raft", ...ratios]]);
 }
 
-/** Each fault hits another node in each round. The works run at the same time. */
+/** Each fault hits the node that coordinates most calls. All works run at the same time. */
 async function measurePauses(stage: Stage, titan: Titan, works: Works): Promise<string> {
   const everyWork: Call = (at) => Promise.allSettled(Object.values(works).map((call) => call(at)));
   for (let round = 0; round < Math.min(stage.settings.rounds, stage.settings.trials); round += 1) {
-    const node = pick(titan.nodes, round);
     for (const [name, fault] of Object.entries(FAULTS)) {
       await measure(everyWork, FAULT_CALLERS, RECOVERY_MS);
+      const leaders = await titan.leaders();
+      const counts = titan.nodes.map((one) => leaders.filter((leader) => leader === one).length);
+      const node = pick(titan.nodes, counts.indexOf(Math.max(...counts)));
       await stage.sample(name, () =>
         longestCalls(
           works,
           sleep(100).then(() => fault(node)),
         ),
       );
+      if (name === "Killed") node.process.start();
+      await node.process.listening();
     }
-    node.process.start();
-    await node.process.listening();
   }
   const rows = Object.keys(works).map((work) => [
     work,

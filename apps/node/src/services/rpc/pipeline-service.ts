@@ -205,8 +205,6 @@ class PipelineStream {
 
 function shardOf(answer: Answer): number | undefined {
   if (answer.$case === "failure" || answer.$case === "tooLarge") return undefined;
-  // A quorum keyspace has no leaders.
-  if ("versions" in answer.value) return undefined;
   if (answer.$case !== "batch") return answer.value.shard;
   const [first, ...others] = answer.value.revisions;
   return others.length === 0 ? first?.shard : undefined;
