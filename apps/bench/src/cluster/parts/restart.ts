@@ -12,6 +12,9 @@ import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
 const SIZES = [100_000, 1_000_000];
+/** The last keys are put one by one, which fills the Raft log. Batches load the others faster. */
+const SINGLE_PUTS = 100_000;
+const BATCH_PUTS = 1_000;
 const ETCD_TXN_PUTS = 100;
 
 type End = "kill" | "terminate";
@@ -36,11 +39,19 @@ async function sampleTitan(stage: Stage, count: number): Promise<void> {
   const titan = await Titan.start(stage);
   const keys = await titan.keyOfEachShard();
   const client = await titan.connect();
+  const batched = count - SINGLE_PUTS;
+  const loadBatch = (batch: number) => {
+    const puts = Array.from({ length: BATCH_PUTS }, (_, at) => {
+      return { type: "put", key: keyOf(batch * BATCH_PUTS + at, count), value: VALUE } as const;
+    });
+    return untilAnswered(() => client.batch(puts, { allowNonAtomic: true }));
+  };
+  await repeat(loadBatch, 4, batched / BATCH_PUTS);
   const load = (at: number) => {
-    const put = () => client.put(keyOf(at, count), VALUE);
+    const put = () => client.put(keyOf(batched + at, count), VALUE);
     return put().catch(() => untilAnswered(put));
   };
-  await repeat(load, 2048, count);
+  await repeat(load, 2048, SINGLE_PUTS);
   const stop = (end: End) => Promise.all(titan.nodes.map(({ process }) => process[end]()));
   await stop("kill");
   await client.close();
