@@ -10,7 +10,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --seed N         run one seed; minimize and explain a failure
   pnpm sim --seeds A..B     run a range, or a list such as 3,17,100..200
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
-  pnpm sim --planted        search for every planted bug and print a table
+  pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --history                 print the full history and do not minimize

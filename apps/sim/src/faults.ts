@@ -240,7 +240,7 @@ const DISK_FAULTS = {
   async "failed write"({ cluster, dice, node, last, tell }: Strike) {
     const kind = dice.pick(["sync", "sync", "write", "write", "sync-directory"]);
     const pages = dice.pick(["dropped", "marked-clean", "written"]);
-    const path = dice.pick([/./, /shards/]);
+    const path = dice.pick([/./, cluster.scenario.quorum ? /quorum/ : /shards/]);
     tell(`a ${kind} of ${node.id} in ${path}, pages ${pages}`);
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO", pages, writtenBytes: dice.nextInt(60) } as const;
@@ -269,7 +269,7 @@ const DISK_FAULTS = {
     if (isBeforeCrash)
       await nextOperation(strike, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
     const { files } = node.machine.disk;
-    const where = dice.pick([/./, /shards.*\.data$/]);
+    const where = cluster.scenario.quorum ? /quorum.*\.data$/ : dice.pick([/./, /shards.*\.data$/]);
     const usedBytes = (path: string) => files.contents(path).findLastIndex((byte) => byte > 0) + 1;
     const paths = files.paths().filter((path) => where.test(path) && usedBytes(path) > 0);
     if (paths.length === 0 || !cluster.sacrifice(node)) return;

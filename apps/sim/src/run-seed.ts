@@ -55,9 +55,16 @@ function addClients(cluster: SimCluster): void {
     };
     const client = new SimClient(cluster, name, options);
     client.impatience = dice.pick([0, 0, 0.2]);
+    if (cluster.scenario.quorum && name !== "c1") client.chooseAddress = () => anyAddress(client);
     cluster.world.note(name, "connects", options);
     cluster.clients.push(client);
   }
+}
+
+/** The SDK avoids a node in trouble, but quorum runs need writes on both sides of a fault. */
+function anyAddress({ cluster, dice }: SimClient): string | undefined {
+  const node = (dice.chance(0.5) && cluster.faultTarget) || dice.pick(cluster.nodes);
+  return node.raft === undefined ? undefined : node.address;
 }
 
 async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
@@ -66,6 +73,7 @@ async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
   const dice = new Dice(fault.seed);
   const leaders = cluster.nodes.filter(({ raft }) => (raft?.status().leads ?? 0) > 0);
   const node = dice.pick([...cluster.nodes, ...leaders]);
+  cluster.faultTarget = node;
   const who = `FAULT ${fault.number}`;
   const tell = (what: string): void => {
     cluster.count(`fault: ${fault.name}`);

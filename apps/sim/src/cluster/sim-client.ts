@@ -24,6 +24,9 @@ export class SimClient {
   tasks = 0;
   /** The share of calls that it gives up half-way. */
   impatience = 0;
+  /** Chooses the node for a call, as a load balancer would. By default the SDK does. */
+  chooseAddress: () => string | undefined = () => undefined;
+  readonly #sdksByAddress = new Map<string, TitanClient>();
   /** Every SDK that it has made, the current one last. */
   readonly #sdks: TitanClient[] = [];
   #endpoints: readonly string[] = [];
@@ -51,10 +54,8 @@ export class SimClient {
     if (!this.#endpoints.some((address) => addresses.includes(address))) {
       const first = this.dice.nextInt(addresses.length);
       const endpoints = [...addresses.slice(first), ...addresses.slice(0, first)];
-      const { clock, random } = this.process.ports;
-      const { TitanClient: Client } = this.cluster.releases.checkout;
       this.#endpoints = endpoints;
-      this.#sdks.push(new Client({ endpoints, ...this.options }, { clock, random }));
+      this.#sdks.push(this.#connect({ endpoints, ...this.options }));
     }
     return this.#sdks.at(-1) as TitanClient;
   }
@@ -99,7 +100,7 @@ export class SimClient {
       world.fail("deadlines", `${this.name}: ${what} is still in flight long after its deadline`);
     });
     try {
-      const answer = await call(this.sdk, options);
+      const answer = await call(this.#sdkForCall(), options);
       world.note(this.name, `${what}: ok`, answer);
       this.cluster.count("calls answered");
       return { outcome: "ok", answer };
@@ -131,7 +132,22 @@ export class SimClient {
   }
 
   async close(): Promise<void> {
-    for (const sdk of this.#sdks) await sdk.close();
+    for (const sdk of [...this.#sdks, ...this.#sdksByAddress.values()]) await sdk.close();
+  }
+
+  #connect(options: SimClient["options"]): TitanClient {
+    const { clock, random } = this.process.ports;
+    return new this.cluster.releases.checkout.TitanClient(options, { clock, random });
+  }
+
+  #sdkForCall(): TitanClient {
+    const address = this.chooseAddress();
+    if (address === undefined) return this.sdk;
+    const sdk =
+      this.#sdksByAddress.get(address) ??
+      this.#connect({ ...this.options, endpoints: [address], discovery: false });
+    this.#sdksByAddress.set(address, sdk);
+    return sdk;
   }
 
   #limits(): CallOptions {

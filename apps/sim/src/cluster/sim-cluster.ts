@@ -32,6 +32,8 @@ export class SimCluster {
   readonly transfers = new Set<string>();
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
+  /** The node chosen for the latest fault. */
+  faultTarget: SimNode | undefined;
   /** Whether any node has changed its address. */
   hasMoved = false;
   /** When the workloads and the schedule of faults began. */

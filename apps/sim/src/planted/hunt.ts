@@ -28,7 +28,7 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
     const sound = new Runner(bundles);
     for (const bug of waiting) {
       const planted = new Runner([await bundleCheckout(bug), bundles[1]]);
-      const finding = await find(jobsFor(bug, read()[bug.name]), planted, sound);
+      const finding = await find(jobsFor(bug, read()[bug.name]), planted, sound, args.minutes);
       planted.close();
       const cells = [
         bug.name,
@@ -69,8 +69,10 @@ function jobsFor({ part, needs = [], suits }: PlantedBug, recorded: number | und
 }
 
 /** A seed counts only if it passes without the bug. */
-async function find(jobs: readonly Job[], planted: Runner, sound: Runner) {
+async function find(jobs: readonly Job[], planted: Runner, sound: Runner, minutes: number) {
+  const endMs = performance.now() + minutes * 60_000;
   for (const job of jobs) {
+    if (performance.now() > endMs) break;
     const { violation } = await planted.run(job);
     if (violation?.judge === "worker") return undefined;
     if (violation === undefined) continue;

@@ -15,7 +15,8 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${DATA_PLANE}/actors.ts`,
     before: "return incarnation >= this.#first && incarnation < this.#next;",
     after: "return incarnation > 0;",
-    needs: ["power cut before a sync"],
+    needs: ["sets", "power cut before a sync"],
+    suits: hasStrictQuorums,
   },
   {
     name: "quorum-store-is-not-synced",

@@ -62,7 +62,8 @@ export const QUORUM_FAULTS = {
   },
 
   /** Peers and clients see writes that the node then forgets. */
-  async "power cut before a sync"({ cluster, dice, node, tell }: Strike) {
+  async "power cut before a sync"(strike: Strike) {
+    const { cluster, dice, node, tell } = strike;
     const nodes = dice.chance(0.3) ? cluster.nodes : [node];
     const disks = nodes.map(({ machine }) => machine.disk);
     tell(nodes.map(({ id }) => id).join(" "));
@@ -70,5 +71,7 @@ export const QUORUM_FAULTS = {
     await cluster.world.sleep(dice.between(20, 600));
     for (const disk of disks) disk.syncMs -= 2_000;
     await Promise.all(nodes.map((one) => one.restart("power cut", async () => undefined)));
+    // Otherwise repair restores the forgotten writes before the node takes new ones.
+    await isolate(strike);
   },
 };
