@@ -3,14 +3,14 @@ import { runSuite } from "../support/process-suite.js";
 import { concurrentCarts } from "./concurrent-carts.js";
 import { lostNode } from "./lost-node.js";
 import { partition } from "./partition.js";
-import { runDemo } from "./stage.js";
+import { runDemos } from "./stage.js";
 import { staleReplica } from "./stale-replica.js";
 
 const DEMOS = new Map([
   ["lost-node", lostNode],
   ["concurrent-carts", concurrentCarts],
-  ["stale-replica", staleReplica],
   ["partition", partition],
+  ["stale-replica", staleReplica],
 ]);
 
 const names = process.argv.slice(2);
@@ -24,10 +24,7 @@ for (const name of Object.keys(process.env)) {
   if (name.startsWith("TITAN_")) delete process.env[name];
 }
 
-await runSuite({ success: "\nEvery result was as expected." }, async () => {
-  const problems: string[] = [];
-  for (const [name, demo] of DEMOS) {
-    if (names.length === 0 || names.includes(name)) problems.push(...(await runDemo(demo)));
-  }
-  return problems;
-});
+const demos = [...DEMOS].flatMap(([name, demo]) =>
+  names.length === 0 || names.includes(name) ? demo : [],
+);
+await runSuite({ success: "\nEvery result was as expected." }, () => runDemos(demos));

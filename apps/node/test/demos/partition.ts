@@ -14,11 +14,11 @@ const ONE = { consistency: "one" } as const;
 
 export const partition: Demo = {
   title: "A partition healed",
-  args: ["--repair-interval", "1s"],
   async run({ nodes, network }) {
     const [node1, , node3] = nodes;
-    const cartOn = async (node: DemoNode) => itemsOf((await cartsOf(node).get("cart", ONE)).value);
-    await cartsOf(node1).update("cart", (cart) => ORSet.add(cart, "tea"), { consistency: "all" });
+    const cartOn = async (node: DemoNode) =>
+      itemsOf((await cartsOf(node).get("cart:2", ONE)).value);
+    await cartsOf(node1).update("cart:2", (cart) => ORSet.add(cart, "tea"), { consistency: "all" });
     show("cart on node3", await cartOn(node3), ["tea"]);
 
     say("Cutting node3 off from the others.");
@@ -27,8 +27,8 @@ export const partition: Demo = {
     await showMembers(node3, "dead", "dead", "alive");
 
     say("Both sides accept writes: node1 adds milk at 'quorum', and node3 adds jam at 'one'.");
-    await cartsOf(node1).update("cart", (cart) => ORSet.add(cart, "milk"));
-    await cartsOf(node3).update("cart", (cart) => ORSet.add(cart, "jam"), ONE);
+    await cartsOf(node1).update("cart:2", (cart) => ORSet.add(cart, "milk"));
+    await cartsOf(node3).update("cart:2", (cart) => ORSet.add(cart, "jam"), ONE);
     show("cart on node1", await cartOn(node1), ["milk", "tea"]);
     show("cart on node3", await cartOn(node3), ["jam", "tea"]);
 

@@ -4,7 +4,14 @@ import { inspect } from "node:util";
 import { ClientError, type TitanClient } from "@titan/client";
 import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
 import { ORSet } from "@titan/versions";
-import { clientOf, crashesOf, say, untilKeyspace, withCluster } from "../support/process-suite.js";
+import {
+  clientOf,
+  crashesOf,
+  heal,
+  say,
+  untilKeyspace,
+  withCluster,
+} from "../support/process-suite.js";
 
 export const KEYSPACE = "shop";
 const WAIT_MS = 60_000;
@@ -22,8 +29,6 @@ interface Stage {
 
 export interface Demo {
   readonly title: string;
-  /** Flags of the servers. */
-  readonly args?: readonly string[];
   run(stage: Stage): Promise<void>;
 }
 
@@ -68,19 +73,23 @@ export function showMembers(observer: DemoNode, ...expected: readonly string[]):
   return showEventually(`members, as ${observer.id} sees them`, read, lines);
 }
 
-/** @returns the crashes of nodes */
-export function runDemo(demo: Demo): Promise<readonly string[]> {
-  say(`\n== ${demo.title} ==`);
+/** Runs the demos in order on one cluster. @returns the crashes of nodes */
+export function runDemos(demos: readonly Demo[]): Promise<readonly string[]> {
   say(`Starting three nodes with the quorum keyspace '${KEYSPACE}' (N = 3, R = 2, W = 2).`);
-  const args = ["--probe-interval", "200ms", ...(demo.args ?? [])];
+  // Anti-entropy is postponed, or it might repair the stale replica before a read does.
+  const args = ["--probe-interval", "200ms", "--repair-interval", "1h"];
   return withCluster({ nodes: 3, shards: 1, isProxied: true, args }, async (cluster) => {
     const nodes = cluster.nodes.map((node) => ({ ...node, client: clientOf(node) }));
     const [first, second, third] = nodes;
     assert.ok(first && second && third);
     try {
       await first.client.admin.createKeyspace(KEYSPACE, { quorum: true });
-      for (const { client } of nodes) await untilKeyspace(client, KEYSPACE);
-      await demo.run({ nodes: [first, second, third], network: cluster.network });
+      for (const demo of demos) {
+        heal(cluster);
+        for (const { client } of nodes) await untilKeyspace(client, KEYSPACE);
+        say(`\n== ${demo.title} ==`);
+        await demo.run({ nodes: [first, second, third], network: cluster.network });
+      }
       return crashesOf(cluster);
     } finally {
       await Promise.all(nodes.map(({ client }) => client.close()));

@@ -3,8 +3,6 @@ import { type Demo, KEYSPACE, show, showEventually, showMembers } from "./stage.
 
 export const staleReplica: Demo = {
   title: "A stale replica repaired",
-  // Otherwise anti-entropy might repair the replica before the read does.
-  args: ["--repair-interval", "1h"],
   async run({ nodes: [node1, node2, node3] }) {
     const shop = node1.client.keyspace(KEYSPACE);
     const readNode3 = () => node3.client.keyspace(KEYSPACE).get("price", { consistency: "one" });
