@@ -206,6 +206,9 @@ function nextManifest(
   return {
     // This keeps the store's time, by which expiries are counted.
     ...(manifest ?? survey.salvagedTime),
+    // If a crash leaves the image behind, opening must not mistake the repair for a merge.
+    imageCrc: undefined,
+    nextImageCrc: undefined,
     storeId,
     generation: manifest?.generation ?? 0,
     nextFileId,

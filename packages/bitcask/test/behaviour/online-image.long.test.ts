@@ -1,11 +1,12 @@
 /** Images of the index that are saved while the store is in use. */
 import assert from "node:assert/strict";
 import { setImmediate as turnOfEventLoop } from "node:timers/promises";
-import { expect, test } from "vitest";
-import type { Bitcask } from "../../src/index.js";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type Bitcask, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/options.js";
+import { FrozenTables } from "../../src/tables/frozen-tables.js";
 import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
-import { Bench, text } from "./bench-store.js";
+import { Bench, DIRECTORY, text } from "./bench-store.js";
 
 const IMAGE = "keydir.image";
 const SEED = seedFrom(process.env, 1);
@@ -183,6 +184,51 @@ test("an image is discarded when a corrected clock changes its expiry times", as
   await turnOfEventLoop();
   await bench.write(IMAGE, image);
   expect(await scannedAfterKill(bench, db)).toBe(200);
+});
+
+test.each([
+  ["wait for a save that has copied much", 20, false, 2],
+  ["abandon a save at its memory limit", 40, true, 17_002],
+])("writes %s", async (_, copiedMib, isAnswered, scanned) => {
+  const bench = new Bench();
+  const db = await bench.open(OPTIONS);
+  await putMany(db, 17_000, "old");
+  const take = vi.spyOn(FrozenTables.prototype, "take");
+  onTestFinished(() => take.mockRestore());
+  const fault = { type: "delay", milliseconds: 1000 } as const;
+  const delayNextWrite = () => bench.fileSystem.faults.add({ kind: "write", path: /image/, fault });
+  delayNextWrite();
+  await pass(bench);
+  (take.mock.contexts[0] as FrozenTables).copiedBytes = copiedMib * 2 ** 20;
+  await db.put("first", "1");
+  delayNextWrite();
+  await pass(bench);
+  const second = db.put("second", "2").then(() => true);
+  for (let turn = 0; turn < 30; turn++) await turnOfEventLoop();
+  expect(await Promise.race([second, Promise.resolve(false)])).toBe(isAnswered);
+  await Promise.all([second, pass(bench)]);
+  expect(bench.names()).not.toContain(`${IMAGE}.tmp`);
+  expect(await scannedAfterKill(bench, db)).toBe(scanned);
+});
+
+test("an image that an interrupted repair leaves behind is not used", async () => {
+  const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
+  const { bench, db } = await saved(options);
+  await db.put("k0", "damaged");
+  for (let at = 0; at < 100; at++) await db.put("other", "1");
+  await pass(bench);
+  bench.kill();
+  const image = await bench.read(IMAGE);
+  for (const name of bench.names().filter((name) => name.endsWith(".data"))) {
+    const bytes = await bench.read(name);
+    const at = bytes.indexOf("damaged");
+    if (at >= 0) await bench.write(name, bytes.fill(0, at, at + 7));
+  }
+  const { fileSystem, clock, machine } = bench;
+  await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
+  const repaired = await bench.open({ ...options, readOnly: true });
+  await bench.write(IMAGE, image);
+  assert.deepEqual(rowsOf(await bench.open(options)), rowsOf(repaired));
 });
 
 const KEYS = Array.from({ length: 80 }, (_, at) => String(at).padEnd(at % 4 ? 4 : 30, "-"));
