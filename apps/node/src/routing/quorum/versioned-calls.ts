@@ -15,7 +15,7 @@ import { listQuorum } from "./quorum-list.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { readQuorum } from "./quorum-reads.js";
 import { NO_BYTES, type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
-import { expiryTime, MAX_QUORUM_VALUE_BYTES, visibleValues } from "./siblings.js";
+import { expiryTime, isSameWrite, MAX_QUORUM_VALUE_BYTES, visibleValues } from "./siblings.js";
 import { recordKey, userKeyOf } from "./store-keys.js";
 import { checkLevel } from "./tally.js";
 import { routeWrite } from "./write-routing.js";
@@ -23,6 +23,8 @@ import { routeWrite } from "./write-routing.js";
 export type { Versions };
 
 const MAX_WRITE_ID_BYTES = 48;
+/** Reserved: a put with a restored value's id would reveal whether their values are equal. */
+const RESTORE_ID = Buffer.from("restore ");
 const OPEN_WAIT_MS = 100;
 
 interface DeleteRequest extends QuorumLevels {
@@ -44,7 +46,22 @@ interface ListRequest extends QuorumLevels {
   readonly shard?: number | undefined;
 }
 
-type Written = Promise<Versions & { readonly existed: boolean }>;
+type Written = Promise<
+  Versions & {
+    readonly existed: boolean;
+    /** Whether the key has a value from another write. */
+    readonly hasOthers: boolean;
+  }
+>;
+
+/** A retry has the same id but a later expiry time. */
+function isCopyOf(stored: QuorumValue, written: QuorumValue): boolean {
+  if (stored === written) return true;
+  if (written.writeId.length > 0) return isSameWrite(stored, written);
+  return (
+    stored.expiresAtMs === written.expiresAtMs && Buffer.compare(stored.value, written.value) === 0
+  );
+}
 
 class KeyVersions implements Versions {
   readonly key: Uint8Array;
@@ -52,6 +69,7 @@ class KeyVersions implements Versions {
   readonly shard: number;
   readonly nowMs: number;
   existed = false;
+  hasOthers = false;
   readonly #contexts: Contexts;
   readonly #storeKey: Uint8Array;
   readonly #vector: VersionVector;
@@ -115,6 +133,8 @@ export class VersionedCalls {
     const { value, writeId = NO_BYTES } = request;
     if (writeId.length > MAX_WRITE_ID_BYTES)
       throw invalidField("quorum.request_id", `has at most ${MAX_WRITE_ID_BYTES} bytes`);
+    if (writeId.length > 0 && RESTORE_ID.equals(writeId.subarray(0, RESTORE_ID.length)))
+      throw invalidField("quorum.request_id", "is reserved: use random bytes");
     const ttlMs = request.ttlMs > 0 ? request.ttlMs : keyspace.defaultTtlMs;
     if (ttlMs > 0 && clusterClock.isGuess) {
       const message =
@@ -144,7 +164,10 @@ export class VersionedCalls {
   ): Promise<void> {
     for (const { value } of values) checkValue(value, this.#limits);
     const siblings = values
-      .map((value, at) => ({ ...value, writeId: Buffer.from(`restore ${at}`) }))
+      .map((value, at) => ({
+        ...value,
+        writeId: Buffer.concat([RESTORE_ID, Buffer.from(String(at))]),
+      }))
       .reverse();
     await this.#write(keyspace, { key }, siblings, scope);
   }
@@ -212,6 +235,9 @@ export class VersionedCalls {
       );
       const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
       versions.existed = existed;
+      versions.hasOthers =
+        versions.siblings.length > values.length ||
+        !versions.siblings.every((one) => values.some((own) => isCopyOf(one, own)));
       parts.onRequest?.(versions.shard);
       return versions;
     } catch (error) {

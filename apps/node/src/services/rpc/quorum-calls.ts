@@ -12,7 +12,7 @@ export async function quorumPut(
 ): Promise<PutResponse> {
   const put = { key, value, ttlMs, r, w, context: quorum?.context, writeId: quorum?.requestId };
   const result = await router.quorum.put(keyspace, put, limits);
-  return { revision: 0, shard: result.shard, versions: fromQuorumWrite(result, quorum, value) };
+  return { revision: 0, shard: result.shard, versions: fromQuorumWrite(result, quorum) };
 }
 
 export async function quorumDelete(

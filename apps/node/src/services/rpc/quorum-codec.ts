@@ -98,15 +98,11 @@ export function withVersions<Answer extends Pick<GetResponse, "value" | "version
  * not have a context that covers any but the caller's own.
  */
 export function fromQuorumWrite(
-  versions: Versions,
+  versions: Versions & { readonly hasOthers: boolean },
   options: QuorumOptions | undefined,
-  written?: Uint8Array,
 ): VersionsMessage {
   const count = versions.siblings.length;
-  const first = versions.siblings[0]?.value;
-  const isOwn =
-    count === 1 && first && written && (first === written || Buffer.compare(first, written) === 0);
-  const context = options?.siblings && (count === 0 || isOwn) ? versions.context : undefined;
+  const context = options?.siblings && !versions.hasOthers ? versions.context : undefined;
   return { count, siblings: [], context };
 }
 
