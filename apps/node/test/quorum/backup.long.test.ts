@@ -187,6 +187,20 @@ test("release 2b353c36 refuses quorum keyspaces, and shares backups of the other
   }
 });
 
+test("a restore refuses a key that only one replica has, although R is 1", async () => {
+  const carts = client.quorum("carts", { consistency: "all" });
+  await carts.put("rare", "old");
+  await backup(client, path("rare"), { prefix: "rare" });
+  await carts.put("rare", "new");
+  for (const id of ["n1", "n2"]) {
+    const { quorum, map } = partsOf(source.node(id)).cluster;
+    const { number } = map.current.keyspaces.find(({ name }) => name === "carts")!;
+    await quorum.store.update(recordKey(number, Buffer.from("rare")), () => undefined);
+  }
+  await expect(restore(client, path("rare"))).rejects.toMatchObject({ code: "BACKUP_NOT_EMPTY" });
+  expect((await carts.get("rare")).values).toEqual(["new"]);
+});
+
 test("a backup merges all replicas, and warns when some are down", async () => {
   await client.quorum("carts").put("cart:3", "rare", { consistency: "all" });
   for (const id of ["n1", "n2"]) {

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { GetStatusResponse, Keyspace } from "@titan/proto";
+import type { QuorumLevel } from "../requests.js";
 import { type ClusterCalls, hasReason } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { type BackupKeyspace, checksumOf } from "./manifest.js";
@@ -67,9 +68,14 @@ export class RestoreTarget {
             `delete its keys and drop the keyspace ${unfinished}`;
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
-    for (const { name, defaultTtlMs } of keyspaces) {
+    // At the keyspace's own R, a listing could miss keys that the restore would then replace.
+    const level = support.status?.cluster?.nodes.every(({ reachable }) => reachable)
+      ? "all"
+      : "quorum";
+    for (const { name, defaultTtlMs, quorum } of keyspaces) {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
-      if (!isResumed && (saved || this.#plan.isWholeCluster)) await this.#checkEmpty(name);
+      if (!isResumed && (saved || this.#plan.isWholeCluster))
+        await this.#checkEmpty(name, quorum && level);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       if (!isResumed && this.#plan.prefix.length === 0) throw mismatch(`${difference}: drop it`);
@@ -132,11 +138,11 @@ export class RestoreTarget {
     await client.admin.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
   }
 
-  async #checkEmpty(keyspace: string): Promise<void> {
+  async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
     const { client, options } = this.#calls;
     const { prefix } = this.#plan;
     const view = client.view({ keyspace, keys: "bytes" });
-    for await (const _key of view.keys({ ...options, prefix, limit: 1 })) {
+    for await (const _key of view.keys({ ...options, prefix, consistency, limit: 1 })) {
       const message =
         `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}: ` +
         "restore into a new cluster, or only a keyspace or prefix that is empty";
