@@ -88,7 +88,7 @@ function asCondition(given: unknown): unknown {
   const isResult =
     (type && shard !== undefined) || applied === true || (answers && succeeded !== undefined);
   if (isResult || ownResults.has(given)) return { ...rest, value: undefined };
-  return { ...given, ttlMs: undefined };
+  return { ...given, ttlMs: undefined, siblings: undefined };
 }
 
 export type KeyCondition = Condition & { readonly key: Uint8Array };

@@ -175,7 +175,10 @@ export const QUORUM: readonly Behaviour[] = [
     async run(rig) {
       const { plain } = await open(rig);
       await using lease = plain.lease();
+      await plain.put("read", "v");
+      const entry = await plain.getEntry("read");
       return await refusalsOf([
+        plain.cas("read", { expected: entry ?? "absent", value: "w" }),
         plain.cas("k", { expected: "absent", value: "v" }),
         plain.txn({ then: [{ type: "get", key: "k" }] }),
         plain.batch(["{a}1", "{a}2"].map((key) => ({ type: "delete", key }))),
