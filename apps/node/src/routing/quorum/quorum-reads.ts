@@ -7,7 +7,7 @@ import type { Deadline } from "../../model/request-scope.js";
 import { isStaleEpoch } from "./epochs.js";
 import type { Place } from "./placement.js";
 import type { QuorumParts } from "./quorum-parts.js";
-import type { QuorumRecord } from "./record-codec.js";
+import { NO_BYTES, type QuorumRecord } from "./record-codec.js";
 import {
   acrossEpochs,
   limitToReachable,
@@ -68,7 +68,7 @@ class Read {
   }
 
   #add(holder: number | undefined, record: QuorumRecord): void {
-    this.merged = merge(this.merged, record);
+    this.merged = merge(this.merged, this.#omitValues ? versionsOf(record) : record);
     if (this.#omitValues) return;
     if (holder !== undefined) this.#copies.set(holder, record);
     const { peers, stats } = this.#parts;
@@ -82,6 +82,17 @@ class Read {
       );
     }
   }
+}
+
+/** A write id is a view of the stored record, so it would keep the values in memory too. */
+function versionsOf({ context, siblings }: QuorumRecord): QuorumRecord {
+  return {
+    context,
+    siblings: siblings.map(({ dot, value }) => ({
+      dot,
+      value: { ...value, value: NO_BYTES, writeId: NO_BYTES },
+    })),
+  };
 }
 
 /** Uses as few fallbacks as possible, so that an empty one cannot outrun a holder. */
