@@ -196,6 +196,33 @@ describe("dots", () => {
   });
 });
 
+it("lists a key whose first version was lost in a salvage", async () => {
+  const world = await QuorumNodes.start();
+  for (const value of ["first", "second", "third"]) await world.node(1).put("k", value, { w: 3 });
+  await world.node(1).quorum.close();
+  damage(world, 1, "first");
+  const { disk } = world.node(1);
+  for (const path of disk.paths()) if (/manifest/i.test(path)) disk.flipBit(path, 30, 0);
+  await world.restart(1);
+  const none = new Uint8Array(0);
+  const range = {
+    keyspace: world.keyspace.number,
+    from: none,
+    afterFrom: false,
+    to: none,
+    reverse: false,
+  };
+  expect(world.node(1).stored("k")).toEqual(["third"]);
+  expect(world.node(1).quorum.store.userKeys(range, 10).map(text)).toEqual(["k"]);
+});
+
+it("has no store statistics after a failed sync", async () => {
+  const node = (await QuorumNodes.start()).node(1);
+  node.disk.faults.add({ kind: "sync", fault: { type: "error", code: "EIO" } });
+  await expect(node.put("k", "v", { w: 3 })).rejects.toMatchObject({ outcome: "unknown" });
+  expect(node.quorum.store.stats()).toBeUndefined();
+});
+
 it("repairs a damaged record instead of reporting it as absent", async () => {
   const world = await QuorumNodes.start();
   await world.node(1).put("k", "precious", { w: 3 });

@@ -34,6 +34,7 @@ import { AREA, indexKeyOf } from "./store-keys.js";
 const FORMAT = 1;
 const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 const MAX_KEY_OVERHEAD_BYTES = 16;
+const INDEX_PAGE_KEYS = 1024;
 const ACTORS_KEY = Uint8Array.of(AREA.actors);
 const SYNC = { sync: "always" } as const;
 const DONE = Promise.resolve();
@@ -84,14 +85,38 @@ export async function openQuorumEngine(
     return openShardStore(path, options);
   });
   try {
-    // A record may have reverted to an older state, whose actor would reuse dots.
-    if (await wasSalvaged(path, ports.fileSystem))
+    if (await wasSalvaged(path, ports.fileSystem)) {
+      // A record may have reverted to an older state, whose actor would reuse dots.
       await engine.batch([{ type: "delete", key: ACTORS_KEY }], SYNC);
+      await restoreIndex(engine);
+    }
   } catch (error) {
     await engine.close();
     throw error;
   }
   return engine;
+}
+
+/** An index entry is written only with the first version of its record, which a salvage may lose. */
+async function restoreIndex(engine: ShardStore): Promise<void> {
+  const prefix = Uint8Array.of(AREA.records);
+  for (let gt: Uint8Array | undefined = prefix; gt !== undefined; ) {
+    const keys = firstKeys(engine, { prefix, gt }, INDEX_PAGE_KEYS);
+    const missing = keys.map(indexKeyOf).filter((key) => !engine.has(key));
+    if (missing.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    else
+      await engine.batch(
+        missing.map((key) => ({ type: "put", key, value: NO_BYTES })),
+        SYNC,
+      );
+    gt = keys[INDEX_PAGE_KEYS - 1];
+  }
+}
+
+function firstKeys(engine: ShardStore, range: KeyRange, limit: number): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  for (const key of engine.keysSync(range)) if (keys.push(key) >= limit) break;
+  return keys;
 }
 
 class Batch {
@@ -146,13 +171,21 @@ export class SyncedStore {
   }
 
   stats(): StoreStats | undefined {
-    return this.isOpen ? this.#engine?.stats() : undefined;
+    try {
+      return this.isOpen ? this.#engine?.stats() : undefined;
+    } catch (error) {
+      // The engine stops after a failed sync, which may have been one of its background work.
+      this.#deps.onWriteFailed(error);
+      return undefined;
+    }
   }
 
   keys(range: KeyRange, limit: number): Uint8Array[] {
-    const keys: Uint8Array[] = [];
-    for (const key of this.#openEngine().keysSync(range)) if (keys.push(key) >= limit) break;
-    return keys;
+    try {
+      return firstKeys(this.#openEngine(), range, limit);
+    } catch (error) {
+      throw toKvError(error) ?? error;
+    }
   }
 
   synced(key: Uint8Array): Stored | undefined {
