@@ -63,7 +63,7 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
   "isolation",
   "isolation",
   "partition",
-  "broken link",
+  "stranded hints",
   "minority reboot",
   "minority reboot",
   "power cut before a sync",

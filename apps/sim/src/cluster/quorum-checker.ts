@@ -124,7 +124,7 @@ export class QuorumChecker {
 
   #sendLateCopies(to: number, key: Uint8Array): void {
     for (const copy of this.#lateCopies) {
-      if (copy.to !== to || !copy.body.includes(key)) continue;
+      if (copy.to !== to || !copy.body.includes(Buffer.from(key))) continue;
       this.#lateCopies.delete(copy);
       // If all arrived, the copy of the delete would hide a revived value.
       if (this.#cluster.world.dice.chance(0.5)) continue;

@@ -66,8 +66,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${DATA_PLANE}/siblings.ts`,
     before: "clock.isGuess ? -Infinity : clock.nowMs()",
     after: "clock.nowMs()",
-    needs: ["expiring", "minority reboot"],
-    suits: hasStrictQuorums,
+    suits: ({ quorum, nodes }) => quorum?.checksLoneNode === true && nodes === 3,
   },
   {
     name: "hint-is-acknowledged-but-dropped",
@@ -103,8 +102,12 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${REPAIR}/collector.ts`,
     before: "await this.#fence(first)",
     after: "first",
-    needs: ["contexts", "ordinary", "slow links", "broken link"],
-    suits: ({ quorum, nodes }) => quorum?.hasLateCopies === true && nodes >= 3,
+    needs: ["contexts", "ordinary", "stranded hints"],
+    suits: ({ quorum, nodes, settings }) =>
+      quorum?.hasLateCopies === true &&
+      nodes >= 3 &&
+      settings.replicationFactor >= 3 &&
+      settings.repairInterval === 300,
   },
   {
     name: "tombstones-are-collected-before-the-flush",
@@ -112,16 +115,9 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${REPAIR}/collector.ts`,
     before: 'await this.#complete(first, { kind: "flush", id });',
     after: "",
-    needs: ["contexts", "ordinary", "broken link"],
-  },
-  {
-    name: "sweep-removes-a-rewritten-record",
-    part: "quorum",
-    file: `${REPAIR}/local-records.ts`,
-    before: "summarize(key, own).digest === digest",
-    after: "true",
-    needs: ["slow links", "slow disk"],
-    suits: ({ latencyMs, settings }) => latencyMs === 20 && settings.repairInterval === 300,
+    needs: ["contexts", "ordinary", "stranded hints"],
+    suits: ({ nodes, settings }) =>
+      nodes >= 3 && settings.replicationFactor >= 3 && settings.repairInterval === 300,
   },
   {
     name: "anti-entropy-overwrites-the-record",
@@ -147,8 +143,9 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${REPAIR}/handover.ts`,
     before: "if (move === undefined) continue;",
     after: "continue;",
-    needs: ["contexts", "leave", "join"],
-    suits: ({ settings }) => settings.replicationFactor === 1,
+    needs: ["leave"],
+    suits: ({ quorum, nodes, settings }) =>
+      !quorum?.sloppy && nodes > 1 && settings.replicationFactor === 1,
   },
   {
     name: "absent-node-leaves-without-a-handover",

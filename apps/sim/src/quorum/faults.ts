@@ -1,4 +1,5 @@
 /** Combinations that quorum keyspaces must survive, and that independent faults rarely produce. */
+import { META_GROUP } from "../cluster/replica-checker.js";
 import { cut, type Strike } from "../faults.js";
 
 const HOUR_MS = 3_600_000;
@@ -12,6 +13,24 @@ function isolate(strike: Strike): Promise<void> {
 
 export const QUORUM_FAULTS = {
   isolation: isolate,
+
+  /** Hints wait behind one broken link, while the nodes that collect tombstones reach everyone. */
+  async "stranded hints"(strike: Strike) {
+    const { nodes, replicas, world } = strike.cluster;
+    const first = replicas.map?.shards[0]?.replicas[0];
+    const [a, b] = nodes.filter(
+      ({ raft }) => raft?.nodeId !== first && raft?.group(META_GROUP)?.role !== "leader",
+    );
+    if (a === undefined || b === undefined) return;
+    for (const endpoint of a.machine.process?.endpoints ?? []) {
+      if (endpoint.peer?.process.machine !== b.machine) continue;
+      endpoint.reset();
+      endpoint.peer.reset();
+    }
+    await world.sleep(world.network.latencyMs);
+    const last = () => strike.last().then(() => world.sleep(3_000));
+    await cut({ ...strike, last }, [a.machine], [b.machine], true);
+  },
 
   async "minority reboot"(strike: Strike) {
     const { cluster, dice, node } = strike;

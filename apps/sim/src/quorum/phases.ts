@@ -4,6 +4,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 import { QUORUM_FAULTS } from "./faults.js";
 import { KEYSPACE } from "./guarantees.js";
 
+const HOUR_MS = 3_600_000;
 const REPAIR_WITHIN_MS = 60_000;
 
 async function runClient(client: SimClient, task: () => Promise<unknown>): Promise<void> {
@@ -28,15 +29,21 @@ export async function awaitRepair(cluster: SimCluster): Promise<void> {
   cluster.world.fail(problem[0], `${REPAIR_WITHIN_MS / 1_000} s after healing, ${problem[1]}`);
 }
 
-/** A replica that reboots without reaching any other node must serve at `one`. */
+/** A replica that reboots without reaching any other node must serve at `one`, and not trust its clock. */
 export async function checkLoneNode(cluster: SimCluster): Promise<void> {
-  const { nodes, scenario, world } = cluster;
+  const { nodes, scenario, time, world } = cluster;
   if (nodes.length > scenario.settings.replicationFactor) return;
   const node = world.dice.pick(nodes);
   const client = new SimClient(cluster, `at ${node.id}`, { endpoints: [node.address] });
   const options = { consistency: "one" } as const;
+  const writer = new SimClient(cluster, "writer");
+  await runClient(writer, () =>
+    writer.insist("put for an hour", (sdk) =>
+      sdk.keyspace(KEYSPACE).put("hour", "", { consistency: "all", ttlMs: HOUR_MS }),
+    ),
+  );
   const last = async (): Promise<void> => {
-    await node.restart("power cut", async () => undefined);
+    await node.restart("power cut", async () => time.setWallClock(node.machine, 5 * HOUR_MS));
     await runClient(client, async () => {
       await client.insist("put alone", (sdk) =>
         sdk.keyspace(KEYSPACE).put("alone", "yes", options),
@@ -45,6 +52,11 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
         sdk.keyspace(KEYSPACE).get("alone", options),
       );
       if (value !== "yes") client.fail("nothing lost", "a lone node does not return its own write");
+      const isKept = await client.insist("has hour", (sdk) =>
+        sdk.keyspace(KEYSPACE).has("hour", options),
+      );
+      if (!isKept && time.toleranceMs < Infinity)
+        client.fail("not early", "a lone node expired a value by its wall clock");
     });
   };
   const tell = (): void => cluster.count("quorum: lone nodes checked");
