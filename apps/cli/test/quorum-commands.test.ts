@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -62,4 +62,17 @@ test.each([
 ])("%s is refused", async (line, code, text) => {
   const result = await (await start()).run(line);
   expect([result.code, result.stderr]).toEqual([code, expect.stringContaining(text)]);
+});
+
+test("import handles siblings without listing keyspaces", async () => {
+  const client = testClient();
+  await client.admin.createKeyspace("carts", { quorum: true });
+  const list = vi.spyOn(client.admin, "listKeyspaces");
+  const stdin = '{"key":"k","value":"a"}\n{"key":"k","value":"b","sibling":true}\n';
+  const into = (name: string) => titan(["import", "--keyspace", name], { client, stdin });
+  expect(await into("carts")).toMatchObject({ code: 0, stderr: "" });
+  expect((await client.quorum("carts").get("k")).values).toHaveLength(2);
+  expect((await into("default")).stderr).toContain("only the newest sibling");
+  expect(String(await client.storedValue("k"))).toBe("b");
+  expect([list.mock.calls, client.methods.includes("listKeyspaces")]).toEqual([[], false]);
 });

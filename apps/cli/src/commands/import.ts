@@ -107,7 +107,7 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
       else {
         const isSibling = siblings.continuesKey(entry);
         if (isSibling) extraValues += 1;
-        if (!dryRun) await window.add(entry, isSibling ? await siblings.keyspace() : undefined);
+        if (!dryRun) await window.add(entry, isSibling ? siblings : undefined);
       }
       meter.entries += 1;
       if (window.hasFailed) break;

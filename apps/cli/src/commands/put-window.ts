@@ -10,6 +10,7 @@ import type { QuorumOptions } from "@titan/client";
 import type { ImportEntry, Position } from "@titan/platform/import";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
+import type { SiblingLines } from "./sibling-lines.js";
 
 const MAX_PUTS = 512;
 /** Most bytes of keys and values under way. A larger entry is sent alone. */
@@ -40,16 +41,16 @@ export class PutWindow {
 
   /**
    * Begins the put as soon as there is room. Await each call before the next.
-   * @param siblingIn the quorum keyspace in which the value is added to the key's other values
+   * @param siblings given if the value is added to the key's other values
    */
-  async add(put: ImportEntry, siblingIn?: string): Promise<void> {
+  async add(put: ImportEntry, siblings?: SiblingLines): Promise<void> {
     const name = put.key.toString("latin1");
     const bytes = put.key.length + put.value.length;
     while (!this.hasFailed && !this.#hasRoomFor(name, bytes)) await this.#untilNext();
     if (this.hasFailed) return;
     this.#underWay.add(name);
     this.#bytes += bytes;
-    void this.#send(put, siblingIn).then(() => {
+    void this.#send(put, siblings).then(() => {
       this.#underWay.delete(name);
       this.#bytes -= bytes;
       this.#wake();
@@ -76,7 +77,7 @@ export class PutWindow {
   }
 
   /** Never rejects. */
-  async #send(put: ImportEntry, siblingIn?: string): Promise<void> {
+  async #send(put: ImportEntry, siblings?: SiblingLines): Promise<void> {
     const { key, value, expiresAtMs } = put;
     const ttlMs = (): number | undefined =>
       expiresAtMs ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs())) : put.ttlMs;
@@ -85,8 +86,8 @@ export class PutWindow {
       // Writing the same value twice does no harm, so an unknown outcome is retried.
       const options = { ...this.#call, ttlMs: ttlMs(), retryUnknown: true };
       let revision = 0;
-      if (siblingIn === undefined) ({ revision } = await this.#client.put(key, value, options));
-      else await this.#client.quorum(siblingIn).put(key, value, { ...options, context: "" });
+      const isAdded = siblings !== undefined && (await siblings.add(put, options));
+      if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
       // The server counts from when the put arrives, which queues and retries can delay.
       if (expiresAtMs && this.#clock.monotonicMs() - sentAtMs > MAX_LATENESS_MS) {
         const correction = { expected: { revision }, value, ttlMs: ttlMs() };

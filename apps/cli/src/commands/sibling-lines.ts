@@ -1,12 +1,14 @@
 /** An export has one line for each sibling of a key, oldest first. All but the first are marked. */
 
+import type { QuorumPutOptions } from "@titan/client";
 import type { ImportEntry } from "@titan/platform/import";
+import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 
 export class SiblingLines {
   readonly #context: CommandContext;
   #lastKey: Uint8Array | undefined;
-  #keyspace: Promise<string | undefined> | undefined;
+  #isRaft = false;
 
   constructor(context: CommandContext) {
     this.#context = context;
@@ -19,20 +21,26 @@ export class SiblingLines {
     return isSibling === true && previous !== undefined && key.equals(previous);
   }
 
-  /** The target's name if it is a quorum keyspace. Otherwise this warns, once. */
-  keyspace(): Promise<string | undefined> {
-    this.#keyspace ??= this.#lookUp();
-    return this.#keyspace;
-  }
-
-  async #lookUp(): Promise<string | undefined> {
-    const { client, call, settings, print } = this.#context;
-    const keyspaces = await client.admin.listKeyspaces(call);
-    const target = keyspaces.find(({ name }) => name === settings.keyspace);
-    if (target?.quorum !== undefined) return target.name;
+  /**
+   * Adds a value to the key's others. The put itself shows the kind of keyspace, since a node that
+   * is cut off may refuse to list keyspaces.
+   * @returns false, and warns once, if the target is not a quorum keyspace
+   */
+  async add({ key, value }: ImportEntry, options: QuorumPutOptions): Promise<boolean> {
+    const { client, settings, print } = this.#context;
+    if (!this.#isRaft && settings.keyspace) {
+      try {
+        await client.quorum(settings.keyspace).put(key, value, { ...options, context: "" });
+        return true;
+      } catch (error) {
+        if (!isClientError(error) || error.reason !== "NOT_QUORUM_KEYSPACE") throw error;
+      }
+    }
+    if (this.#isRaft) return false;
+    this.#isRaft = true;
     await print.warn(
       "the target is not a quorum keyspace, so only the newest sibling of each key is kept",
     );
-    return undefined;
+    return false;
   }
 }

@@ -52,7 +52,7 @@ function* checkNode({ nodeId, quorum }: ClusterNodeStatus, advice: string): Gene
   }
   if (collectionStalledMs > MAX_DELAY_MS) {
     const meaning = `Tombstone collection has been blocked for ${formatDuration(collectionStalledMs)}: deleted keys still use memory.`;
-    yield warning("quorum", meaning, advice);
+    yield warning("quorum", meaning, `${advice} Collection also waits for replica moves.`);
   }
   if (quorum.damagedRecords > 0) {
     const meaning = `${nodeId} has discarded ${counted(quorum.damagedRecords, "damaged quorum record")} since it started.`;

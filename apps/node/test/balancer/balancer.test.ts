@@ -168,6 +168,30 @@ describe("Balancer", () => {
     await balancer.stop();
   });
 
+  test("moves replicas although leader transfers keep timing out", async () => {
+    const cluster = grown();
+    for (const shard of [0, 1]) cluster.perform({ type: "transfer-leader", shard, to: 2 });
+    const { port, state, advance } = rig(cluster);
+    const balancer = new Balancer(
+      {
+        ...port,
+        look: async () => ({ ...(await port.look()), placement: "load" }),
+        perform: (step) =>
+          step.type === "transfer-leaders"
+            ? new Promise((_, reject) => {
+                port.schedule(10_000, () => reject(new Error("timed out")));
+              })
+            : port.perform(step),
+      },
+      OPTIONS,
+    );
+    balancer.start();
+    await advance(120_000);
+    expect(state.failures).toBeGreaterThan(0);
+    expect(state.steps.map(({ type }) => type)).toContain("finish-move");
+    await Promise.all([balancer.stop(), advance(10_000)]);
+  });
+
   test("ends after the step under way", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);

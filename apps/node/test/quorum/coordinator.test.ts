@@ -1,6 +1,7 @@
 import { createHmac } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
+import { createQuorumKeyspace } from "../../src/services/admin/quorum-keyspaces.js";
 import { QuorumNodes, SCOPE, text, turns } from "../support/quorum-nodes.js";
 
 const NOTHING = new Uint8Array(0);
@@ -196,6 +197,33 @@ describe("bad input", () => {
     await expect(world.node(1).put("k", "y", blind)).rejects.toMatchObject({
       metadata: { unit: "bytes" },
     });
+  });
+
+  it("does not count expired siblings toward the limit, but bounds them", async () => {
+    const world = await QuorumNodes.start({ maxSiblings: 1 });
+    const put = () => world.node(1).put("k", "v", { context: NOTHING, ttlMs: 10 });
+    for (let at = 0; at < 16; at += 1) {
+      await put();
+      await expect(put()).rejects.toMatchObject({ metadata: { limit: "1", actual: "2" } });
+      await world.pass(10);
+    }
+    await expect(put()).rejects.toMatchObject({ metadata: { limit: "16" } });
+  });
+
+  it.each(["r", "w"])("refuses a keyspace whose %s exceeds the present replicas", async (field) => {
+    const map = { current: { replicationFactor: 3, shards: [{ replicas: [1] }] } };
+    await expect(
+      createQuorumKeyspace({ map } as never, { name: "k", defaultTtlMs: 0, [field]: 2 }),
+    ).rejects.toThrow("needs 2 replicas, and this cluster has 1");
+  });
+
+  it("advises a forced leave for a node id in use only with quorum keyspaces", () => {
+    const world = new QuorumNodes();
+    const facts = { grpcAddr: "a", raftAddr: "b", zone: "", weight: 1, joinToken: "new" };
+    const join = () => world.change({ type: "add-node", id: "n1", ...facts });
+    expect(join).toThrow("(titan leave, or wait for --replace-after)");
+    world.createKeyspace();
+    expect(join).toThrow("titan leave n1 --force");
   });
 
   it("shows a retried write once, but keeps another value with the same id", async () => {

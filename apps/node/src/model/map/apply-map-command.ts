@@ -142,9 +142,12 @@ function addNode(
     return { ...updateNode(map, same, facts), number: same.number };
   }
   if (nodeById(map, id) !== undefined) {
+    const how = map.keyspaces.some(({ quorum }) => quorum !== undefined)
+      ? `titan leave ${id} --force, which gives up the quorum writes that only it had`
+      : "titan leave, or wait for --replace-after";
     const message =
       `there is a node ${id} already, with another data directory. If that one has lost its disk, remove it ` +
-      "first (titan leave, or wait for --replace-after); or start this node with another --node-id";
+      `first (${how}); or start this node with another --node-id`;
     throw refuse("NODE_ID_IN_USE", message, { node_id: id });
   }
   requireFreeAddresses(map, undefined, facts);

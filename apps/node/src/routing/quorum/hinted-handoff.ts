@@ -3,7 +3,7 @@
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { HintStore } from "./hint-store.js";
 import type { QuorumParts } from "./quorum-parts.js";
-import { type QuorumRecord, sizeOfRecord } from "./record-codec.js";
+import { type QuorumRecord, sizeOfRecord, splitForTransfer } from "./record-codec.js";
 import { keyspaceOfRecord } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
@@ -122,9 +122,10 @@ export class HintedHandoff {
     record: QuorumRecord,
   ): Promise<boolean> {
     const { epochs, peers, stats } = this.#parts;
-    await Promise.all(
-      recipients.map((node) => peers.replicate(node, epochs.current, storeKey, record)),
-    );
+    const epoch = epochs.current;
+    for (const part of splitForTransfer(record)) {
+      await Promise.all(recipients.map((node) => peers.replicate(node, epoch, storeKey, part)));
+    }
     await this.#hints.remove(target, storeKey, record);
     if (recipients.length > 0) stats.hintsDelivered += 1;
     return this.#hints.get(target, storeKey) === undefined;

@@ -80,8 +80,11 @@ export class QuorumReplication implements Replication {
     if (range === undefined) return { deleted: 0, cursor: NO_BYTES };
     const list = { range, page: DELETE_PAGE, shard: this.#onlyShard(request), r, w };
     const { entries, isMore } = await this.#calls.list(keyspace, list, limits);
-    await this.#writeAll(entries, call, ({ key, context }, scope) =>
-      this.#calls.delete(keyspace, { key, context, r, w }, scope),
+    await this.#writeAll(
+      entries,
+      call,
+      ({ key, context }, scope) => this.#calls.delete(keyspace, { key, context, r, w }, scope),
+      { isIdempotent: true },
     );
     const last = isMore ? entries.at(-1) : undefined;
     return {
@@ -149,17 +152,30 @@ export class QuorumReplication implements Replication {
     items: readonly Item[],
     { limits }: WriteCall,
     write: (item: Item, scope: RequestScope) => Promise<Versions>,
+    { isIdempotent = false } = {},
   ): Promise<Set<number>> {
     const deadline = new Deadline(this.#parts.clock, limits);
     const shards = new Set<number>();
-    for (let at = 0; at < items.length; at += MAX_CONCURRENT_WRITES) {
+    const pending = [...items];
+    for (let width = MAX_CONCURRENT_WRITES; pending.length > 0; ) {
       const scope = deadline.limits();
-      const { answers, failures } = await settle(
-        items.slice(at, at + MAX_CONCURRENT_WRITES).map((item) => write(item, scope)),
-      );
+      const overloaded: Item[] = [];
+      const attempt = (item: Item): Promise<Versions> =>
+        write(item, scope).catch((error: unknown) => {
+          const isOverloaded = error instanceof KvError && error.code === "OVERLOADED";
+          if (isOverloaded && (isIdempotent || error.outcome === "not-applied"))
+            overloaded.push(item);
+          throw error;
+        });
+      const { answers, failures } = await settle(pending.splice(0, width).map(attempt));
       for (const { shard } of answers) shards.add(shard);
       const [failure] = failures;
-      if (failure !== undefined) throw shards.size > 0 ? withUnknownOutcome(failure) : failure;
+      if (failure === undefined) continue;
+      if (answers.length === 0 || overloaded.length < failures.length)
+        throw shards.size > 0 ? withUnknownOutcome(failure) : failure;
+      // Large old values can fill a store's batch, so continue with as many writes as fitted.
+      width = answers.length;
+      pending.unshift(...overloaded);
     }
     return shards;
   }

@@ -197,7 +197,8 @@ function admit(
   before: QuorumRecord,
   after: QuorumRecord,
 ): void {
-  if (seen !== undefined) checkSiblings(before, after, parts.settings);
+  if (seen !== undefined)
+    checkSiblings(before, after, parts.settings, expiryTime(parts.clusterClock));
   parts.local.assertRoom(after);
   const keys = before.siblings.length === 0 ? 1 : 0;
   const bytes =

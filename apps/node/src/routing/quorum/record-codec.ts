@@ -11,6 +11,8 @@ export type { QuorumValue };
 export type QuorumRecord = Versioned<QuorumValue>;
 
 export const NO_BYTES = new Uint8Array(0);
+/** Siblings from many sides of a partition can exceed the size of a peer call. */
+const MAX_WHOLE_BYTES = 32 * 1024 * 1024;
 
 /** @returns `a` itself if `b` adds nothing */
 export function mergeRecords(a: QuorumRecord | undefined, b: QuorumRecord): QuorumRecord {
@@ -26,6 +28,18 @@ export function valueBytesOf({ siblings }: QuorumRecord): number {
 /** The approximate encoded size. */
 export function sizeOfRecord(record: QuorumRecord): number {
   return 16 + 20 * record.context.size + 48 * record.siblings.length + valueBytesOf(record);
+}
+
+/** Records that merge to `record`. Those that only remove siblings come last. */
+export function splitForTransfer(record: QuorumRecord): QuorumRecord[] {
+  if (sizeOfRecord(record) <= MAX_WHOLE_BYTES) return [record];
+  const { context, siblings } = record;
+  return [...context]
+    .map(([actor, counter]) => ({
+      context: new Map([[actor, counter]]),
+      siblings: siblings.filter(({ dot }) => dot.actor === actor),
+    }))
+    .toSorted((a, b) => b.siblings.length - a.siblings.length);
 }
 
 /** The result shows which versions exist. It must never be stored. */

@@ -6,6 +6,8 @@ import { type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-code
 
 /** Records travel whole, and three of this size must fit into one peer call after a merge. */
 export const MAX_QUORUM_VALUE_BYTES = 16 * 1024 * 1024;
+/** Expired siblings are stored until cleanup, up to this multiple of the sibling limit. */
+const STORED_SIBLINGS_FACTOR = 16;
 
 /** A clock that no other node has confirmed expires nothing. */
 export function expiryTime(clock: QuorumDeps["clusterClock"]): number {
@@ -40,14 +42,23 @@ export function checkSiblings(
   before: QuorumRecord,
   after: QuorumRecord,
   { maxSiblings, maxResponseBytes }: QuorumDeps["settings"],
+  nowMs: number,
 ): void {
   const count = after.siblings.length;
   if (count <= 1) return;
-  if (count > maxSiblings && count > before.siblings.length)
-    throw tooMany(count, maxSiblings, "siblings");
+  const live = countLive(after, nowMs);
+  if (live > maxSiblings && live > countLive(before, nowMs))
+    throw tooMany(live, maxSiblings, "siblings");
+  const maxStored = STORED_SIBLINGS_FACTOR * maxSiblings;
+  if (count > maxStored && count > before.siblings.length)
+    throw tooMany(count, maxStored, "siblings");
   const bytes = valueBytesOf(after);
   const maxBytes = Math.min(maxResponseBytes, MAX_QUORUM_VALUE_BYTES);
   if (bytes > maxBytes && bytes > valueBytesOf(before)) throw tooMany(bytes, maxBytes, "bytes");
+}
+
+function countLive({ siblings }: QuorumRecord, nowMs: number): number {
+  return siblings.filter(({ value }) => isLive(value, nowMs)).length;
 }
 
 function tooMany(actual: number, limit: number, unit: "siblings" | "bytes"): KvError {

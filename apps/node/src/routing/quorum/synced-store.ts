@@ -283,6 +283,9 @@ export class SyncedStore {
     const earlier = batch.changes.get(name);
     if (earlier === undefined) batch.changes.set(name, change);
     else earlier.after = change.after;
+    // The old record stays in memory until the batch is synced.
+    if (earlier === undefined && change.before !== undefined)
+      batch.bytes += sizeOfRecord(change.before.record);
     batch.bytes +=
       name.length + (change.after === undefined ? 0 : sizeOfRecord(change.after.record));
     return batch.synced;

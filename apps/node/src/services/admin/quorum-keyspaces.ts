@@ -1,5 +1,6 @@
 /** Creates quorum keyspaces. */
 
+import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { checkLevel } from "../../routing/quorum/tally.js";
@@ -21,10 +22,17 @@ export async function createQuorumKeyspace(
   request: NewQuorumKeyspace,
 ): Promise<void> {
   const { name, defaultTtlMs, r = "quorum", w = "quorum", sloppy = false, savedRules } = request;
-  const { replicationFactor } = cluster.map.current;
+  const { replicationFactor, shards } = cluster.map.current;
   checkTtl(defaultTtlMs);
-  checkLevel("r", r, replicationFactor);
-  checkLevel("w", w, replicationFactor);
+  const available = Math.min(...shards.map(({ replicas }) => replicas.length));
+  for (const [field, level] of Object.entries({ r, w })) {
+    checkLevel(field, level, replicationFactor);
+    if (typeof level !== "number" || level <= available) continue;
+    throw invalidField(
+      field,
+      `needs ${level} replicas, and this cluster has ${available}: add nodes and wait for their replicas, or use the default, a majority`,
+    );
+  }
   await requireFeatureLevel(cluster, FEATURE_LEVELS.quorum, "quorum keyspaces need");
   const quorum = { r, w, sloppy, savedRules };
   const secret = cluster.quorum.newSecret();

@@ -62,6 +62,8 @@ export class Balancer {
   #leaders: LeaderPolicy | undefined;
   /** The map has changed since the last look began. */
   #isOutdated = false;
+  /** Set when leader transfers fail, so that repeating them cannot starve the other steps. */
+  #defersLeaders = false;
   #steps = 0;
   /** Steps in a row that came too early. */
   #earlySteps = 0;
@@ -132,6 +134,7 @@ export class Balancer {
     try {
       await this.#port.perform(step);
     } catch (error) {
+      this.#defersLeaders = step.type === "transfer-leaders";
       const isEarly = this.#port.isPassing?.(error) === true;
       this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
       const isFailure = !isEarly || this.#earlySteps >= MOST_EARLY_STEPS;
@@ -151,6 +154,11 @@ export class Balancer {
     const nowMs = this.#port.monotonicMs();
     const followsLoad = facts.placement === "load" && !facts.map.isBalancerPaused;
     this.#leaders = followsLoad ? (this.#leaders ?? new LeaderPolicy(facts, nowMs)) : undefined;
+    if (this.#defersLeaders) {
+      const plan = planNext(facts, this.#options);
+      if (plan.type === "step") return plan;
+      this.#defersLeaders = false;
+    }
     const step = this.#leaders?.next(facts, nowMs);
     return step === undefined ? planNext(facts, this.#options) : { type: "step", step };
   }

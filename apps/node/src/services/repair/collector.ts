@@ -24,7 +24,7 @@ export interface RepairMeta {
 export interface CollectionStall {
   /** How long tombstones have waited for a round to complete. */
   readonly ms: number;
-  /** The nodes that failed the last attempt. */
+  /** The nodes that failed the last attempt; none if it only waited for a replica move. */
   readonly nodes: readonly number[];
 }
 
@@ -56,11 +56,15 @@ export class Collector {
   async run(): Promise<void> {
     const {
       meta,
+      clock,
       map: { current: map },
     } = this.#deps;
-    if (meta().isLeader) {
-      if (map.shards.some(({ move }) => move !== undefined)) return;
-      if (await this.#hasTombstones(map)) await this.#round(map);
+    if (meta().isLeader && (await this.#hasTombstones(map))) {
+      if (map.shards.some(({ move }) => move !== undefined)) {
+        this.#stall = { sinceMs: this.#stall?.sinceMs ?? clock.monotonicMs(), nodes: [] };
+        return;
+      }
+      await this.#round(map);
     }
     this.#stall = undefined;
   }

@@ -11,6 +11,7 @@ import {
   type QuorumRecord,
   readRecord,
   sizeOfRecord,
+  splitForTransfer,
   valueBytesOf,
   writeRecord,
 } from "../../routing/quorum/record-codec.js";
@@ -40,8 +41,6 @@ export const PAGE_RECORDS = 256;
 export const PAGE_BYTES: number = 1024 * 1024;
 /** The pause for each full page that was read. */
 const PAGE_PAUSE_MS = 10;
-/** Siblings from many sides of a partition can exceed the size of a peer call. */
-const MAX_WHOLE_BYTES = 32 * 1024 * 1024;
 const DIGEST_DIGITS = 32;
 const NO_BYTES = new Uint8Array(0);
 
@@ -80,13 +79,11 @@ export class LocalRecords {
   encoded(key: string): readonly Uint8Array[] {
     const record = this.#store.get(fromHex(key));
     if (record === undefined) return [];
-    return (sizeOfRecord(record) > MAX_WHOLE_BYTES ? splitByActor(record) : [record]).map(
-      (part) => {
-        const writer = new ByteWriter(sizeOfRecord(part));
-        writeRecord(writer, part);
-        return writer.finish();
-      },
-    );
+    return splitForTransfer(record).map((part) => {
+      const writer = new ByteWriter(sizeOfRecord(part));
+      writeRecord(writer, part);
+      return writer.finish();
+    });
   }
 
   /** The first records of a range, and where the rest of it begins. */
@@ -192,16 +189,6 @@ export function isDropped(map: ClusterMap, keyspace: number): boolean {
   return (
     keyspace < map.nextKeyspaceNumber && !map.keyspaces.some(({ number }) => number === keyspace)
   );
-}
-
-/** The parts that only remove siblings come last. */
-function splitByActor({ context, siblings }: QuorumRecord): QuorumRecord[] {
-  return [...context]
-    .map(([actor, counter]) => ({
-      context: new Map([[actor, counter]]),
-      siblings: siblings.filter(({ dot }) => dot.actor === actor),
-    }))
-    .toSorted((a, b) => b.siblings.length - a.siblings.length);
 }
 
 function summarize(key: string, record: QuorumRecord): RecordSummary {
