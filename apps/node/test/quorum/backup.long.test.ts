@@ -168,7 +168,7 @@ test("the largest key that the default limits allow is restored with the default
 test("release 2b353c36 refuses quorum keyspaces, and shares backups of the others", async () => {
   const { sdk } = installRelease("2b353c36", path("release"));
   const require = createRequire(sdk);
-  const old = require("./backup/index.js") as {
+  const old = require(join(sdk, "../backup/index.js")) as {
     backup: typeof backup;
     verifyBackup: typeof verifyBackup;
   };
