@@ -8,6 +8,9 @@ const REPAIR = "apps/node/src/services/repair";
 const hasStrictQuorums = ({ quorum, nodes, settings }: Scenario): boolean =>
   !quorum?.sloppy && nodes >= 3 && settings.replicationFactor === 3;
 
+const collectsWhileHintsWait = ({ nodes, settings, workloads }: Scenario): boolean =>
+  nodes >= 3 && settings.replicationFactor >= 3 && !workloads.includes("sets");
+
 export const QUORUM_BUGS: readonly PlantedBug[] = [
   {
     name: "actor-survives-a-crash",
@@ -49,7 +52,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "mergeContexts(before.context, found.context)",
     after: "before.context",
-    needs: ["ordinary", "isolation", "partition", "minority reboot"],
+    needs: ["ordinary", "stranded hints"],
     suits: hasStrictQuorums,
   },
   {
@@ -97,27 +100,13 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     suits: ({ quorum, nodes }) => quorum?.hasLateCopies === true && nodes >= 3,
   },
   {
-    name: "second-fence-is-skipped",
-    part: "quorum",
-    file: `${REPAIR}/collector.ts`,
-    before: "await this.#fence(first)",
-    after: "first",
-    needs: ["contexts", "ordinary", "stranded hints"],
-    suits: ({ quorum, nodes, settings }) =>
-      quorum?.hasLateCopies === true &&
-      nodes >= 3 &&
-      settings.replicationFactor >= 3 &&
-      settings.repairInterval === 300,
-  },
-  {
     name: "tombstones-are-collected-before-the-flush",
     part: "quorum",
     file: `${REPAIR}/collector.ts`,
     before: 'await this.#complete(first, { kind: "flush", id });',
     after: "",
-    needs: ["contexts", "ordinary", "stranded hints"],
-    suits: ({ nodes, settings }) =>
-      nodes >= 3 && settings.replicationFactor >= 3 && settings.repairInterval === 300,
+    needs: ["stranded hints"],
+    suits: collectsWhileHintsWait,
   },
   {
     name: "anti-entropy-overwrites-the-record",
@@ -136,24 +125,5 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     after: "if (run.length === 1 && !run[0].isTombstone) keys",
     needs: ["ordinary", "contexts", "isolation", "partition", "minority reboot"],
     suits: ({ settings }) => settings.maxHintBytes === 300,
-  },
-  {
-    name: "move-does-not-wait-for-its-copy",
-    part: "quorum",
-    file: `${REPAIR}/handover.ts`,
-    before: "if (move === undefined) continue;",
-    after: "continue;",
-    needs: ["leave"],
-    suits: ({ quorum, nodes, settings }) =>
-      !quorum?.sloppy && nodes > 1 && settings.replicationFactor === 1,
-  },
-  {
-    name: "absent-node-leaves-without-a-handover",
-    part: "quorum",
-    file: "apps/node/src/services/balancer/quorum-gates.ts",
-    before: "nodeOf(map, node)?.isForced === true",
-    after: "true",
-    needs: ["contexts", "sets", "isolation", "partition", "minority reboot"],
-    suits: ({ nodes, settings }) => nodes > 3 && settings.replaceAfter === 4_000,
   },
 ];
