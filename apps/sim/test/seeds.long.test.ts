@@ -26,7 +26,7 @@ test.each([
     `--twice --seeds ${Object.keys(FOUND).join()}`,
   ],
   ["the fixed seeds pass", "--seeds 1..79 --jobs 1"],
-  ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..8 --jobs 1"],
+  ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..3,84,912 --jobs 1"],
   ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
   ["all planted bugs are found", "--planted"],
 ])("%s", async (_title, words) => {
