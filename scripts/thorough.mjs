@@ -5,6 +5,7 @@
 import { availableParallelism } from "node:os";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
+const WITH_CLUSTERS = ["@titan/node", "@titan/raft"];
 const STAGES = [
   [
     "typecheck:thorough",
@@ -15,8 +16,9 @@ const STAGES = [
     "//#install-check",
     `--concurrency=${availableParallelism() + 1}`,
   ],
+  ["test:thorough", ...WITH_CLUSTERS.map((name) => `--filter=!${name}`), "--concurrency=2"],
   // These run one package at a time: clusters under load have deadlines to keep.
-  ["test:thorough", "--concurrency=1"],
+  ["test:thorough", ...WITH_CLUSTERS.map((name) => `--filter=${name}`), "--concurrency=1"],
 ];
 
 await ensureInstalled();
