@@ -5,24 +5,26 @@
 import { availableParallelism } from "node:os";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
-const WITH_CLUSTERS = ["@titan/node", "@titan/raft"];
-const STAGES = [
-  [
-    "typecheck:thorough",
-    "test:long",
-    "test:kills",
-    "//#test:docs:long",
-    "//#pack-check",
-    "//#install-check",
-    `--concurrency=${availableParallelism() + 1}`,
-  ],
-  ["test:thorough", ...WITH_CLUSTERS.map((name) => `--filter=!${name}`), "--concurrency=2"],
-  // These run one package at a time: clusters under load have deadlines to keep.
-  ["test:thorough", ...WITH_CLUSTERS.map((name) => `--filter=${name}`), "--concurrency=1"],
+const LONG = [
+  "build",
+  "typecheck:thorough",
+  "test:long",
+  "test:kills",
+  "//#test:docs:long",
+  "//#pack-check",
+  "//#install-check",
+  `--concurrency=${availableParallelism() + 1}`,
 ];
+// The server's clusters often wait but have deadlines, so one other package runs beside them.
+const FILTERS = ["--filter=@titan/node", "--filter=!@titan/node"];
+
+const check = (...args) => turboChecks(...args, ...process.argv.slice(2));
 
 await ensureInstalled();
-for (const stage of STAGES) {
-  process.exitCode = await turboChecks(...stage, ...process.argv.slice(2));
-  if (process.exitCode !== 0) break;
+process.exitCode = await check(...LONG);
+if (process.exitCode === 0) {
+  const codes = await Promise.all(
+    FILTERS.map((filter) => check("test:thorough", filter, "--only", "--concurrency=1")),
+  );
+  process.exitCode = codes.find((code) => code !== 0) ?? 0;
 }
