@@ -407,6 +407,9 @@ importers:
       '@titan/node':
         specifier: workspace:*
         version: link:../apps/node
+      '@titan/versions':
+        specifier: workspace:*
+        version: link:../packages/versions
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
