@@ -1,4 +1,5 @@
 /** Syncs, caches and measures whole directories. */
+import { execFileSync } from "node:child_process";
 import { open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -25,15 +26,26 @@ export async function syncDirectory(directory: string): Promise<void> {
 export async function cacheDirectory(directory: string): Promise<void> {
   const buffer = Buffer.allocUnsafe(4 * 1024 * 1024);
   for (const path of await filesOf(directory)) {
-    const file = await open(path, "r");
+    const file = await open(path, "r").catch(() => undefined);
+    if (file === undefined) continue;
     while ((await file.read(buffer)).bytesRead > 0);
     await file.close();
   }
 }
 
+/** Removes every file from the page cache. Needs GNU dd and xargs. */
+export async function evictDirectory(directory: string): Promise<void> {
+  await syncDirectory(directory);
+  execFileSync("xargs", ["-0", "-n1", "dd", "iflag=nocache", "count=0", "status=none"], {
+    input: (await filesOf(directory)).map((path) => `if=${path}`).join("\0"),
+  });
+}
+
 /** Bytes allocated on disk, not the lengths of files, which may have holes. */
-export async function allocatedBytes(directory: string): Promise<number> {
+export async function allocatedBytes(directory: string, suffix = ""): Promise<number> {
   let bytes = 0;
-  for (const path of await filesOf(directory)) bytes += (await stat(path)).blocks * 512;
+  for (const path of await filesOf(directory)) {
+    if (path.endsWith(suffix)) bytes += (await stat(path)).blocks * 512;
+  }
   return bytes;
 }

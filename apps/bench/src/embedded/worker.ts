@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
-import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
+import { importEngine } from "./engines/import-engine.js";
 import type { Job, JobMessage, Metrics, Phase } from "./job.js";
 import { KeySpace, Random } from "./key-space.js";
 import { runCallCost } from "./phases/call-cost.js";
@@ -73,26 +73,6 @@ try {
   report({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
 }
 process.disconnect?.();
-
-/** Loads the store's module, without opening anything: what follows can then be timed. */
-async function importEngine(
-  store: StoreName,
-  checkout: string,
-): Promise<(settings: EngineSettings) => Engine | Promise<Engine>> {
-  switch (store) {
-    case "titan":
-    case "titan-before":
-      return (await import("./engines/titan-engine.js")).importTitan(checkout);
-    case "lmdb":
-      return (await import("./engines/lmdb-engine.js")).openLmdb;
-    case "classic-level":
-      return (await import("./engines/level-engine.js")).openLevel;
-    case "better-sqlite3":
-      return (await import("./engines/sqlite-engine.js")).openSqlite;
-    case "rocksdb":
-      return (await import("./engines/rocksdb-engine.js")).openRocksdb;
-  }
-}
 
 function phaseRun(phase: Phase): PhaseRun {
   if (phase.kind === "durable-put") return durablePut(phase.callers);

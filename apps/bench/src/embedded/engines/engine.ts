@@ -27,6 +27,8 @@ export interface EngineSettings {
   readonly isOrdered: boolean;
   /** Whether Titan leaves an image of its index when it closes. */
   readonly hasIndexImage: boolean;
+  /** The total for write buffers and block cache. With it, Titan uses its disk index. */
+  readonly memoryBytes?: number;
 }
 
 export interface Put {
@@ -45,7 +47,7 @@ export interface Engine {
   readonly batchOperations?: number;
   /** Reads in place; `undefined` in a store that can't. */
   readonly getSync?: (key: string) => ReadValue | undefined;
-  /** Titan's awaited get. */
+  /** Does not block on the disk. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
   /** Used where there is no `getSync`; calls back once. */
   readonly getAsync?: (key: string, done: (value: ReadValue | undefined) => void) => void;
@@ -63,6 +65,8 @@ export interface Engine {
   scan(from: string, limit: number): number | Promise<number>;
   /** Loads the whole index, in a store that otherwise loads it piece by piece. */
   readonly readIndex?: (keys: Iterable<string>) => void;
+  /** Scans all keys. */
+  countKeys?(): Promise<number>;
   /** Makes everything written so far durable. */
   sync(): Promise<unknown>;
   /** Gives back space as far as the store can while open. */
@@ -72,3 +76,9 @@ export interface Engine {
 
 /** Bytes for the block or page cache of peers. */
 export const PEER_CACHE_BYTES = 128 * 1024 * 1024;
+
+/** Options of LevelDB and RocksDB: half for the cache, and half for their two write buffers. */
+export function memoryOptions({ memoryBytes }: EngineSettings): object {
+  if (memoryBytes === undefined) return {};
+  return { cacheSize: memoryBytes / 2, writeBufferSize: memoryBytes / 4 };
+}

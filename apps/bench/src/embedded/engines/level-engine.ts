@@ -1,6 +1,12 @@
 import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
-import { type Engine, type EngineSettings, PEER_CACHE_BYTES, type Put } from "./engine.js";
+import {
+  type Engine,
+  type EngineSettings,
+  memoryOptions,
+  PEER_CACHE_BYTES,
+  type Put,
+} from "./engine.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 interface ClassicLevel {
@@ -10,6 +16,7 @@ interface ClassicLevel {
 interface LevelDatabase {
   open(): Promise<void>;
   getSync(key: string): Uint8Array | undefined;
+  get(key: string): Promise<Uint8Array | undefined>;
   batch(): LevelBatch;
   iterator(options: { gte: string; limit: number }): {
     all(): Promise<[string, Uint8Array][]>;
@@ -31,6 +38,7 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
     valueEncoding: "view",
     // A writeBufferSize above its default of 4 MiB was measured to load more slowly.
     cacheSize: PEER_CACHE_BYTES,
+    ...memoryOptions(settings),
   });
   await db.open();
   const sync = settings.isDurable;
@@ -44,6 +52,7 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
   return {
     // Its own getMany goes through the thread pool; reading in place is faster when cached.
     getSync: (key) => db.getSync(key),
+    get: (key) => db.get(key),
     put: (key, value) => batcher.put(key, value),
     putTurn: write,
     load: write,

@@ -4,6 +4,7 @@ import { loadPeer } from "../peers.js";
 import {
   type Engine,
   type EngineSettings,
+  memoryOptions,
   PEER_CACHE_BYTES,
   type Put,
   type ReadValue,
@@ -33,6 +34,7 @@ export async function openRocksdb(settings: EngineSettings): Promise<Engine> {
   await promisify(db.open.bind(db))({
     cacheSize: PEER_CACHE_BYTES,
     writeBufferSize: 32 * 1024 * 1024,
+    ...memoryOptions(settings),
   });
   const batch = promisify(db.batch.bind(db));
   const getMany = promisify(db.getMany.bind(db));

@@ -15,6 +15,10 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     valueCacheBytes: settings.valueCacheBytes,
     ordered: settings.isOrdered,
     indexImage: settings.hasIndexImage,
+    ...(settings.memoryBytes !== undefined && {
+      index: "disk",
+      indexMemoryBytes: settings.memoryBytes,
+    }),
   });
   const batch = (puts: readonly Put[]) =>
     store.batch(puts.map(({ key, value }) => ({ type: "put", key, value })));
@@ -44,6 +48,11 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       // Their order, too.
       for (const { length } of store.keysSync()) if (length > 0) count -= 1;
       if (count !== 0) throw new Error(`lookups found ${count} more keys than the scan`);
+    },
+    async countKeys() {
+      let count = 0;
+      for await (const { length } of store.keys()) if (length > 0) count += 1;
+      return count;
     },
     sync: () => store.sync(),
     compact: () => store.merge(),

@@ -1,0 +1,165 @@
+/** Runs the steps that are given as JSON on one store, and prints a line of figures for each. */
+import { readFileSync, writeSync } from "node:fs";
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { setImmediate, setTimeout } from "node:timers/promises";
+import { ROOT } from "../checkout.js";
+import { cacheDirectory, evictDirectory } from "../embedded/disk.js";
+import type { Engine, ReadValue, StoreName } from "../embedded/engines/engine.js";
+import { importEngine } from "../embedded/engines/import-engine.js";
+import { createValues, KeySpace, Random } from "../embedded/key-space.js";
+
+export type Step = keyof typeof STEPS;
+
+export interface Job {
+  readonly store: StoreName;
+  readonly directory: string;
+  readonly keys: number;
+  readonly valueBytes: number;
+  readonly memoryBytes: number;
+  /** The duration of each step that reads with a warm page cache. */
+  readonly seconds: number;
+  readonly steps: readonly Step[];
+}
+
+export interface Figures {
+  readonly step: Step;
+  readonly operations: number;
+  readonly ms: number;
+  /** The longest delay of the event loop. */
+  readonly stallMs: number;
+  /** The peak of the process so far. */
+  readonly residentBytes: number;
+}
+
+const CALLERS = 64;
+/** Few enough that most of them miss the page cache. */
+const COLD_READS = 3_000;
+const READS_PER_TURN = 100;
+const MAX_SETTLE_SECONDS = 300;
+
+const job = JSON.parse(process.argv[2] ?? "") as Job;
+const keySpace = new KeySpace(1);
+const random = new Random(2);
+const values = createValues(1, job.valueBytes);
+const overwritten = Math.floor(job.keys / 10);
+const openEngine = await importEngine(job.store, ROOT);
+let engine: Engine;
+
+function valueOf(number: number, version: number): Buffer {
+  return values[(number + version) % values.length] as Buffer;
+}
+
+async function write(count: number, version: number): Promise<number> {
+  const batchSize = job.valueBytes > 1000 ? 100 : 500;
+  for (let first = 0; first < count; first += batchSize) {
+    const keys = keySpace.keys(first, Math.min(batchSize, count - first));
+    await engine.load(keys.map((key, at) => ({ key, value: valueOf(first + at, version) })));
+  }
+  await engine.sync();
+  return count;
+}
+
+function randomKey(isPresent: boolean): string {
+  return keySpace.key(random.below(job.keys) + (isPresent ? 0 : job.keys));
+}
+
+function check(value: ReadValue | undefined, isPresent: boolean): void {
+  if (value?.length !== (isPresent ? job.valueBytes : undefined)) throw new Error("wrong value");
+}
+
+async function readAtOnce(isPresent: boolean, more: (count: number) => boolean): Promise<number> {
+  const get =
+    engine.get ??
+    ((key: string) => new Promise<ReadValue | undefined>((done) => engine.getAsync?.(key, done)));
+  let count = 0;
+  const caller = async (): Promise<void> => {
+    while (more(count)) {
+      count += 1;
+      check(await get(randomKey(isPresent)), isPresent);
+    }
+  };
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+  return count;
+}
+
+async function readWarm(isPresent: boolean): Promise<number> {
+  const end = performance.now() + job.seconds * 1000;
+  const { getSync } = engine;
+  if (getSync === undefined) return readAtOnce(isPresent, () => performance.now() < end);
+  let count = 0;
+  for (; performance.now() < end; count += READS_PER_TURN) {
+    for (let at = 0; at < READS_PER_TURN; at += 1) check(getSync(randomKey(isPresent)), isPresent);
+    await setImmediate();
+  }
+  return count;
+}
+
+/** Each returns the number of its operations, if it has a rate. */
+const STEPS = {
+  async open(): Promise<void> {
+    const settings = { isDurable: false, callers: 1, isOrdered: true, hasIndexImage: true };
+    engine = await openEngine({ ...job, ...settings, valueCacheBytes: 0 });
+    await engine.getMany?.([keySpace.key(0)]);
+  },
+  load: () => write(job.keys, 0),
+  overwrite: () => write(overwritten, 1),
+  /** Waits for background compaction, that is, until the process uses under 5 % of a core. */
+  async settle(): Promise<void> {
+    for (let second = 0; second < MAX_SETTLE_SECONDS; second += 1) {
+      const before = process.cpuUsage();
+      await setTimeout(1000);
+      const { user, system } = process.cpuUsage(before);
+      if (user + system < 50_000) return;
+    }
+  },
+  cache: () => cacheDirectory(job.directory),
+  evict: () => evictDirectory(job.directory),
+  warmUp: () => readWarm(true),
+  gets: () => readWarm(true),
+  misses: () => readWarm(false),
+  coldGets: () => readAtOnce(true, (count) => count < COLD_READS),
+  coldMisses: () => readAtOnce(false, (count) => count < COLD_READS),
+  async ranges(): Promise<number> {
+    const end = performance.now() + job.seconds * 1000;
+    let rows = 0;
+    while (performance.now() < end) {
+      rows += await engine.scan(randomKey(true), READS_PER_TURN);
+      await setImmediate();
+    }
+    return rows;
+  },
+  async allKeys(): Promise<number> {
+    const count = await engine.countKeys?.();
+    if (count !== job.keys) throw new Error(`the scan found ${count} of ${job.keys} keys`);
+    return count;
+  },
+  /** Compares a sample of values with what `load` and `overwrite` wrote. */
+  async verify(): Promise<void> {
+    for (let sample = 0; sample < 20_000; sample += 1) {
+      // The last writes are the ones that recovery has to replay.
+      const number = sample < 5_000 ? Math.max(0, overwritten - sample) : random.below(job.keys);
+      const value = (await engine.get?.(keySpace.key(number))) as Uint8Array;
+      if (!valueOf(number, Number(number < overwritten)).equals(value)) {
+        throw new Error(`key ${number} has the wrong value`);
+      }
+    }
+  },
+  close: () => engine.close(),
+  kill: () => Promise.resolve(process.kill(process.pid, "SIGKILL")),
+};
+
+for (const step of job.steps) {
+  const delay = monitorEventLoopDelay({ resolution: 2 });
+  delay.enable();
+  // The monitor needs a tick before the step and one after it.
+  await setTimeout(5);
+  const start = performance.now();
+  const operations = Number(await STEPS[step]());
+  const ms = performance.now() - start;
+  await setTimeout(5);
+  delay.disable();
+  const peak = /VmHWM:\s+(\d+)/.exec(readFileSync("/proc/self/status", "utf8"));
+  const residentBytes = Number(peak?.[1]) * 1024;
+  const figures: Figures = { step, operations, ms, stallMs: delay.max / 1e6, residentBytes };
+  writeSync(1, `${JSON.stringify(figures)}\n`);
+}

@@ -1,0 +1,21 @@
+import type { Engine, EngineSettings, StoreName } from "./engine.js";
+
+/** Loads the store's module, without opening anything: what follows can then be timed. */
+export async function importEngine(
+  store: StoreName,
+  checkout: string,
+): Promise<(settings: EngineSettings) => Engine | Promise<Engine>> {
+  switch (store) {
+    case "titan":
+    case "titan-before":
+      return (await import("./titan-engine.js")).importTitan(checkout);
+    case "lmdb":
+      return (await import("./lmdb-engine.js")).openLmdb;
+    case "classic-level":
+      return (await import("./level-engine.js")).openLevel;
+    case "better-sqlite3":
+      return (await import("./sqlite-engine.js")).openSqlite;
+    case "rocksdb":
+      return (await import("./rocksdb-engine.js")).openRocksdb;
+  }
+}
