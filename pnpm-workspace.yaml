@@ -7,6 +7,7 @@ packages:
 catalog:
   "@bufbuild/buf": 1.75.0
   "@bufbuild/protobuf": ^2.17.0
+  "@fontsource-variable/inter": ^5.2.0
   "@grpc/grpc-js": ^1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
@@ -16,9 +17,12 @@ catalog:
   "@opentelemetry/resources": ^2.12.2
   "@opentelemetry/sdk-trace-base": ^2.12.2
   "@peculiar/x509": ^3.1.0
+  "@preact/signals": ^2.12.0
+  "@tanstack/virtual-core": ^3.22.2
   "@types/node": ^20.19.0
   abstract-level: ^3.1.1
   arktype: ^2.1.0
+  axe-core: ^4.14.1
   commander: ^14.0.3
   csv-parse: ^7.0.3
   esbuild: ^0.27.7
@@ -33,6 +37,8 @@ catalog:
   nice-grpc-server-reflection: ^3.0.3
   picocolors: ^1.1.1
   pino: ^10.4.0
+  playwright-core: ^1.66.1
+  preact: ^10.27.0
   prom-client: ^15.1.3
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
@@ -42,6 +48,7 @@ catalog:
   tsup: 8.5.1
   typescript: 5.9.3
   unstorage: ^1.17.6
+  uplot: ^1.6.32
   valibot: ^1.6.0
   vitest: 4.1.12
   xxhash-wasm: ^1.1.0
