@@ -208,7 +208,16 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     }
   }
 
-  /** Whether `key` is there. Reads no disk. */
+  /**
+   * Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
+   * a slow disk. No result depends on it: invalid keys and read errors are left to those calls.
+   * @returns `undefined` when there is nothing to wait for, as with a memory index
+   */
+  prefetch(keys: readonly (Uint8Array | string)[]): Promise<void> | undefined {
+    return this.#closing === undefined ? this.#store.keydir.prefetch?.(keys) : undefined;
+  }
+
+  /** Whether `key` is there. Reads no value, but a disk index may block and fail as in a get. */
   has(key: Uint8Array | string): boolean {
     return this.#readerFor(key).has(key);
   }
@@ -224,7 +233,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     return this.#readable().scans.entries(options);
   }
 
-  /** As {@link Bitcask.entries}, keys only. Reads no disk. */
+  /** As {@link Bitcask.entries}, keys only. Reads no values. */
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
     return this.#readable().scans.keys(options);
   }

@@ -47,6 +47,7 @@ export { Bitcask } from "./bitcask.js";
 export type { KeysOption, ViewOptions } from "./coding.js";
 export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
 export type { CompressionOptions } from "./compression/value-packer.js";
+export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./disk-index/index-memory.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./encryption/key-ring.js";
 export type { Key, StoredEntry, TxnAnswer, TxnResult } from "./entries.js";
 export {
@@ -73,6 +74,7 @@ export type {
   BatchOperation,
   BitcaskOptions,
   BitcaskPorts,
+  IndexMode,
   MergeOptions,
   PutOptions,
   ReadOptions,
@@ -87,6 +89,7 @@ export type {
   CutZeros,
   DataFileStats,
   IgnoredFile,
+  IndexStats,
   MergeStats,
   OpenReport,
   TornTail,

@@ -22,6 +22,7 @@ import {
   ValuePacker,
   ValueUnpacker,
 } from "./compression/value-packer.js";
+import { checkIndexMemory, IndexMemory } from "./disk-index/index-memory.js";
 import { checkEncryption, type EncryptionOptions } from "./encryption/key-ring.js";
 import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
@@ -34,6 +35,9 @@ import type { OpenProgress } from "./stats.js";
  * - `"never"`: once in the page cache; synced by {@link Bitcask.sync}, file rotation and `close()`.
  */
 export type SyncMode = "always" | "interval" | "never";
+
+/** Where the index of keys is kept. */
+export type IndexMode = "memory" | "disk";
 
 /** The store's access to the outside world. Each port defaults to the real one. */
 export interface BitcaskPorts {
@@ -77,11 +81,22 @@ export interface BitcaskOptions {
   readonly maxQueuedWrites?: number | undefined;
   /** Descriptors of data files held open; the least recently read is closed. @default 256 */
   readonly maxOpenFiles?: number | undefined;
+  /**
+   * `"memory"` is fastest and takes about 64 bytes per key. `"disk"` holds any number of keys within
+   * `indexMemoryBytes`. A store in the other mode is converted, unless it is opened read-only.
+   * @default the store's current mode; `"memory"` for a new store
+   */
+  readonly index?: IndexMode | undefined;
+  /** Memory for the memtables and block cache of a disk index, 4 MiB or more. Lookups are fastest
+   *  with at least 3 bytes per key. @default 134_217_728 (128 MiB) */
+  readonly indexMemoryBytes?: number | undefined;
+  /** A resizable budget shared with other stores, instead of `indexMemoryBytes`. @default none */
+  readonly indexMemory?: IndexMemory | undefined;
   /** Keeps keys in order, for scans. Without it scans are refused, fresh keys and deletions are
    *  faster, and each key takes 6 bytes less. @default true */
   readonly ordered?: boolean | undefined;
   /**
-   * Bytes of memory that the index of keys may take, 4 MiB or more: some 64 per key, and its own
+   * Bytes of memory that the memory index may take, 4 MiB or more: some 64 per key, and its own
    * bytes beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store
    * that needs a quarter more. Growing tables may pass it for a moment. @default Infinity
    */
@@ -90,7 +105,8 @@ export interface BitcaskOptions {
    * Memory for recently read values of up to 64 KiB, at most 4 GiB; 0 turns the cache off. Each
    * value counts with its key and 4 bytes; 10 to 20 more bytes come on top. A scan evicts nothing.
    * @default one budget shared with other stores: a sixteenth of the memory of the machine or
-   * container, at most 1 GiB, allocated as values are read
+   * container, at most 1 GiB, allocated as values are read. With a disk index, a quarter of its
+   * memory in addition
    */
   readonly valueCacheBytes?: number | undefined;
   /**
@@ -146,6 +162,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
   readonly maxHolds?: number | undefined;
+  /** Entries at which a memtable is flushed. Below 256, runs are tiny too. @default 262_144 */
+  readonly memtableEntries?: number | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`. @default none */
   readonly cacheGroup?: object | undefined;
 }
@@ -221,7 +239,8 @@ export type BatchOperation =
 export interface ResolvedOptions
   extends BitcaskPorts,
     Readonly<Omit<typeof DEFAULTS, "valueCacheBytes">>,
-    Pick<InternalOptions, "valueCacheBytes" | "cacheGroup" | "onEvent" | "encryption"> {
+    Pick<InternalOptions, "valueCacheBytes" | "cacheGroup" | "onEvent" | "encryption" | "index"> {
+  readonly indexMemory: IndexMemory;
   readonly encoding: RecordEncoding;
   readonly unpacker: ValueUnpacker;
 }
@@ -242,6 +261,7 @@ const PUBLIC_DEFAULTS = {
   maxWaitingBytes: 256 * MIB,
   maxQueuedWrites: 1_000_000,
   maxOpenFiles: 256,
+  indexMemoryBytes: 128 * MIB,
   ordered: true,
   maxKeydirBytes: Number.POSITIVE_INFINITY,
   // Only the type counts: a store without this option uses the shared budget.
@@ -265,10 +285,19 @@ const DEFAULTS = {
   blockingSyncs: true,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
+  memtableEntries: 262_144,
 };
 
-/** Options that are objects or functions, with checks of their own. */
-const SEPARATE = { ports: true, encryption: true, compression: true, codecs: true, onEvent: true };
+/** Options with checks of their own. */
+const SEPARATE = {
+  ports: true,
+  encryption: true,
+  compression: true,
+  codecs: true,
+  onEvent: true,
+  index: true,
+  indexMemory: true,
+};
 
 /** Its keys are the options that a store takes. */
 export const STORE_OPTIONS: Readonly<Record<keyof BitcaskOptions, unknown>> = {
@@ -298,6 +327,7 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   imageTailRecords: [1, 2 ** 31],
   imageCheckMs: [1, 3_600_000],
   minSpareBytes: [0, 2 ** 31],
+  memtableEntries: [1, 2 ** 24],
   maxHolds: [1, 1_000_000],
   valueCacheBytes: [0, 4096 * MIB],
   mergeDeadBytes: [1, 2 ** 50],
@@ -341,7 +371,23 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   }
   const encoding = resolveEncoding(options);
   const ports = resolvePorts(options.ports);
-  return { ...resolved, ...encoding, ...ports, onEvent, valueCacheBytes, cacheGroup };
+  const index = resolveIndex(options, resolved.indexMemoryBytes);
+  return { ...resolved, ...encoding, ...ports, ...index, onEvent, valueCacheBytes, cacheGroup };
+}
+
+function resolveIndex({ index, indexMemory, indexMemoryBytes }: BitcaskOptions, bytes: number) {
+  if (index !== undefined && index !== "memory" && index !== "disk") {
+    throw new TypeError(`option index must be "memory" or "disk": ${String(index)}`);
+  }
+  checkIndexMemory(bytes, "option indexMemoryBytes");
+  if (indexMemory === undefined) return { index, indexMemory: new IndexMemory(bytes) };
+  if (typeof indexMemory?.resize !== "function") {
+    throw new TypeError(
+      "option indexMemory must be an IndexMemory; for a size use indexMemoryBytes",
+    );
+  }
+  if (indexMemoryBytes === undefined) return { index, indexMemory };
+  throw new TypeError("the options indexMemory and indexMemoryBytes cannot be combined");
 }
 
 function outOfRange(name: string, range: string, value: number): RangeError {

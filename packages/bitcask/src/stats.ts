@@ -21,6 +21,8 @@ export interface OpenReport {
   readonly hintEntriesLoaded: number;
   /** A lock of a dead process was taken over. */
   readonly staleLockTakenOver: boolean;
+  /** Why the disk index was rebuilt from the data files, if it was. */
+  readonly indexRebuilt?: string;
 }
 
 /** How far an opening has come. A data file counts in full even if its hint is read instead. */
@@ -102,6 +104,32 @@ export interface CacheStats {
   readonly misses: number;
 }
 
+/** The state of a disk index. */
+export interface IndexStats {
+  /** The budget and the size of the block cache. Stores with one `indexMemory` share both. */
+  readonly memoryLimitBytes: number;
+  readonly cacheBytes: number;
+  /** Includes flushed memtables that snapshots still use. */
+  readonly memtableBytes: number;
+  readonly diskBytes: number;
+  /** The levels of sorted runs, newest first. */
+  readonly levels: readonly Readonly<Record<"runs" | "bytes" | "entries", number>>[];
+  /** Bytes of runs that are due for compaction. */
+  readonly compactionBacklogBytes: number;
+  readonly flushes: number;
+  readonly compactions: number;
+  /** How often writes waited for a flush or a compaction. */
+  readonly writeStalls: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
+  /** Bloom filter lookups; those that avoided a read; those that caused a needless one. */
+  readonly filterChecks: number;
+  readonly filterNegatives: number;
+  readonly filterFalsePositives: number;
+  /** A run is damaged or missing. Calls that need it fail; reopening rebuilds the index. */
+  readonly isDamaged: boolean;
+}
+
 export interface BitcaskStats {
   /** Keys in the index; those that ran out count for a second or so longer. */
   readonly keys: number;
@@ -114,6 +142,8 @@ export interface BitcaskStats {
   readonly files: readonly DataFileStats[];
   readonly writes: WriteStats;
   readonly cache: CacheStats;
+  /** Present only with a disk index. `keydirBytes` then counts its memtables. */
+  readonly index?: IndexStats;
   readonly merge: MergeStats;
   readonly open: OpenReport;
 }

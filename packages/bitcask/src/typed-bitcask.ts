@@ -83,7 +83,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
     return this.#toEntry(key, this.raw.getEntrySync(key));
   }
 
-  /** Whether `key` exists. Reads no disk; the answer is a promise, as in `@titan/client`. */
+  /** Whether `key` exists. Reads no value; the answer is a promise, as in `@titan/client`. */
   has(key: Key): Promise<boolean> {
     return this.#reads.has(key);
   }

@@ -13,7 +13,8 @@ export interface FormatVersions {
 /** The version of the header and the records of data files. */
 export const FORMAT_VERSION = 1;
 export const DATA_FILE_VERSIONS: FormatVersions = { oldest: 1, newest: FORMAT_VERSION };
-export const MANIFEST_VERSIONS: FormatVersions = { oldest: 1, newest: 1 };
+/** A manifest is of version 1 unless the store has a disk index. */
+export const MANIFEST_VERSIONS = { oldest: 1, newest: 2, memoryIndex: 1 } as const;
 /** A backup is of version 1 unless the store's time does not fit its header. */
 export const BACKUP_VERSIONS: FormatVersions = { oldest: 1, newest: 2 };
 

@@ -25,6 +25,25 @@ export interface ManifestFile {
   readonly keptTombstoneBytes: number;
 }
 
+/** The counters of a data file that opening cannot compute without reading all of it. */
+export interface IndexedFile {
+  readonly id: number;
+  readonly liveBytes: number;
+  /** Absent if the file has no record. */
+  readonly minSequence?: number;
+}
+
+/** A disk index as of its last flush. */
+export interface IndexState {
+  readonly layout: readonly unknown[];
+  /** Opening replays the records from here on, except those in the outputs of merges. */
+  readonly replayFileId: number;
+  readonly replayPosition: number;
+  readonly keys: number;
+  readonly highestSequence: number;
+  readonly files: readonly IndexedFile[];
+}
+
 export interface Manifest {
   /** 32 hexadecimal digits, made at creation. */
   readonly storeId: string;
@@ -44,6 +63,10 @@ export interface Manifest {
   readonly imageCrc?: number | undefined;
   /** The same for the image that replaces it after this manifest is written. */
   readonly nextImageCrc?: number | undefined;
+  /** Absent for a memory index. */
+  readonly index?: "disk" | undefined;
+  /** Without it, opening rebuilds a disk index from the data files. */
+  readonly indexState?: IndexState | undefined;
   readonly files: readonly ManifestFile[];
   /** Files replaced by a merge, to be removed. */
   readonly obsoleteFileIds: readonly number[];
@@ -52,7 +75,8 @@ export interface Manifest {
 export function encodeManifest(manifest: Manifest): Buffer {
   const body = `${JSON.stringify(manifest, undefined, 1)}\n`;
   const checksum = crc32(Buffer.from(body)).toString(16).padStart(8, "0");
-  return Buffer.from(`TITAN-BITCASK ${MANIFEST_VERSIONS.newest} ${checksum}\n${body}`);
+  const version = MANIFEST_VERSIONS[manifest.index === undefined ? "memoryIndex" : "newest"];
+  return Buffer.from(`TITAN-BITCASK ${version} ${checksum}\n${body}`);
 }
 
 /** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
@@ -107,7 +131,10 @@ function isManifest(value: unknown): value is Manifest {
   if (typeof value !== "object" || value === null) return false;
   const { storeId, generation, nextFileId, nextSequence, timeFloorMs, files, obsoleteFileIds } =
     value as Record<keyof Manifest, unknown>;
+  const { index, indexState } = value as Record<keyof Manifest, unknown>;
   return (
+    (index === undefined || index === "disk") &&
+    (indexState === undefined || isIndexState(indexState)) &&
     typeof storeId === "string" &&
     /^[0-9a-f]{32}$/.test(storeId) &&
     [generation, nextFileId, nextSequence, timeFloorMs].every(isCount) &&
@@ -115,6 +142,18 @@ function isManifest(value: unknown): value is Manifest {
     files.every(isManifestFile) &&
     Array.isArray(obsoleteFileIds) &&
     obsoleteFileIds.every(isCount)
+  );
+}
+
+function isIndexState(value: unknown): value is IndexState {
+  const state = Object(value) as Record<keyof IndexState, unknown>;
+  const isFile = (file: IndexedFile | null): boolean =>
+    [file?.id, file?.liveBytes, file?.minSequence ?? 0].every(isCount);
+  return (
+    Array.isArray(state.layout) &&
+    [state.replayFileId, state.replayPosition, state.keys, state.highestSequence].every(isCount) &&
+    Array.isArray(state.files) &&
+    state.files.every(isFile)
   );
 }
 

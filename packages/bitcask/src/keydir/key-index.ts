@@ -41,6 +41,8 @@ export interface KeyIndex {
   /** As {@link KeyIndex.get}, for the key that is in {@link KeyIndex.probe}. */
   find(out: Location, snapshot?: IndexSnapshot): boolean;
   has(key: KeyInput): boolean;
+  /** Reads what lookups of these keys need, if that would block for long. Never rejects. */
+  prefetch?(keys: readonly KeyInput[]): Promise<void> | undefined;
   /**
    * Whether there is room for this many fresh keys. Ask before they are written to disk, because
    * `set` never refuses. A growing hash table may pass the limit by a sixth for a moment.

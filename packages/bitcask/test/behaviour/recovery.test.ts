@@ -118,7 +118,7 @@ test("a store of a newer format is refused with what to do", async () => {
   const manifest = bytesOf(bench, "manifest").toString();
   await bench.write(
     "manifest",
-    Buffer.from(manifest.replace("TITAN-BITCASK 1", "TITAN-BITCASK 2")),
+    Buffer.from(manifest.replace("TITAN-BITCASK 1", "TITAN-BITCASK 3")),
   );
   const refused = bench.open();
   await expect(refused).rejects.toMatchObject({ code: "BITCASK_NEWER_FORMAT" });

@@ -15,7 +15,7 @@ test.each(["DATA_FILE_VERSIONS", "MANIFEST_VERSIONS"])(
       vi.resetModules();
       vi.doMock("../../src/format/format-versions.js", async (original) => ({
         ...(await original()),
-        [kind]: { oldest: 1, newest: 2 },
+        [kind]: { oldest: 1, newest: 3, memoryIndex: 3 },
       }));
       const later = await import("../../src/index.js");
       const db = await later.Bitcask.open(directory);
