@@ -7,14 +7,14 @@
  *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
  */
 import { strictEqual } from "node:assert";
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { pack } from "./published.mjs";
-import { PNPM, ROOT, TSC } from "./toolchain.mjs";
+import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
 
 const START_TIMEOUT_MS = 240_000;
 const STOP_TIMEOUT_MS = 20_000;
@@ -25,8 +25,7 @@ const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
 const JEST = ["jest@30.2.0", "jest-environment-jsdom@30.2.0"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
-const env = {
-  ...process.env,
+const ENV = {
   // The clones take their builds from this checkout's cache.
   TURBO_CACHE_DIR: join(ROOT, ".turbo", "cache"),
   npm_config_prefer_offline: "true",
@@ -34,8 +33,9 @@ const env = {
 
 function run(cwd, command, ...args) {
   try {
+    const env = { ...process.env, ...ENV };
     const timeout = COMMAND_TIMEOUT_MS;
-    return execFileSync(command, args, { cwd, env, timeout, encoding: "utf8" }).trim();
+    return execute(command, args, { cwd, env, timeout, encoding: "utf8" }).trim();
   } catch (error) {
     console.error(error.stdout);
     throw error;
@@ -48,7 +48,7 @@ function npmInstall(folder, ...specifiers) {
 
 function pnpmAdd(folder, settings, ...specifiers) {
   writeFileSync(join(folder, "pnpm-workspace.yaml"), JSON.stringify(settings));
-  run(folder, "npx", ...PNPM, "add", ...specifiers);
+  run(folder, process.execPath, pnpmScript(), "add", ...specifiers);
 }
 
 function firstProgram(library) {

@@ -5,23 +5,16 @@
  *
  * It rewrites files, so it does nothing except in the temporary clone that npm or pnpm has made.
  */
-import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { PUBLISHED, pack, readManifest } from "./published.mjs";
-import { pnpm, ROOT, turbo } from "./toolchain.mjs";
+import { PUBLISHED, pack, readManifest, withDependencies } from "./published.mjs";
+import { execute, pnpm, ROOT, turbo } from "./toolchain.mjs";
 
 /** Where the clone is, by lifecycle script: npm runs `prepare` in it, and pnpm runs `prepack`. */
 const CLONES = {
   prepare: /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+$/,
   prepack: /[\\/]tmp[\\/]_tmp_[^\\/]+$/,
 };
-
-/** The package and all Titan packages that it needs at run time. */
-function withDependencies(name) {
-  const needed = Object.keys(PUBLISHED.get(name).dependencies ?? {});
-  return [name, ...needed.filter((one) => PUBLISHED.has(one)).flatMap(withDependencies)];
-}
 
 function exitOnFailure(code) {
   if (code !== 0) process.exit(code);
@@ -37,10 +30,7 @@ function installIntoDist(names) {
   const place = ["--prefix=dist", "--global=false", "--no-save", "--no-bin-links"];
   const flags = ["--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"];
   mkdirSync("dist", { recursive: true });
-  execFileSync("npm", ["install", ...place, ...flags, ...tarballs], {
-    stdio: "inherit",
-    shell: process.platform === "win32",
-  });
+  execute("npm", ["install", ...place, ...flags, ...tarballs], { stdio: "inherit" });
 }
 
 /** Writes modules that re-export an entry point. Returns their entry for `exports`. */

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { PNPM, ROOT } from "./toolchain.mjs";
+import { pnpmScript, ROOT } from "./toolchain.mjs";
 
 export function readManifest(folder) {
   return JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
@@ -18,15 +18,20 @@ export const PUBLISHED = new Map(
     .map((manifest) => [manifest.name, manifest]),
 );
 
+/** All Titan packages that a package needs at run time, each before its users, and then itself. */
+export function withDependencies(name) {
+  const needed = Object.keys(PUBLISHED.get(name).dependencies ?? {});
+  return [...needed.filter((one) => PUBLISHED.has(one)).flatMap(withDependencies), name];
+}
+
 /** Packs built packages as they would be published. Returns the paths of the tarballs. */
 export function pack(destination, names = [...PUBLISHED.keys()]) {
   const filters = names.map((name) => `--filter=${name}`);
   const flags = ["--config.ignore-scripts=true", "--pack-destination", destination, "--json"];
-  const printed = execFileSync("npx", [...PNPM, ...filters, "pack", ...flags], {
+  const printed = execFileSync(process.execPath, [pnpmScript(), ...filters, "pack", ...flags], {
     cwd: ROOT,
     encoding: "utf8",
     maxBuffer: 64 * 1024 * 1024,
-    shell: process.platform === "win32",
   });
   return [JSON.parse(printed)].flat().map(({ filename }) => filename);
 }

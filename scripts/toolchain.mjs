@@ -2,10 +2,19 @@
  * Fetches the pinned pnpm through npx and installs from the frozen lockfile, each only when something
  * changed. After the first install no step needs the network.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, execSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { FailedOutput } from "./failed-output.mjs";
@@ -13,6 +22,7 @@ import { FailedOutput } from "./failed-output.mjs";
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The native compiler's command, a file for Node. */
 export const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
+const PNPM_SCRIPT = "../pnpm/bin/pnpm.cjs";
 const INSTALL_STAMP = join(ROOT, "node_modules", ".titan-install");
 
 const QUIET = { TURBO_TELEMETRY_DISABLED: "1", TURBO_NO_UPDATE_NOTIFIER: "1", DO_NOT_TRACK: "1" };
@@ -22,20 +32,54 @@ function pinnedPnpm() {
   return JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).packageManager;
 }
 
-/** The arguments with which npx runs the pinned pnpm. */
-export const PNPM = ["--yes", "--prefer-offline", pinnedPnpm()];
+let pnpmBin;
+
+/** The folder with the pinned pnpm's command. npx keeps it in npm's cache, so later runs are offline. */
+function fetchPnpm() {
+  // In an empty folder, because npx first reads every installed package, which takes seconds.
+  const cwd = mkdtempSync(join(tmpdir(), "titan-npx-"));
+  try {
+    writeFileSync(join(cwd, "package.json"), "{}");
+    if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(cwd, ".npmrc"));
+    const npx = `npx --yes --prefer-offline --package ${pinnedPnpm()}`;
+    const path = execSync(`${npx} --call "node -p process.env.PATH"`, { cwd, encoding: "utf8" });
+    const folders = path.trim().split("\n").at(-1).split(delimiter);
+    const bin = folders.find((folder) => existsSync(join(folder, PNPM_SCRIPT)));
+    if (bin === undefined) throw new Error(`npx did not install ${pinnedPnpm()}`);
+    return bin;
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
+/** The pinned pnpm's command, a file for Node. Also puts it on the PATH, where turbo looks for it. */
+export function pnpmScript() {
+  if (pnpmBin === undefined) {
+    pnpmBin = fetchPnpm();
+    process.env.PATH = `${pnpmBin}${delimiter}${process.env.PATH}`;
+  }
+  return join(pnpmBin, PNPM_SCRIPT);
+}
+
+/** Like `execFileSync`, but also runs npm and npx on Windows, where they are batch files. */
+export function execute(command, args, options) {
+  if (process.platform !== "win32" || !/^np[mx]$/.test(command)) {
+    return execFileSync(command, args, options);
+  }
+  const quoted = args.map((word) => `"${word.replaceAll('"', '""')}"`);
+  return execSync([command, ...quoted].join(" "), options);
+}
 
 /**
- * Runs a command in the root with this terminal. Resolves with its exit code.
+ * Runs pnpm in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
  */
-function run(command, args, onLine) {
+function run(args, onLine) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, {
+    const child = spawn(process.execPath, [pnpmScript(), ...args], {
       cwd: ROOT,
       stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
       env: { ...process.env, ...QUIET },
-      shell: process.platform === "win32",
     });
     if (onLine !== undefined) readToEnd(child, onLine);
     // A build that nobody waits for would go on.
@@ -57,9 +101,9 @@ function readToEnd(child, onLine) {
   }
 }
 
-/** Runs the pinned pnpm. npx keeps it in npm's own cache, so later runs are offline. */
+/** Runs the pinned pnpm. */
 export function pnpm(...args) {
-  return run("npx", [...PNPM, ...args]);
+  return run(args);
 }
 
 /** Runs tasks of turbo.json; turbo skips those whose inputs are unchanged. */
@@ -72,7 +116,7 @@ export async function turboChecks(...args) {
   const failed = new FailedOutput();
   const output = ["--output-logs=new-only", "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
-  const code = await run("npx", [...PNPM, "exec", "turbo", "run", ...output, ...args], (line) => {
+  const code = await run(["exec", "turbo", "run", ...output, ...args], (line) => {
     console.log(line);
     failed.add(line);
   });
