@@ -379,9 +379,6 @@ importers:
       nice-grpc-error-details:
         specifier: 'catalog:'
         version: 0.2.12
-      nice-grpc-server-health:
-        specifier: 'catalog:'
-        version: 2.0.20
       pino:
         specifier: 'catalog:'
         version: 10.4.0
@@ -428,6 +425,9 @@ importers:
       keyv:
         specifier: 'catalog:'
         version: 5.6.0
+      nice-grpc-server-health:
+        specifier: 'catalog:'
+        version: 2.0.20
       nice-grpc-server-reflection:
         specifier: 'catalog:'
         version: 3.0.3

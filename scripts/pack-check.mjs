@@ -11,8 +11,17 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { pack } from "./published.mjs";
 
-/** The most bytes that a package may unpack to, tar's headers included. */
-const BUDGETS = { "@titan/bitcask": 2_000_000 };
+/** The maximum unpacked size of each package in bytes, including tar's headers. The sum is 15.4 MB. */
+const BUDGETS = {
+  "@titan/bitcask": 2_600_000,
+  "@titan/cli": 400_000,
+  "@titan/client": 2_400_000,
+  "@titan/node": 5_600_000,
+  "@titan/proto": 1_600_000,
+  "@titan/raft": 2_600_000,
+  "@titan/ring": 110_000,
+  "@titan/versions": 90_000,
+};
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(platform|testkit)\b/;
 
 /** What publint finds, warnings and suggestions too, one sentence each. */
@@ -47,7 +56,8 @@ try {
     const manifest = JSON.parse(contents.readFile(`/node_modules/${name}/package.json`));
     const problems = [...(await lint(tarball)), ...findPrivateImports(contents)];
     const bytes = gunzipSync(tarball).length;
-    if (bytes > (BUDGETS[name] ?? Infinity)) problems.push(`its budget is ${BUDGETS[name]} bytes`);
+    const budget = BUDGETS[name] ?? 0;
+    if (bytes > budget) problems.push(`its budget is ${budget} bytes`);
     // A package of commands only has no types to get wrong.
     if (manifest.exports !== undefined) problems.push(...(await checkTypes(contents)));
     console.log(`${name}, ${bytes} bytes: ${problems.length === 0 ? "good" : "not good"}`);

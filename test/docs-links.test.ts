@@ -3,10 +3,11 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { expect, test } from "vitest";
+import { readProject } from "../scripts/project.mjs";
 
 const ROOT = join(import.meta.dirname, "..");
 /** Published READMEs link by this address, because npm shows them outside the repository. */
-const OWN_ADDRESS = /^https:\/\/github\.com\/titan-kv\/titan\/(?:blob|tree)\/main(?=\/)/;
+const OWN_ADDRESS = new RegExp(`^${readProject().url}/(?:blob|tree)/main(?=/)`);
 
 function withoutCodeBlocks(markdown: string): string {
   return markdown.replaceAll(/^ *```.*?^ *```/gms, "");

@@ -2,7 +2,6 @@ import { defineConfig } from "tsup";
 
 const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
 
-// The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
   { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },

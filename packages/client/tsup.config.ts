@@ -10,7 +10,6 @@ export default defineConfig({
     "src/testing/index.ts",
   ],
   format: ["esm", "cjs"],
-  sourcemap: true,
   clean: true,
   publicDir: "static",
   esbuildPlugins: [

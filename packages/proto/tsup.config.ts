@@ -5,7 +5,6 @@ const SHIM = "./scripts/bundle-shim.mjs";
 export default defineConfig({
   entry: ["src/index.ts"],
   format: ["esm", "cjs"],
-  sourcemap: true,
   clean: true,
   // protobufjs is bundled: docs/internals/decisions/0002-proto-codec.md.
   inject: [SHIM],

@@ -10,6 +10,5 @@ export default defineConfig({
     "src/sim/index.ts",
   ],
   format: ["esm", "cjs"],
-  sourcemap: true,
   clean: true,
 });

@@ -3,6 +3,5 @@ import { defineConfig } from "tsup";
 export default defineConfig({
   entry: ["src/index.ts"],
   format: ["esm", "cjs"],
-  sourcemap: true,
   clean: true,
 });

@@ -43,7 +43,7 @@ function run(options) {
     const local = [process.execPath, plugin];
     const inputs = [
       { directory: PROTO },
-      { directory: REFLECTION, paths: [join(REFLECTION, "grpc", "reflection")] },
+      { directory: REFLECTION, paths: [join(REFLECTION, "grpc")] },
     ];
     const template = {
       version: "v2",

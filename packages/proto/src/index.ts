@@ -18,3 +18,6 @@ export {
   ServerReflectionResponse,
 } from "./gen/grpc/reflection/v1/codec.js";
 export type { ServerReflectionServiceImplementation } from "./gen/grpc/reflection/v1/reflection.js";
+
+export { HealthDefinition } from "./gen/grpc/health/v1/codec.js";
+export { HealthCheckResponse_ServingStatus as ServingStatus } from "./gen/grpc/health/v1/health.js";

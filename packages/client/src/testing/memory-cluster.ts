@@ -5,6 +5,7 @@ import {
   type GetStatusResponse,
   NodeState,
 } from "@titan/proto";
+import packageJson from "../../package.json" with { type: "json" };
 import type { StoredEntry } from "./key-table.js";
 import type { MemoryState } from "./memory-store.js";
 
@@ -18,7 +19,7 @@ export function getStatus(state: MemoryState): GetStatusResponse {
   const { store, limits } = state;
   return {
     nodeId: NODE_ID,
-    version: "0.0.0",
+    version: packageJson.version,
     uptimeMs: store.nowMs() - state.startedMs,
     requestsInFlight: 1,
     limits: {
@@ -79,7 +80,7 @@ function clusterStatus(state: MemoryState): ClusterStatus {
     weightPercent: 100,
     state: NodeState.ACTIVE,
   };
-  const seen = { reachable: true, clockOffsetMs: 0, troubles: [], version: "0.0.0" };
+  const seen = { reachable: true, clockOffsetMs: 0, troubles: [], version: packageJson.version };
   return {
     clusterId: CLUSTER_ID,
     epoch: 1,

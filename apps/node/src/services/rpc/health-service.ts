@@ -1,24 +1,14 @@
 /**
- * grpc.health.v1. Only the definition of nice-grpc-server-health is used: its Watch misses a change
+ * grpc.health.v1. The package nice-grpc-server-health is not used: its Watch misses a change
  * that comes while a frame is being sent, and nothing bounds its watchers.
  */
+
+import { type HealthDefinition, ServingStatus } from "@titan/proto";
 import { type CallContext, ServerError, type ServiceImplementation, Status } from "nice-grpc";
-import { HealthDefinition } from "nice-grpc-server-health";
 
 type Health = "serving" | "not-serving";
 
-type CheckResponse = (typeof HealthDefinition)["methods"]["check"]["responseType"];
-type ServingStatus = ReturnType<CheckResponse["decode"]>["status"];
-
-/** As in health.proto's ServingStatus. */
-const SERVING = toServingStatus(1);
-const NOT_SERVING = toServingStatus(2);
-const SERVICE_UNKNOWN = toServingStatus(3);
-
-/** The enumeration is not exported, so its values are decoded: field 1, a varint. */
-function toServingStatus(number: number): ServingStatus {
-  return HealthDefinition.methods.check.responseType.decode(Uint8Array.of(0x08, number)).status;
-}
+const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = ServingStatus;
 
 /** The health of the node (service name ""), which is also that of each of its services. */
 export class HealthState {
