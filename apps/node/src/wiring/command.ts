@@ -34,6 +34,7 @@ import {
 import { settingsReloader } from "./config/reload.js";
 import { ConfigError, type Environment } from "./config/sources.js";
 import { waitInContainer } from "./container-start.js";
+import { idleAfterLeaving } from "./departed-node.js";
 import { runNode } from "./node.js";
 import { partsOf, type RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
@@ -144,9 +145,9 @@ async function serve(
     reload();
     if (node !== undefined) void partsOf(node).tls?.reload();
   });
+  const deps = { ports, logger, signal: stop.signal };
   try {
-    const deps = { ports, logger, signal: stop.signal };
-    if (isContainer(io.environment)) {
+    if (isContainer(io.environment) && !settings.autoJoin) {
       const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
       if (code !== undefined) return code;
     }
@@ -176,6 +177,8 @@ async function serve(
     logger.error({ error }, "the store could not be closed cleanly");
     return why instanceof NodeError ? EXIT_BY_ERROR[why.code] : EXIT_DISK;
   }
+  if (why === "left" && settings.autoJoin)
+    await idleAfterLeaving(settings, partsOf(node).gate?.wasActive === true, deps);
   return why instanceof NodeError ? EXIT_BY_ERROR[why.code] : EXIT_OK;
 }
 

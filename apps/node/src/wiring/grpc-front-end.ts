@@ -66,6 +66,8 @@ const INCIDENT_DIGITS = 16;
 /** It listens from the start, and refuses calls on keys until {@link GrpcFrontEnd.open}. */
 export class GrpcFrontEnd {
   readonly health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
+  /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
+  isFounding: boolean;
   readonly #settings: PlacedSettings;
   readonly #deps: GrpcFrontEndDeps;
   readonly #admission: Admission;
@@ -80,6 +82,7 @@ export class GrpcFrontEnd {
   constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
     this.#settings = settings;
     this.#deps = deps;
+    this.isFounding = !settings.autoJoin;
     this.#admission = admissionOf(settings, deps.ports);
     const { clock } = deps.ports;
     this.#startedMs = clock.monotonicMs();
@@ -216,7 +219,7 @@ export class GrpcFrontEnd {
     const shards = () => (pipelined ??= this.#open && { kvCalls, router: this.router });
     const founders = identity.member === undefined && peers.length > 1 ? peers : [];
     const hello = (request: HelloRequest) =>
-      answerHello(request, this.self, founders, this.#open?.map.current);
+      answerHello(request, this.self, this.isFounding ? founders : [], this.#open?.map.current);
     const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
     return {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),

@@ -17,6 +17,7 @@ import { holdProcess, sharedController, sleep } from "../model/waiting.js";
 import { AccessControl } from "../services/access/access-control.js";
 import type { Cluster } from "../services/admin/cluster.js";
 import { raiseFeatureLevel } from "../services/admin/raise-feature-level.js";
+import { RolloutGate } from "../services/admin/rollout-gate.js";
 import { StoreFailure } from "../services/cluster/store-failure.js";
 import { createDialer } from "../services/join/cluster-dialer.js";
 import { callerFromFormerCluster, enterCluster, knowSelf } from "../services/join/enter-cluster.js";
@@ -127,8 +128,11 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const { settings, data, front, tls, monitoring } = local;
   const { path: dataDir, ports } = data;
   front.open(cluster);
-  monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
+  const needsGate = settings.httpAddr !== undefined || settings.autoJoin;
+  const gate = needsGate ? new RolloutGate(cluster) : undefined;
+  monitoring?.watch({ cluster, gate, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
   const closeLog = async (): Promise<void> => {
+    gate?.stop();
     tls?.close();
     try {
       await sync.close();
@@ -137,7 +141,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       await monitoring?.close();
     }
   };
-  const node = new RunningNode({ ...local, logger, cluster, left, closeLog });
+  const node = new RunningNode({ ...local, logger, cluster, gate, left, closeLog });
   // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.add(() => node.close());
   await whenReady(cluster, local.failure, signal);
@@ -198,6 +202,9 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     ...outside,
     dialer: access.joining(dialer),
     formerCaller,
+    setFounding: (isFounding: boolean) => {
+      front.isFounding = isFounding;
+    },
   };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
   const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));

@@ -12,6 +12,7 @@ import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import { NodeDirectory } from "../services/join/node-identity.js";
 import type { ShardOptions } from "../shard/shard-options.js";
+import { discardDepartedData } from "./departed-node.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import type { StorePorts } from "./store-ports.js";
@@ -43,6 +44,7 @@ export async function openData(
   const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
   const shard = shardOptionsOf(settings, keys);
   const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys };
+  if (settings.autoJoin) await discardDepartedData(unlocked, deps);
   const used = await checkKeysInUse(ports.fileSystem, path, keys);
   if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
     await reencrypt({ ...logDeps, directory: unlocked, keys, shard });

@@ -65,7 +65,10 @@ export async function reencrypt(job: Job): Promise<void> {
 }
 
 /** The log's own lock does not keep other processes out while the log is being replaced. */
-async function lockDataDirectory({ directory: { path }, ports }: Job): Promise<DirectoryLock> {
+export async function lockDataDirectory({
+  directory: { path },
+  ports,
+}: Pick<Job, "directory" | "ports">): Promise<DirectoryLock> {
   const subject = { directory: path, systemPath: path, noun: "data directory", isChecked: false };
   return DirectoryLock.acquire(ports, subject).catch((error: unknown) => {
     throw error instanceof DirectoryInUse

@@ -7,6 +7,7 @@ import type { Settings } from "../model/settings/settings.js";
 import { holdProcess } from "../model/waiting.js";
 import type { Router } from "../routing/router.js";
 import type { Cluster } from "../services/admin/cluster.js";
+import type { RolloutGate } from "../services/admin/rollout-gate.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
 import type { Monitoring } from "../services/monitoring/monitoring.js";
@@ -20,6 +21,7 @@ export interface RunningNodeParts {
   readonly failure: StoreFailure;
   readonly raftPort: ReservedPort;
   readonly monitoring: Monitoring | undefined;
+  readonly gate?: RolloutGate | undefined;
   readonly tls?: { reload(): Promise<void> } | undefined;
   readonly left: Promise<"left">;
   readonly closeLog: () => Promise<void>;

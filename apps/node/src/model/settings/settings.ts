@@ -82,6 +82,11 @@ const CLUSTER_SETTINGS = {
     "GRPC,...",
     "gRPC addresses of members of an existing cluster to join if --data-dir is empty. The node retries until it is admitted. The flag may be repeated.",
   ),
+  autoJoin: setting(
+    yesOrNo().default(false),
+    "",
+    "Manage the membership of a node with a fixed ID and address, such as a pod of a StatefulSet. With an empty --data-dir, it joins the cluster of any node in --peers or --join and replaces its own previous member, or creates a cluster if all nodes of --peers are empty. After leaving, its next start deletes its data and joins again.",
+  ),
   zone: setting(
     zoneName().default(""),
     "NAME",
@@ -313,7 +318,7 @@ const MONITORING_SETTINGS = {
   httpAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    "Address to serve /metrics, /livez and /readyz on. If unset, no HTTP port is opened.",
+    "Address to serve /metrics, /livez, /readyz and /rolloutz on. If unset, no HTTP port is opened.",
   ),
   slowCallThreshold: setting(
     duration(0, 3_600_000).optional(),
@@ -411,6 +416,7 @@ export function settingsConflict(settings: Settings): string | undefined {
   if (tlsProblem !== undefined) return tlsProblem;
   const timing = timingConflict(settings);
   if (timing !== undefined) return timing;
+  if (settings.autoJoin) return autoJoinConflict(settings) ?? portConflict(settings);
   if (join.length > 0 && bootstrap) return conflict("join", "bootstrap");
   if (join.length > 0 && peers.length > 0) return conflict("join", "peers");
   if (peers.length > 0) {
@@ -423,6 +429,12 @@ export function settingsConflict(settings: Settings): string | undefined {
     }
   }
   return portConflict(settings);
+}
+
+function autoJoinConflict({ bootstrap, nodeId, peers, join }: Settings): string | undefined {
+  if (bootstrap) return conflict("autoJoin", "bootstrap");
+  if (nodeId !== undefined && peers.length + join.length > 0) return undefined;
+  return "--auto-join requires --node-id, and --peers or --join";
 }
 
 /** Without this check, the failed bind would suggest that another program has the port. */

@@ -8,6 +8,7 @@ import { randomHex } from "../../model/random-hex.js";
 import { splitAddress } from "../../model/settings/host-port.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
+import { autoJoin } from "./auto-join.js";
 import {
   foundAlone,
   foundWithPeers,
@@ -64,10 +65,11 @@ export async function enterCluster(
     if (await directory.hasLeft()) throw hasLeft(identity.nodeId, member.clusterId);
     const map = await directory.readMap();
     if (map !== undefined) {
+      if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
       const own = map.nodes.find(({ number }) => number === member.number);
       if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
       directory.assertMemberOf(map, identity);
-      tellOfUnknownPeers(map, settings, deps);
+      if (!settings.autoJoin) tellOfUnknownPeers(map, settings, deps);
       return { member, map };
     }
     throw new NodeError(
@@ -77,6 +79,7 @@ export async function enterCluster(
     );
   }
   const map = await unlessStopped(firstMap(settings, deps), deps.signal);
+  if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
   const added = toMember(map, deps.self);
   // The map is written first, so that every member has one.
   await directory.writeMap(map);
@@ -85,6 +88,12 @@ export async function enterCluster(
   const nodes = map.nodes.length;
   deps.logger.info({ clusterId, number, nodes }, "the node is now a member of a cluster");
   return { member: added, map };
+}
+
+/** The marker lets the next start discard the data and join again. */
+async function recordDeparture(directory: NodeDirectory, map: ClusterMap, self: Self) {
+  const own = map.nodes.find(({ joinToken }) => joinToken === self.joinToken);
+  if (own?.state === "left") await directory.writeLeft();
 }
 
 /** Warns that `--peers` has no effect on an existing cluster. `PeerFinder` checks `--join`. */
@@ -108,7 +117,9 @@ function tellOfUnknownPeers(
   else logger.warn(fields, message);
 }
 
-function firstMap({ peers, join }: Settings, deps: MembershipDeps): Promise<ClusterMap> {
+function firstMap(settings: Settings, deps: MembershipDeps): Promise<ClusterMap> {
+  if (settings.autoJoin) return autoJoin(settings, deps);
+  const { peers, join } = settings;
   if (join.length > 0) return joinCluster(join, deps);
   return peers.length > 1 ? foundWithPeers(peers, deps) : foundAlone(deps);
 }

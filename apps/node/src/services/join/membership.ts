@@ -36,6 +36,8 @@ export interface MembershipDeps {
   readonly signal: AbortSignal;
   /** The address of a node that takes this one for a member of its cluster, if any calls. */
   readonly formerCaller: () => Promise<string | undefined>;
+  /** Sets whether this node tells its peers that it is ready to create a cluster with them. */
+  readonly setFounding: (isFounding: boolean) => void;
 }
 
 const CLUSTER_ID_DIGITS = 32;
@@ -82,20 +84,24 @@ export async function foundWithPeers(
     const known = answers.find(({ answer }) => answer !== undefined && answer.clusterId !== "");
     if (known?.answer !== undefined) return adopt(known.peer, known.answer, deps);
     const missing = answers.filter(({ answer }) => answer?.peersDigest !== digest);
-    if (missing.length === 0 && isFirst) {
-      const founders = answers.map(({ peer, answer }) => toFounder(peer, answer));
-      const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
-      return genesisMap(clusterId, deps.shape, [self, ...founders]);
-    }
-    reportWaiting(
-      missing.map(({ peer, answer, problem }) => ({
-        node: peer.id,
-        address: peer.grpcAddr,
-        problem: answer === undefined ? problem : "it was started with a different --peers list",
-      })),
-    );
+    if (missing.length === 0 && isFirst) return foundingMap(answers, deps);
+    reportWaiting(missing.map(describeMissing));
     await pause(deps);
   }
+}
+
+export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
+  const founders = others.map(({ peer, answer }) => toFounder(peer, answer));
+  const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
+  return genesisMap(clusterId, deps.shape, [deps.self, ...founders]);
+}
+
+export function describeMissing({ peer, answer, problem }: Greeting): object {
+  const mismatch =
+    answer?.peersDigest === ""
+      ? "it is starting, or waiting for other nodes, or was started with a different --peers list"
+      : "it was started with a different --peers list";
+  return { node: peer.id, address: peer.grpcAddr, problem: answer ? mismatch : problem };
 }
 
 /**
@@ -106,6 +112,7 @@ export async function foundWithPeers(
 export async function joinCluster(
   addresses: readonly string[],
   deps: MembershipDeps,
+  options: { readonly replace?: boolean } = {},
 ): Promise<ClusterMap> {
   const { self, dialer } = deps;
   const reportWaiting = waitingLog(deps, "waiting to be admitted to the cluster");
@@ -113,7 +120,8 @@ export async function joinCluster(
     const problems: object[] = [];
     for (const address of addresses) {
       try {
-        const { map } = await dialer.join(address, joinRequest(self, ""), deps.signal);
+        const request = { ...joinRequest(self, ""), ...options };
+        const { map } = await dialer.join(address, request, deps.signal);
         return decodeMap(map);
       } catch (error) {
         if (!(error instanceof DialFailure)) throw error;
@@ -136,7 +144,11 @@ interface Greeting {
   readonly problem: string;
 }
 
-async function greet(peer: StaticPeer, digest: string, deps: MembershipDeps): Promise<Greeting> {
+export async function greet(
+  peer: StaticPeer,
+  digest: string,
+  deps: MembershipDeps,
+): Promise<Greeting> {
   const { self, dialer } = deps;
   let answer: HelloResponse;
   try {
@@ -180,7 +192,7 @@ function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
 }
 
 /** @throws NodeError `NODE_STOPPED`, which ends a loop that nobody waits for any more */
-async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
+export async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
   const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   await sleep(clock, delayMs);
   if (signal.aborted) throw stopped();
@@ -216,7 +228,7 @@ function refused(message: string, cause?: unknown): NodeError {
 }
 
 /** @returns a function that logs what the node is waiting for, at most once in `REPORT_MS` */
-function waitingLog({ clock, logger }: MembershipDeps, message: string) {
+export function waitingLog({ clock, logger }: MembershipDeps, message: string) {
   let lastMs = -Infinity;
   return (missing: readonly object[]): void => {
     if (clock.monotonicMs() - lastMs < REPORT_MS) return;

@@ -78,6 +78,12 @@ export class NodeDirectory {
     return this.#fileSystem.join(this.path, "shards");
   }
 
+  /** Everything that belongs to one membership. The marker of a departure is the last. */
+  get memberPaths(): readonly string[] {
+    const names = [LOG_DIRECTORIES[0], CLOCK_FILE, MAP_FILE, IDENTITY_FILE, LEFT_FILE];
+    return [this.shardsPath, this.quorumPath, ...names.map((name) => this.#join(name))];
+  }
+
   /**
    * It must be called before the log is opened, which would make a missing log anew.
    * @throws NodeError `NODE_DATA_OLDER`, `NODE_DATA_NEWER`, `NODE_DATA_DAMAGED`

@@ -16,7 +16,7 @@ import type { NodeTls } from "../tls/node-tls.js";
 export const MAX_CONNECTIONS = 256;
 export const CONNECTION_MS = 15_000;
 /** The probes of Kubernetes and of load balancers have no client certificate. */
-const OPEN_PATHS = new Set(["/livez", "/readyz"]);
+const OPEN_PATHS = new Set(["/livez", "/readyz", "/rolloutz"]);
 /** HAProxy checks with OPTIONS by default, so that gets the status that GET would. */
 const METHODS = ["GET", "HEAD", "OPTIONS"];
 /** The scheme and authority of a target in absolute form (RFC 9112, section 3.2.2). */

@@ -8,7 +8,7 @@ import { CallMonitor, SlowLog } from "../rpc/call-monitor.js";
 import type { Spans } from "../rpc/spans.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import type { HttpPort, Page } from "./http-port.js";
-import { liveness, readiness, type WatchedParts } from "./probes.js";
+import { probePages, type WatchedParts } from "./probes.js";
 
 const DEFAULT_SLOW_MS = 500;
 
@@ -50,8 +50,7 @@ export async function openMonitoring(
   if (hasHttp && metrics !== undefined) {
     const pages = new Map<string, () => Page | Promise<Page>>([
       ["/metrics", () => metrics.page({ ...parts, calls })],
-      ["/livez", () => liveness(parts)],
-      ["/readyz", () => readiness(parts)],
+      ...probePages(() => parts),
     ]);
     const { openHttpPort } = await import("./http-port.js");
     port = await openHttpPort(httpAddr, { ...deps, pages }).catch((error: unknown) => {

@@ -1,6 +1,7 @@
-/** What /livez and /readyz check. Both answer from memory, without a peer or the disk. */
+/** What the probes check. They answer from memory, without a peer or the disk. */
 import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../admin/cluster.js";
+import type { RolloutGate } from "../admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/store-failure.js";
 import type { HealthState } from "../rpc/health-service.js";
 import type { NodeTls } from "../tls/node-tls.js";
@@ -15,6 +16,15 @@ export interface WatchedParts {
   readonly freeBytes?: () => Promise<number>;
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
+  readonly gate?: RolloutGate | undefined;
+}
+
+export function probePages(parts: () => WatchedParts): ReadonlyMap<string, () => Page> {
+  return new Map([
+    ["/livez", () => liveness(parts())],
+    ["/readyz", () => readiness(parts())],
+    ["/rolloutz", () => rolloutReadiness(parts())],
+  ]);
 }
 
 /** Fails only where a restart helps, so neither while the node starts nor without a majority. */
@@ -36,6 +46,13 @@ export function readiness({ health, cluster }: WatchedParts): Page {
       "the node knows no leader; check that it can reach most other nodes",
     ],
   ]);
+}
+
+function rolloutReadiness(parts: WatchedParts): Page {
+  const pending = parts.gate ? parts.gate.pending : "the node is not in a cluster; see its log";
+  const own = pageOf([["caught-up", pending === undefined, pending ?? ""]]);
+  const ready = readiness(parts);
+  return { status: Math.max(ready.status, own.status), body: ready.body + own.body };
 }
 
 function pageOf(checks: readonly [name: string, isOk: boolean, problem: string][]): Page {

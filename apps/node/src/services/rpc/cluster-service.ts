@@ -12,6 +12,7 @@ import type { MapCommand } from "../../model/map/map-command.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, admitNode, leave, transferLeader } from "../admin/cluster-admin.js";
 import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
+import { removePredecessor } from "../admin/replace-member.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
@@ -67,8 +68,11 @@ export function createClusterService(
       return {};
     }),
     hello: calls.read(hello),
-    join: calls.write(({ joinToken, node, clusterId, featureLevel }) =>
-      admitNode(cluster(), dialer, fromClusterNode(node, joinToken), clusterId, featureLevel),
-    ),
+    join: calls.write(async ({ joinToken, node, clusterId, featureLevel, replace }) => {
+      const parts = cluster();
+      const joiner = fromClusterNode(node, joinToken);
+      if (replace && clusterId === "") await removePredecessor(parts, dialer, joiner, featureLevel);
+      return admitNode(parts, dialer, joiner, clusterId, featureLevel);
+    }),
   };
 }

@@ -423,7 +423,11 @@ export interface JoinRequest {
   /** Highest feature level that its release knows. */
   featureLevel: number;
   /** An administrator's token, for a cluster that has access control but no TLS. */
-  adminToken?: string | undefined;
+  adminToken?:
+    | string
+    | undefined;
+  /** Removes an unreachable member with the same id and addresses, whose data directory was lost. */
+  replace?: boolean | undefined;
 }
 
 /** Response to a JoinRequest. */

@@ -2487,6 +2487,7 @@ function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRe
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
   if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
   if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
+  if ($m.replace != null) { $w.bool(48, $m.replace); }
 }
 
 function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
@@ -2495,6 +2496,7 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
   let clusterId: cluster.JoinRequest["clusterId"] = "";
   let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
   let adminToken: cluster.JoinRequest["adminToken"] = undefined;
+  let replace: cluster.JoinRequest["replace"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2513,12 +2515,15 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
       case 42:
         adminToken = $r.stringVerify();
         break;
+      case 48:
+        replace = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { joinToken, node, clusterId, featureLevel, adminToken };
+  return { joinToken, node, clusterId, featureLevel, adminToken, replace };
 }
 
 function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
@@ -2528,6 +2533,7 @@ function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): clus
     clusterId: $m.clusterId ?? "",
     featureLevel: $m.featureLevel ?? 0,
     adminToken: $m.adminToken ?? undefined,
+    replace: $m.replace ?? undefined,
   };
 }
 

@@ -1,0 +1,62 @@
+/** What a node with `--auto-join` does after it has left its cluster. */
+
+import { once } from "node:events";
+import { syncNames } from "@titan/platform";
+import type { Logger } from "../model/logger.js";
+import type { Settings } from "../model/settings/settings.js";
+import { holdProcess, waitFor } from "../model/waiting.js";
+import type { NodeDirectory } from "../services/join/node-identity.js";
+import { probePages } from "../services/monitoring/probes.js";
+import { removeTree } from "../shard/store/shard-directory.js";
+import { lockDataDirectory } from "./reencrypt.js";
+import type { StorePorts } from "./store-ports.js";
+
+interface DepartedDeps {
+  readonly ports: StorePorts;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** The time for a scale-down to stop a node that was restarted while it was draining. */
+const REJOIN_DELAY_MS = 30_000;
+
+/** Deletes a departed member's data. Its marker goes last, so a crash only repeats the work. */
+export async function discardDepartedData(
+  directory: NodeDirectory,
+  { ports, logger }: DepartedDeps,
+): Promise<void> {
+  if (!(await directory.hasLeft())) return;
+  const lock = await lockDataDirectory({ directory, ports });
+  try {
+    if (!(await directory.hasLeft())) return;
+    logger.info({}, "this node had left the cluster: deleting its old data to join again");
+    for (const path of directory.memberPaths) {
+      await removeTree(ports.fileSystem, path);
+      await syncNames(ports.fileSystem, directory.path);
+    }
+  } finally {
+    await lock.release();
+  }
+}
+
+/**
+ * A supervisor restarts a process that exits or fails /livez, and the restart joins again. That
+ * would undo a removal, so the node stays idle, unless it was removed before this start.
+ */
+export async function idleAfterLeaving(
+  { httpAddr }: Settings,
+  wasActive: boolean,
+  { ports: { clock }, logger, signal }: DepartedDeps,
+): Promise<void> {
+  const { openHttpPort } = await import("../services/monitoring/http-port.js");
+  const deps = { pages: probePages(() => ({})), clock, logger };
+  const port = httpAddr === undefined ? undefined : await openHttpPort(httpAddr, deps);
+  if (wasActive) {
+    logger.info({}, "idle until stopped; a restart joins the cluster again");
+    if (!signal.aborted) await holdProcess(once(signal, "abort"));
+  } else {
+    logger.info({ delayMs: REJOIN_DELAY_MS }, "exiting soon; a restart joins the cluster again");
+    await holdProcess(waitFor(clock, REJOIN_DELAY_MS, signal));
+  }
+  await port?.close();
+}
