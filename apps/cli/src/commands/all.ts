@@ -23,6 +23,7 @@ import { registerLocate } from "./locate.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
+import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
 import { registerStatus } from "./status.js";
 
@@ -48,6 +49,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerLogLevel,
   registerBench,
   registerCluster,
+  registerScaleDown,
   registerLocate,
   registerAccess,
   registerKeyspaces,

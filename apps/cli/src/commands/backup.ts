@@ -10,6 +10,7 @@ import { formatCount, formatSize, keyCount } from "../output/format.js";
 import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
 import { toRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { addToSeries } from "./backup-series.js";
 
 /** These include the global options, which are absent unless they were given. */
 interface TransferFlags {
@@ -23,6 +24,7 @@ interface TransferFlags {
 
 interface BackupFlags extends TransferFlags {
   readonly base?: string;
+  readonly keep?: number;
   readonly manifest?: string;
   readonly stale?: true;
   readonly allowMissingShards?: true;
@@ -38,6 +40,7 @@ export function registerBackup(program: CliCommand): void {
     .description("Backs up a cluster while it is running. `backup verify` needs no cluster.")
     .argument("<path...>", "a new directory, or - for standard output; after verify, backups")
     .option("--base <path>", "create an incremental backup based on this backup or manifest")
+    .countOption("--keep <count>", "add a dated backup to the directory, and keep this many")
     .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "encrypt it with the secret in this file")
     .option("--no-access", "omit users and roles")
@@ -61,7 +64,13 @@ export function registerBackup(program: CliCommand): void {
     if (flags.manifest?.endsWith(".json") === false) {
       throw new UsageError("--manifest takes a path that ends in .json");
     }
-    return (context) => runBackup(context, first, flags);
+    const { keep } = flags;
+    if (keep === undefined) return (context) => runBackup(context, first, flags);
+    if (first === "-") throw new UsageError("--keep needs a directory");
+    if (flags.base !== undefined || flags.resume || flags.stale) {
+      throw new UsageError("--keep cannot be used with --base, --resume or --stale");
+    }
+    return (context) => runSeries(context, first, keep, flags);
   });
 }
 
@@ -72,6 +81,7 @@ by default. --json prints the manifest.
 Examples:
   titan backup backups/mon
   titan backup backups/tue --base backups/mon
+  titan backup backups/nightly --keep 7
   titan backup verify backups/mon backups/tue
   titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
 `;
@@ -84,7 +94,11 @@ function checkVerifyFlags(command: Command): void {
   }
 }
 
-async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
+async function createBackup(
+  context: CommandContext,
+  path: string,
+  flags: BackupFlags,
+): Promise<BackupManifest> {
   const { client, ports, print } = context;
   const isStream = path === "-";
   if (isStream && print.streams.isTerminal) {
@@ -107,23 +121,49 @@ async function runBackup(context: CommandContext, path: string, flags: BackupFla
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
   } catch (error) {
-    throw stopped(error, keys, isStream);
+    throw stopped(error, keys, isStream || flags.keep !== undefined);
   } finally {
     await file?.discard();
   }
-  const changed = base === undefined ? "" : ` (${formatCount(manifest.changed)} changed)`;
+  return manifest;
+}
+
+async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
+  const { print } = context;
+  const manifest = await createBackup(context, path, flags);
+  const text = summarize(manifest);
+  await (path === "-" ? print.aside(text, manifest) : print.done(text, manifest));
+}
+
+async function runSeries(
+  context: CommandContext,
+  directory: string,
+  keep: number,
+  flags: BackupFlags,
+): Ending {
+  const { verifyBackup } = await import("@titan/client/backup");
+  const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
+  const { manifest, path, removed } = await addToSeries(directory, keep, async (partial) => {
+    await createBackup(context, partial, flags);
+    return verifyBackup(partial, options);
+  });
+  const lines = [`path       ${path}`, ...removed.map((old) => `removed    ${old}`)];
+  await context.print.done([summarize(manifest), ...lines].join("\n  "), manifest);
+}
+
+function summarize(manifest: BackupManifest): string {
+  const changed = manifest.baseId === null ? "" : ` (${formatCount(manifest.changed)} changed)`;
   const amount = `${keyCount(manifest.keys)}${changed}, ${formatSize(manifest.bytes)}`;
-  const text = `Backed up ${amount}${describe(manifest)}`;
-  await (isStream ? print.aside(text, manifest) : print.done(text, manifest));
+  return `Backed up ${amount}${describe(manifest)}`;
 }
 
 const NO_MAJORITY =
   "Check the cluster with `titan doctor`. If its majority is lost, --stale saves what is left.";
 
-function stopped(cause: unknown, keys: number | undefined, isStream: boolean): unknown {
+function stopped(cause: unknown, keys: number | undefined, mustRestart: boolean): unknown {
   const isFromNode = isClientError(cause) && cause.endpoint !== undefined;
-  if (keys === undefined && !isFromNode && !isStream) return cause;
-  const next = isStream ? "the output is not a complete backup" : "continue with --resume";
+  if (keys === undefined && !isFromNode && !mustRestart) return cause;
+  const next = mustRestart ? "the output is not a complete backup" : "continue with --resume";
   return new StoppedMidway(cause, {
     text: keys === undefined ? "no backup was made" : `${keyCount(keys)} had been read, ${next}`,
     counts: { keys: keys ?? 0 },
