@@ -4,6 +4,7 @@
  */
 
 import type { FileHandle } from "@titan/platform";
+import type { HintCursor } from "../files/hint-cursor.js";
 import {
   type ByteRange,
   endOfContent,
@@ -33,12 +34,7 @@ import {
 import { unsupported } from "../open/file-loader.js";
 import type { TornTail } from "../stats.js";
 import type { DamageList, LostRecord } from "./damage.js";
-import {
-  type BatchState,
-  HintComparison,
-  type HintCursor,
-  type HintedLoss,
-} from "./hint-comparison.js";
+import { type BatchState, HintComparison, type HintedLoss } from "./hint-comparison.js";
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;

@@ -11,6 +11,7 @@ import type { KeyRing } from "../encryption/key-ring.js";
 import { decodeSealedHeader } from "../encryption/sealed-file.js";
 import { hintFileName } from "../files/data-file.js";
 import { findNextRecord } from "../files/record-scanner.js";
+import { readHead } from "../files/unreadable-blocks.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { decodeHintHeader, HINT_HEADER_BYTES } from "../format/hint-format.js";
 import {
@@ -22,7 +23,6 @@ import {
 } from "../format/record-format.js";
 import type { DirectoryContext } from "../open/directory.js";
 import type { MemberFile } from "./store-survey.js";
-import { readHead } from "./unreadable-blocks.js";
 
 export interface FileSecrets {
   /** `undefined` if the header is damaged and no salt can be proved; nothing can then be read. */

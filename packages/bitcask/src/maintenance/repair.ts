@@ -19,6 +19,7 @@ import {
   type RecordVisitor,
   scanRecords,
 } from "../files/record-scanner.js";
+import { withoutBadBlocks } from "../files/unreadable-blocks.js";
 import { IMAGE_NAME } from "../format/image-format.js";
 import { MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
@@ -31,7 +32,6 @@ import { linkOrCopy } from "../system/file-system-limits.js";
 import { readFailure } from "../system/io-errors.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
-import { withoutBadBlocks } from "./unreadable-blocks.js";
 import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
 export interface RepairOptions extends VerifyOptions {}

@@ -4,16 +4,16 @@ import { guardRejection, posixCode } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { isBitcaskError } from "../errors.js";
 import { dataFileName, hintFileName } from "../files/data-file.js";
+import { COVERS_MORE, HintCursor } from "../files/hint-cursor.js";
 import type { ByteRange } from "../files/record-scanner.js";
+import { openIfPresent } from "../files/unreadable-blocks.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { MANIFEST_NAME } from "../format/manifest.js";
 import { type DirectoryContext, findLeftovers } from "../open/directory.js";
 import { DamageList } from "./damage.js";
 import { FileExamination } from "./file-examination.js";
 import { type FileSecrets, secretsOf } from "./file-secrets.js";
-import { COVERS_MORE, HintCursor } from "./hint-comparison.js";
 import { type MemberFile, type StoreSurvey, surveyStore } from "./store-survey.js";
-import { openIfPresent } from "./unreadable-blocks.js";
 
 /** How far `verify` or `repair` has come, in bytes. Parts of a damaged file may be read twice. */
 export interface CareProgress {

@@ -4,6 +4,7 @@
  */
 import { readSmallFile } from "@titan/platform";
 import { isBitcaskError } from "../errors.js";
+import { readHead } from "../files/unreadable-blocks.js";
 import {
   DATA_HEADER_BYTES,
   type DataFileHeader,
@@ -20,7 +21,6 @@ import {
 } from "../format/manifest.js";
 import { assertComplete, type DirectoryContext, dataFileId, noStore } from "../open/directory.js";
 import { isSystemName } from "../system/file-system-limits.js";
-import { readHead } from "./unreadable-blocks.js";
 
 /** A data file that belongs to the store. */
 export interface MemberFile {

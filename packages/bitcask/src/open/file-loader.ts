@@ -23,7 +23,12 @@ import {
   scanRecords,
 } from "../files/record-scanner.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import { createHintEntry, hintedRecordSize, readHintEntry } from "../format/hint-format.js";
+import {
+  createHintEntry,
+  type HintEntry,
+  hintedRecordSize,
+  readHintEntry,
+} from "../format/hint-format.js";
 import {
   CONTROL,
   CONTROL_TIME_FLOOR,
@@ -91,21 +96,31 @@ function* checkEntries(
   for (const entries of chunks) {
     for (let at = 0; at < entries.length; at = entry.end) {
       if (!readHintEntry(entries, at, entry)) return "an entry is truncated";
-      const end = entry.position + hintedRecordSize(entry);
-      const isControl = (entry.flags & CONTROL) !== 0;
-      if (entry.position < DATA_HEADER_BYTES || (end > coveredBytes && !isControl)) {
-        return `an entry points outside of ${file.path}`;
-      }
-      if (entry.keySize === 0 && !isControl) return "an entry has no key";
+      const fault = hintEntryFault(entry, coveredBytes, file);
+      if (fault !== undefined) return fault;
       if (++count % ENTRIES_PER_STEP === 0) yield;
     }
   }
   return count === entryCount ? undefined : "wrong number of entries";
 }
 
+/** Why an entry cannot describe a record of `file`; `undefined` if it can. */
+export function hintEntryFault(
+  entry: HintEntry,
+  coveredBytes: number,
+  file: DataFile,
+): string | undefined {
+  const end = entry.position + hintedRecordSize(entry);
+  const isControl = (entry.flags & CONTROL) !== 0;
+  if (entry.position < DATA_HEADER_BYTES || (end > coveredBytes && !isControl)) {
+    return `an entry points outside of ${file.path}`;
+  }
+  return entry.keySize === 0 && !isControl ? "an entry has no key" : undefined;
+}
+
 /** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
 export async function loadRecords(
-  loader: Pick<RecordSink, "loadCopy" | "applying">,
+  loader: Pick<RecordSink, "loadCopy" | "applying" | "drain">,
   file: DataFile,
   handle: FileHandle,
   range: ByteRange,
@@ -143,12 +158,12 @@ export async function loadRecords(
   const stop = await scanToReserve(file, source, range, visit, {
     sliceBytes: SCANNED_PER_STEP,
     pause: async () => {
-      await slices.run(batches.delivering());
+      await deliver(batches, loader, slices);
       if (loader.applying !== undefined) await slices.run(loader.applying());
       await slices.pause();
     },
   });
-  await slices.run(batches.delivering());
+  await deliver(batches, loader, slices);
   if (refusal !== undefined) throw refusal;
   if (brokenAt !== undefined) {
     throw corrupt(file, brokenAt, to, batches.fault ?? "broken batch");
@@ -163,6 +178,19 @@ export async function loadRecords(
     if (witness !== undefined) throw corrupt(file, stop.offset, to, proof);
   }
   return { end: whole, fault, provenDurable: Math.min(provenDurable, whole), recordCount };
+}
+
+async function deliver(
+  batches: BatchAssembler,
+  loader: Pick<RecordSink, "drain">,
+  slices: WorkSlices,
+): Promise<void> {
+  if (loader.drain === undefined) return slices.run(batches.delivering());
+  for (const _ of batches.delivering()) {
+    await loader.drain();
+    await slices.pause();
+  }
+  await loader.drain();
 }
 
 /** Scans the records. The preallocated zeros at the end of an active file are no fault. */

@@ -23,6 +23,8 @@ export interface RecordSink extends Pick<IndexLoader, "load" | "loadCopy" | "flu
   readonly keys?: BulkLoad;
   /** Applies the records received so far, in steps. */
   applying?(): Generator<void>;
+  /** Called between steps, so that the sink can move what it holds to disk. */
+  drain?(): Promise<void>;
 }
 
 /** Size of the buffer for copies of keys that the keydir has not inserted yet. */

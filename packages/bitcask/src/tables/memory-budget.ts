@@ -54,6 +54,7 @@ export class MemoryBudget {
   }
 }
 
-export function indexFull(message: string): BitcaskError {
+export function indexFull(reason: string): BitcaskError {
+  const message = `${reason} (a store opened with index: "disk" has no such limit)`;
   return new BitcaskError({ code: "BITCASK_INDEX_FULL", message });
 }
