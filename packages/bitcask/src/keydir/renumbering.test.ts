@@ -8,7 +8,8 @@ import { createLocation, type Location } from "./location.js";
 type Model = Map<string, Location>;
 
 const toBytes = (key: string): Uint8Array => Buffer.from(key, "latin1");
-const byBytes = (a: string, b: string): number => Buffer.compare(toBytes(a), toBytes(b));
+/** Each character of a key is one byte. */
+const byBytes = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** Keys that fit their record and keys that do not, up to the longest there are. */
 function randomKey(random: SeededRandom): string {

@@ -22,6 +22,7 @@ const QUICK_BOUNDS: ExploreBounds = {
   nestedOneIn: 100,
   maxDepth: 1,
   kill: { exhaustive: 2, samples: 0, extremes: 0 },
+  sharesWriteCheck: true,
 };
 
 const THOROUGH_BOUNDS: ExploreBounds = {

@@ -33,6 +33,8 @@ export interface ExploreBounds {
   readonly maxDepth: number;
   /** Power cuts after a process that died has been followed by another. */
   readonly kill: CrashBounds;
+  /** Makes check 4 only once for images that recover to the same files, apart from the lock. */
+  readonly sharesWriteCheck?: boolean;
 }
 
 /** What was done, for the record. */
@@ -43,6 +45,7 @@ export interface ExploreCounts {
   images: number;
   nestedCrashes: number;
   kills: number;
+  writeChecks: number;
 }
 
 interface Recovery {
@@ -66,11 +69,19 @@ interface Task {
 type Fingerprint = string;
 
 export class Explorer {
-  readonly counts: ExploreCounts = { points: 0, crashes: 0, images: 0, nestedCrashes: 0, kills: 0 };
+  readonly counts: ExploreCounts = {
+    points: 0,
+    crashes: 0,
+    images: 0,
+    nestedCrashes: 0,
+    kills: 0,
+    writeChecks: 0,
+  };
   readonly #options: BitcaskOptions;
   readonly #bounds: ExploreBounds;
   readonly #random: Random;
   readonly #recoveries = new Map<Fingerprint, Recovery>();
+  readonly #writtenOn = new Set<Fingerprint>();
 
   constructor(options: BitcaskOptions, bounds: ExploreBounds, random: Random) {
     this.#options = options;
@@ -104,8 +115,8 @@ export class Explorer {
       this.counts.crashes += 1;
       const what = `${where}, power cut that leaves [${choice.join(" ")}]`;
       const image = point.disk.crash(choice);
-      await this.#recover({ image, what, depth: 0 });
-      for (const state of this.#reachable(fingerprint(image))) {
+      const key = await this.#recover({ image, what, depth: 0 });
+      for (const state of this.#reachable(key)) {
         this.#check(run, state, point.durable, point.submitted, what);
       }
     }
@@ -152,10 +163,11 @@ export class Explorer {
   }
 
   /** Recovers the image, then those that its recovery may leave, until there is no new one. */
-  async #recover(first: Task): Promise<void> {
+  async #recover(first: Task): Promise<Fingerprint> {
     const tasks = [first];
+    const firstKey = fingerprint(first.image);
     for (let task = tasks.pop(); task !== undefined; task = tasks.pop()) {
-      const key = fingerprint(task.image);
+      const key = task === first ? firstKey : fingerprint(task.image);
       let recovery = this.#recoveries.get(key);
       if (recovery === undefined || task.depth < recovery.depth) {
         if (recovery === undefined) this.counts.images += 1;
@@ -164,15 +176,22 @@ export class Explorer {
       }
       if (task.expected !== undefined) assertSame(recovery.state, task.expected, task.what);
     }
+    return firstKey;
   }
 
   async #recoverAnew({ image, what, depth }: Task, tasks: Task[]): Promise<Recovery> {
     const machine = this.#boot(image.clone());
     const moments: MemoryDisk[] = [];
+    const unread = unreadFiles(image);
+    const used: string[] = [];
     machine.fileSystem.onOperation = (operation) => {
+      const { kind, path } = operation;
       if (isChange(operation)) moments.push(machine.fileSystem.snapshot());
+      if (kind === "unlink") unread.delete(path);
+      else if (kind !== "create" && unread.has(path)) used.push(`${kind} ${path}`);
     };
     const state = await this.#openAndRead(machine, what);
+    if (used.length > 0) throw new Error(`${what}: recovery used a leftover: ${used.join(", ")}`);
     machine.fileSystem.onOperation = undefined;
     const opened = machine.fileSystem.snapshot();
     machine.stop();
@@ -200,6 +219,15 @@ export class Explorer {
 
   /** The recovered store takes writes, keeps them over a cut that loses all it may, and merges. */
   async #writeOn(opened: MemoryDisk, state: State, what: string): Promise<void> {
+    if (this.#bounds.sharesWriteCheck) {
+      const key = fingerprint(
+        opened,
+        opened.paths().filter((path) => !path.includes("/lock")),
+      );
+      if (this.#writtenOn.has(key)) return;
+      this.#writtenOn.add(key);
+    }
+    this.counts.writeChecks += 1;
     const machine = this.#boot(opened.clone());
     const db = await this.#open(machine, what);
     await db.put("~after", "written", { sync: "always" });
@@ -241,14 +269,21 @@ function assertSame(found: State, expected: State, what: string): void {
   throw new Error(`${what}\nfound: ${shorten(found)}\nexpected: ${shorten(expected)}`);
 }
 
-/** Two disks with nothing unsynced have the same fingerprint when they hold the same files. */
-function fingerprint(disk: MemoryDisk): string {
-  const hash = createHash("sha1");
-  for (const path of disk.paths()) {
+/** Temporary files and unlisted runs. Every recovery checks that it only removes them. */
+function unreadFiles(disk: MemoryDisk, paths: readonly string[] = disk.paths()): Set<string> {
+  return new Set(paths.filter((path) => /(manifest|\.(data|hint|image))\.tmp$/.test(path)));
+}
+
+/** Two disks with nothing unsynced have the same fingerprint if recovery cannot tell them apart. */
+function fingerprint(disk: MemoryDisk, paths: readonly string[] = disk.paths()): Fingerprint {
+  const unread = unreadFiles(disk, paths);
+  const hash = createHash("sha1").update(paths.join());
+  for (const path of paths) {
+    if (unread.has(path)) continue;
     const file = disk.file(path);
-    const bytes = new Uint8Array(file.size);
+    const bytes = Buffer.allocUnsafe(file.size);
     file.read(bytes, 0);
-    hash.update(`${path} ${bytes.length} `).update(bytes);
+    hash.update(` ${bytes.length} `).update(bytes);
   }
   return hash.digest("base64");
 }

@@ -84,6 +84,9 @@ class SimulatedProcess implements ProcessTable, Random {
   }
 }
 
+/** These files never name a process. */
+const BINARY_FILE = /\.(data|hint|image|run)\b/;
+
 function tokenOf(process: number): string {
   return `process-${process};`;
 }
@@ -94,7 +97,7 @@ function tokenOf(process: number): string {
  */
 function unknownProcess(disk: MemoryDisk): SimulatedProcess {
   const paths = disk.paths();
-  const texts = paths.map((path) => textOf(disk, path));
+  const texts = paths.filter((path) => !BINARY_FILE.test(path)).map((path) => textOf(disk, path));
   for (let number = 1; ; number += 1) {
     const drawn = new RegExp(`[.-]${number.toString(16).padStart(4, "0")}[0-9a-f]{12}`);
     const isKnown =

@@ -63,6 +63,11 @@ export async function runTape(register: (test: TapeTest) => void): Promise<TapRe
     const test = titles.get(row.test) ?? "";
     assertions.push({ name, ok, isSkipped, test, expected, actual, error });
   });
-  await once(stream, "end");
+  // tape's deepEqual detects types by catching exceptions, whose stack traces dominate its time.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  await once(stream, "end").finally(() => {
+    Error.stackTraceLimit = stackTraceLimit;
+  });
   return { tests: [...titles.values()], assertions };
 }

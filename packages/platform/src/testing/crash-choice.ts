@@ -48,7 +48,7 @@ export function* crashChoices(
   const highest = decisions.map(({ options }) => options - 1);
   yield decisions.map(() => 0);
   yield highest;
-  yield* evenly(extremeChoices(highest), extremes);
+  yield* extremeChoices(highest, extremes);
   for (let count = 0; count < samples; count += 1) {
     yield decisions.map(({ options }) => random.nextInt(options));
   }
@@ -68,20 +68,15 @@ function* allChoices(decisions: readonly CrashDecision[]): Generator<CrashChoice
   }
 }
 
-function extremeChoices(highest: CrashChoice): CrashChoice[] {
-  const positions = highest.map((_, index) => index);
-  return positions.flatMap((at) => [
-    highest.map((top, index) => (index === at ? 0 : top)),
-    highest.map((top, index) => (index === at ? top : 0)),
-    highest.map((top, index) => (index <= at ? top : 0)),
-  ]);
-}
-
-function evenly(choices: readonly CrashChoice[], limit: number): CrashChoice[] {
-  if (choices.length <= limit) return [...choices];
-  return Array.from({ length: limit }, (_, index) => {
-    const choice = choices[Math.floor((index * choices.length) / limit)];
-    if (choice === undefined) throw new RangeError("picked past the end");
-    return choice;
-  });
+/** Each decision has three extreme choices. Yields at most `limit` of them, evenly spaced. */
+function* extremeChoices(highest: CrashChoice, limit: number): Generator<CrashChoice> {
+  const total = 3 * highest.length;
+  const count = Math.min(total, limit);
+  for (let nth = 0; nth < count; nth += 1) {
+    const picked = Math.floor((nth * total) / count);
+    const at = Math.floor(picked / 3);
+    if (picked % 3 === 0) yield highest.map((top, index) => (index === at ? 0 : top));
+    else if (picked % 3 === 1) yield highest.map((top, index) => (index === at ? top : 0));
+    else yield highest.map((top, index) => (index <= at ? top : 0));
+  }
 }

@@ -67,7 +67,7 @@ export class DirectoryTree<File extends { readonly size: number }> {
   }
 
   stat(path: string): FileStat | undefined {
-    const inode = this.#find(path);
+    const inode = this.#find(segmentsOf(path));
     if (inode === undefined) return undefined;
     const file = this.files.get(inode);
     return { kind: file === undefined ? "directory" : "file", size: file?.size ?? 0, inode };
@@ -116,7 +116,10 @@ export class DirectoryTree<File extends { readonly size: number }> {
     this.file(existing);
     const target = this.#locate(created);
     if (target.inode !== undefined) this.#fail("EEXIST", created, "name is taken");
-    this.#change(`link ${existing} as ${created}`, { ...target, inode: this.#find(existing) });
+    this.#change(`link ${existing} as ${created}`, {
+      ...target,
+      inode: this.#find(segmentsOf(existing)),
+    });
   }
 
   unlink(path: string): void {
@@ -207,9 +210,9 @@ export class DirectoryTree<File extends { readonly size: number }> {
     this.#unsynced.push({ label, entries });
   }
 
-  #find(path: string): number | undefined {
+  #find(segments: readonly string[]): number | undefined {
     let inode: number | undefined = ROOT;
-    for (const name of segmentsOf(path)) {
+    for (const name of segments) {
       inode = this.#cached.get(keyOf({ directory: inode, name }))?.inode;
       if (inode === undefined) return undefined;
     }
@@ -217,7 +220,7 @@ export class DirectoryTree<File extends { readonly size: number }> {
   }
 
   #directory(path: string): number {
-    const inode = this.#find(path) ?? this.#fail("ENOENT", path, "no such directory");
+    const inode = this.#find(segmentsOf(path)) ?? this.#fail("ENOENT", path, "no such directory");
     return this.files.has(inode) ? this.#fail("ENOTDIR", path) : inode;
   }
 
@@ -225,7 +228,9 @@ export class DirectoryTree<File extends { readonly size: number }> {
     const segments = segmentsOf(path);
     const name = segments.pop();
     if (name === undefined) return { directory: ROOT, name: "", inode: ROOT };
-    const directory = this.#directory(`/${segments.join("/")}`);
+    const parent = this.#find(segments);
+    const isDirectory = parent !== undefined && !this.files.has(parent);
+    const directory = isDirectory ? parent : this.#directory(`/${segments.join("/")}`);
     return { directory, name, inode: this.#cached.get(keyOf({ directory, name }))?.inode };
   }
 

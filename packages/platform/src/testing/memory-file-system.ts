@@ -241,7 +241,7 @@ export class MemoryFileSystem implements FileSystem {
   private begin(request: OperationRequest): Operation {
     this.assertPower();
     this.operations += 1;
-    const operation: Operation = { ...request, number: this.operations };
+    const operation: Operation = Object.assign(request, { number: this.operations });
     this.onOperation?.(operation);
     this.assertPower();
     return operation;

@@ -42,7 +42,10 @@ export class SectorBytes {
       const start = at % SECTOR_BYTES;
       const count = Math.min(SECTOR_BYTES - start, end - at);
       const source = this.#sectors[Math.floor(at / SECTOR_BYTES)] ?? EMPTY;
-      into.set(source.subarray(start, start + count), at - position);
+      into.set(
+        count === SECTOR_BYTES ? source : source.subarray(start, start + count),
+        at - position,
+      );
       at += count;
     }
     return Math.max(0, end - position);
