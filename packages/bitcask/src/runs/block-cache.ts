@@ -1,0 +1,229 @@
+/**
+ * Checked, decrypted blocks of runs, in pages cut from slabs. There is no object per block, so the
+ * budget bounds resident memory. Filters and indexes displace data blocks, but not the reverse.
+ * Within each class, a page that was used since its last turn gets a second chance.
+ *
+ * A page number is valid only until the next call of `take`, `resize` or `charge`.
+ */
+import { ByteView } from "../format/byte-view.js";
+import { PAGE_BYTES } from "./run-format.js";
+
+const SLAB_SHIFT = 6;
+const SLAB_PAGES = 1 << SLAB_SHIFT;
+const MIN_PAGES = 4;
+/** A page with its share of the tables, which grow by doubling. */
+const PAGE_COST = PAGE_BYTES + 80;
+const MAX_SPARE_BUFFERS = 64;
+
+/** Each page is in one circular list. */
+export const DATA = 0;
+export const METADATA = 1;
+const FREE = 2;
+export type BlockClass = typeof DATA | typeof METADATA;
+
+/** The fields of a page in the table. */
+const OWNER = 0;
+const OFFSET = 1;
+const CHAIN = 2;
+const USED = 3;
+const LIST = 4;
+const NEXT = 5;
+const PREVIOUS = 6;
+const FIELDS = 8;
+
+/** Where a page starts in its slab. */
+export function pageStart(page: number): number {
+  return (page & (SLAB_PAGES - 1)) * PAGE_BYTES;
+}
+
+export class BlockCache {
+  #maxBytes = 0;
+  #chargedBytes = 0;
+  #maxPages = 0;
+  #pages = 0;
+  #lastOwner = 0;
+  #table = new Int32Array(0);
+  #buckets = Int32Array.of(-1);
+  readonly #slabs: ByteView[] = [];
+  readonly #heads = new Int32Array(3);
+  readonly #counts = new Int32Array(3);
+  readonly #spareBuffers: ByteView[] = [];
+
+  constructor(maxBytes: number) {
+    this.resize(maxBytes);
+  }
+
+  get maxBytes(): number {
+    return this.#maxBytes;
+  }
+
+  get allocatedBytes(): number {
+    return this.#pages * PAGE_COST + this.#chargedBytes;
+  }
+
+  /** Sets the budget and releases the slabs beyond it. Four pages are always allowed. */
+  resize(maxBytes: number): void {
+    this.#maxBytes = maxBytes;
+    const pages = Math.max(MIN_PAGES, Math.floor((maxBytes - this.#chargedBytes) / PAGE_COST));
+    this.#maxPages = pages - (pages % (pages < SLAB_PAGES ? MIN_PAGES : SLAB_PAGES));
+    while (this.#pages > this.#maxPages) this.#dropSlab();
+  }
+
+  /** Counts memory that runs hold outside the cache against the budget; negative to return it. */
+  charge(bytes: number): void {
+    this.#chargedBytes += bytes;
+    this.resize(this.#maxBytes);
+  }
+
+  /** A number under which one run keeps its blocks. */
+  newOwner(): number {
+    this.#lastOwner = (this.#lastOwner + 1) | 0;
+    return this.#lastOwner;
+  }
+
+  /** The page of a block, or -1. */
+  find(owner: number, offset: number): number {
+    const table = this.#table;
+    let page = this.#buckets[this.#bucketOf(owner, offset)] as number;
+    while (page >= 0) {
+      const at = page * FIELDS;
+      if (table[at + OWNER] === owner && table[at + OFFSET] === offset) {
+        table[at + USED] = 1;
+        break;
+      }
+      page = table[at + CHAIN] as number;
+    }
+    return page;
+  }
+
+  slabOf(page: number): ByteView {
+    return this.#slabs[page >> SLAB_SHIFT] as ByteView;
+  }
+
+  /** A page to fill. It stays free until it is published. */
+  take(): number {
+    if (this.#counts[FREE] === 0) {
+      if (this.#pages < this.#maxPages) this.#addSlab();
+      else this.#evict();
+    }
+    return this.#heads[FREE] as number;
+  }
+
+  publish(page: number, owner: number, offset: number, blockClass: BlockClass): void {
+    this.#unlink(page);
+    this.#link(page, blockClass);
+    this.#set(page, OWNER, owner);
+    this.#set(page, OFFSET, offset);
+    this.#set(page, USED, 0);
+    this.#chain(page);
+  }
+
+  delete(owner: number, offset: number): void {
+    const page = this.find(owner, offset);
+    if (page >= 0) this.#free(page);
+  }
+
+  /** A private buffer of at least `size` bytes. Returning it is optional. */
+  borrowBuffer(size: number): ByteView {
+    if (size > PAGE_BYTES) return ByteView.allocate(size);
+    return this.#spareBuffers.pop() ?? ByteView.allocate(PAGE_BYTES);
+  }
+
+  returnBuffer(buffer: ByteView | undefined): void {
+    if (buffer?.bytes.length !== PAGE_BYTES) return;
+    if (this.#spareBuffers.length < MAX_SPARE_BUFFERS) this.#spareBuffers.push(buffer);
+  }
+
+  #evict(): void {
+    // Data keeps a sixteenth, so that prefetched and hot blocks survive.
+    const list = (this.#counts[DATA] as number) > this.#pages >> 4 ? DATA : METADATA;
+    let page = this.#heads[list] as number;
+    for (; this.#get(page, USED) === 1; page = this.#get(page, NEXT)) this.#set(page, USED, 0);
+    this.#heads[list] = page;
+    this.#free(page);
+  }
+
+  #free(page: number): void {
+    const bucket = this.#bucketOf(this.#get(page, OWNER), this.#get(page, OFFSET));
+    let before = this.#buckets[bucket] as number;
+    if (before === page) {
+      this.#buckets[bucket] = this.#get(page, CHAIN);
+    } else {
+      while (this.#get(before, CHAIN) !== page) before = this.#get(before, CHAIN);
+      this.#set(before, CHAIN, this.#get(page, CHAIN));
+    }
+    this.#unlink(page);
+    this.#link(page, FREE);
+  }
+
+  /** The first slab starts small and is replaced by larger copies. */
+  #addSlab(): void {
+    const from = this.#pages;
+    const index = from >> SLAB_SHIFT;
+    const to = Math.min(Math.max(MIN_PAGES, 4 * from), (index + 1) * SLAB_PAGES, this.#maxPages);
+    const slab = ByteView.allocate((to - index * SLAB_PAGES) * PAGE_BYTES);
+    this.#slabs[index]?.bytes.copy(slab.bytes);
+    this.#slabs[index] = slab;
+    if (to * FIELDS > this.#table.length) {
+      const capacity = 2 ** Math.ceil(Math.log2(to));
+      const table = new Int32Array(capacity * FIELDS);
+      table.set(this.#table);
+      this.#table = table;
+      this.#buckets = new Int32Array(2 * capacity).fill(-1);
+      for (let page = 0; page < from; page++) this.#chain(page);
+    }
+    for (let page = from; page < to; page++) this.#link(page, FREE);
+    this.#pages = to;
+  }
+
+  #dropSlab(): void {
+    this.#slabs.pop();
+    while (this.#pages > this.#slabs.length * SLAB_PAGES) {
+      const page = --this.#pages;
+      if (this.#get(page, LIST) !== FREE) this.#free(page);
+      this.#unlink(page);
+    }
+  }
+
+  #bucketOf(owner: number, offset: number): number {
+    const hash = Math.imul(Math.imul(owner, 0x85eb_ca6b) ^ offset, 0x9e37_79b9);
+    return (hash ^ (hash >>> 15)) & (this.#buckets.length - 1);
+  }
+
+  #chain(page: number): void {
+    const bucket = this.#bucketOf(this.#get(page, OWNER), this.#get(page, OFFSET));
+    this.#set(page, CHAIN, this.#buckets[bucket] as number);
+    this.#buckets[bucket] = page;
+  }
+
+  #link(page: number, list: number): void {
+    const count = this.#counts[list] as number;
+    if (count === 0) this.#heads[list] = page;
+    const head = this.#heads[list] as number;
+    if (count > 0) this.#join(this.#get(head, PREVIOUS), page);
+    this.#join(page, head);
+    this.#set(page, LIST, list);
+    this.#counts[list] = count + 1;
+  }
+
+  #unlink(page: number): void {
+    const list = this.#get(page, LIST);
+    const next = this.#get(page, NEXT);
+    this.#join(this.#get(page, PREVIOUS), next);
+    if (this.#heads[list] === page) this.#heads[list] = next;
+    this.#counts[list] = (this.#counts[list] as number) - 1;
+  }
+
+  #join(first: number, second: number): void {
+    this.#set(first, NEXT, second);
+    this.#set(second, PREVIOUS, first);
+  }
+
+  #get(page: number, field: number): number {
+    return this.#table[page * FIELDS + field] as number;
+  }
+
+  #set(page: number, field: number, value: number): void {
+    this.#table[page * FIELDS + field] = value;
+  }
+}

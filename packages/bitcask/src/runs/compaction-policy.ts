@@ -1,0 +1,39 @@
+/** Decides which level to compact. It needs only the counts in the manifest. */
+import { sumOf } from "./run.js";
+import type { Levels } from "./run-set.js";
+import { levelCapacity, type RunSizes } from "./run-sizes.js";
+
+/** Beyond this share of all entries, tombstones are pushed down until they can be dropped. */
+const MAX_TOMBSTONE_SHARE = 0.25;
+
+/** How full a level is. From 1 on, it is due. */
+function fillOf(levels: Levels, level: number, sizes: RunSizes): number {
+  const tiers = levels[level] ?? [];
+  if (level < sizes.tieredLevels) return tiers.length / sizes.tiersPerLevel;
+  return sumOf(tiers.flat(), "entries") / (levelCapacity(level, sizes) + 1);
+}
+
+/** The levels that are due, the most urgent first. */
+export function dueLevels(levels: Levels, sizes: RunSizes): number[] {
+  const fill = (level: number): number => fillOf(levels, level, sizes);
+  const due = [...levels.keys()].filter((level) => fill(level) >= 1);
+  if (due.length > 0) return due.sort((a, b) => fill(b) - fill(a));
+  const tombstones = levels.map((level) => sumOf(level.flat(), "tombstones"));
+  const runs = levels.flat(2);
+  if (sumOf(runs, "tombstones") <= MAX_TOMBSTONE_SHARE * sumOf(runs, "entries")) return [];
+  return [tombstones.indexOf(Math.max(...tombstones))];
+}
+
+/** The bytes that have to leave their level. */
+export function backlogBytes(levels: Levels, sizes: RunSizes): number {
+  return levels.reduce((sum, tiers, level) => {
+    const fill = fillOf(levels, level, sizes);
+    const share = level < sizes.tieredLevels ? 1 : 1 - 1 / fill;
+    return fill < 1 ? sum : sum + Math.ceil(share * sumOf(tiers.flat(), "bytes"));
+  }, 0);
+}
+
+/** Rises from 0, when a level holds twice its share, to 1, when it holds three times. */
+export function pressureOf(levels: Levels, sizes: RunSizes): number {
+  return Math.max(0, ...levels.map((_, level) => fillOf(levels, level, sizes) - 2));
+}
