@@ -1,5 +1,6 @@
 /** The command `titan-node`. */
 import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { EXIT_CRASH } from "./model/exit-code.js";
 import { holdProcess } from "./model/waiting.js";
 import { processIo, runCommand } from "./wiring/command.js";
@@ -15,6 +16,13 @@ for (const [flag, isGiven] of [
 ] as const) {
   if (!isGiven.test(process.execArgv.join(" "))) setFlagsFromString(flag);
 }
+
+// Near --max-memory the node collects garbage itself. Only new contexts see this flag.
+globalThis.gc ??= (() => {
+  setFlagsFromString("--expose-gc");
+  globalThis.gc = runInNewContext("gc") as NodeJS.GCFunction;
+  globalThis.gc();
+}) as NodeJS.GCFunction;
 
 const words = process.argv.slice(2);
 const io = processIo(process);

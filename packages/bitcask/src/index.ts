@@ -82,6 +82,7 @@ export type {
   SyncMode,
   WriteOptions,
 } from "./options.js";
+export { resizeCacheGroup } from "./read/cache-budget.js";
 export { Snapshot } from "./read/snapshot.js";
 export type {
   BitcaskStats,

@@ -8,6 +8,7 @@ import { type Logger, loggerOf } from "../model/logger.js";
 import type { Self } from "../model/map/genesis.js";
 import { randomHex } from "../model/random-hex.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
+import { memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
@@ -21,7 +22,6 @@ import { ClusterPins, type PageReader, servePins } from "../services/backup/clus
 import { LocalPins } from "../services/backup/local-pins.js";
 import { readQuorumPage } from "../services/backup/quorum-entries.js";
 import { serveTransfers } from "../services/balancer/replica-change.js";
-import { usualKeyMemory } from "../services/cluster/key-memory.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { NodeIdentity } from "../services/join/node-identity.js";
@@ -157,6 +157,7 @@ export class GrpcFrontEnd {
     const { access, raftPort } = this.#deps;
     access.open(cluster, [this.server.address, raftPort.address]);
     this.#admission.quotas = cluster.quotas;
+    this.#admission.memory = cluster.memory;
     this.#open = { ...cluster, ...started(this.#routing) };
   }
 
@@ -190,7 +191,7 @@ export class GrpcFrontEnd {
         ...toStoreStatus(cluster),
         // A disk in memory has infinite room, which the contract cannot carry.
         diskFreeBytes: Math.min(diskFree, Number.MAX_SAFE_INTEGER),
-        maxKeyMemoryBytes: settings.maxKeyMemory ?? usualKeyMemory(),
+        maxKeyMemoryBytes: cluster?.keyMemory.maxBytes ?? memoryPlanOf(settings).keyBytes,
       },
       activity: {
         reads: this.#recent.read.summary(),
@@ -259,7 +260,7 @@ function admissionOf(settings: Settings, { clock }: StorePorts): Admission {
   return new Admission({
     concurrentRequests: settings.maxConcurrentRequests,
     concurrentScans: settings.maxConcurrentScans,
-    requestBytes: settings.maxRequestBytes,
+    requestBytes: memoryPlanOf(settings).requestBytes,
     clientRequests: settings.maxClientRequests,
     clientWatches: settings.maxClientWatches,
     clientRates: maxClientRate > 0 ? new ClientRates(maxClientRate, clock) : undefined,

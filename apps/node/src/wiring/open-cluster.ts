@@ -33,7 +33,7 @@ import { serveReplicaChanges } from "../services/balancer/replica-change.js";
 import { DroppedKeyspaces } from "../services/cluster/dropped-keyspaces.js";
 import { campaignEarly, leadWhenPreferred } from "../services/cluster/first-leader.js";
 import { FailureDetector } from "../services/cluster/gossip/failure-detector.js";
-import { KeyMemory, usualKeyMemory } from "../services/cluster/key-memory.js";
+import { KeyMemory } from "../services/cluster/key-memory.js";
 import { LeaderReporter } from "../services/cluster/leader-report.js";
 import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
 import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
@@ -56,7 +56,7 @@ import type { Monitoring } from "../services/monitoring/monitoring.js";
 import { QuorumRepair } from "../services/repair/quorum-repair.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
-import { RecentValues } from "../shard/state/change-history.js";
+import { createGovernor, replicaLimits } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
 import { openQuorum, quorumReportOf } from "./open-quorum.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
@@ -126,6 +126,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
     random: setup.data.ports.random,
     logger: loggerOf(setup.logger, "integrity"),
     intervalMs: setup.settings.repairInterval,
+    maxMarkedBytes: setup.data.memory.bufferBytes,
   });
   late.repair = repair;
   setup.servePeers(foundation);
@@ -184,7 +185,6 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
   });
   const onRequest = (shard: number): void => countRequest(replicas.replica(shard));
   const quorum: Cluster["quorum"] = openQuorum(setup, { ...shared, ...limits, onRequest });
-  const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...shared,
     random,
@@ -194,7 +194,6 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
       openShardReplica(started(late.host), {
         ...replicaInit(setup, map, shard),
         ...(founders && { founders }),
-        options,
         time: clusterClock,
         isMemoryFull: () => isMemoryFull(shard),
         refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes),
@@ -203,12 +202,11 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
     onOpened: (replica) => leadWhenPreferred(replica, shared),
   });
-  const maxKeyMemory = settings.maxKeyMemory ?? usualKeyMemory();
   const stores = () => [
     ...replicas.replicas(),
     { keyMemoryBytes: quorum.store.stats()?.indexBytes ?? 0 },
   ];
-  const keyMemory: KeyMemory = new KeyMemory(clock, stores, maxKeyMemory);
+  const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
   const askMs = askTimeoutOf(settings.electionTimeout);
   const quorumUsage = new QuorumUsage(quorum);
   const quotas: Quotas = new Quotas({ ...shared, replicas, quorumUsage, askMs });
@@ -219,6 +217,7 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow,
+    writeRate: () => memory.writeRate,
     keys: data.keys,
     askMs,
     findings: () => ({
@@ -228,7 +227,8 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     onLeft,
     onSilence: () => finder.look(),
   });
-  return { quorum, replicas, reports, leaders, keyMemory, quotas };
+  const memory: Cluster["memory"] = createGovernor(data, reports, logger);
+  return { quorum, replicas, reports, leaders, keyMemory, memory, quotas };
 }
 
 function countRequest(replica: OpenShardReplica | undefined): void {
@@ -242,8 +242,10 @@ function replicaInit(
 ) {
   const { ports, directory } = data;
   const group = groupOfShard(shard);
+  const { options, windows } = replicaLimits(data, map.current);
   return {
     shard,
+    options,
     ports,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     droppedKeyspaces: () => map.current.droppedKeyspaces,
@@ -253,7 +255,7 @@ function replicaInit(
     syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),
     committed: () => committedIn(log, group),
     commands: (through: number) => latestCommands(log.storage(group), through),
-    group: { ...MESSAGE_DELAYS, maxEntryBytes: maxEntryBytes(settings) },
+    group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
     onStalled: (error: unknown) =>
       logger.error({ error, shard }, "a replica is blocked by a full disk"),
     onCloseFailed: (error: unknown) =>
@@ -353,11 +355,8 @@ async function startWork(
   const deps = { ...parts, meta, logger };
   const members = new MetaReconciler({ ...deps, group, machine });
   replicas.start(presentShards(log, map.current));
-  parts.detector.start();
-  reports.start();
-  quotas.start();
-  parts.quorum.start();
-  parts.repair.start();
+  for (const part of [parts.detector, reports, quotas, parts.quorum, parts.repair, parts.memory])
+    part.start();
   const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
   finder.start();
   map.onChange((next) => {
@@ -385,6 +384,7 @@ async function startWork(
   const workers = [
     parts.detector,
     parts.repair,
+    parts.memory,
     finder,
     announcer,
     reports,

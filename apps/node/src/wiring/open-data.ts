@@ -4,6 +4,7 @@ import { brotliCodec, deflateCodec } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../model/logger.js";
+import { type MemoryPlan, memoryPlanOf } from "../model/settings/memory-settings.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
 import { sleep } from "../model/waiting.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
@@ -12,6 +13,7 @@ import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import { NodeDirectory } from "../services/join/node-identity.js";
 import type { ShardOptions } from "../shard/shard-options.js";
+import { RecentValues } from "../shard/state/change-history.js";
 import { discardDepartedData } from "./departed-node.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
@@ -27,6 +29,7 @@ export interface NodeData {
   readonly logs: SyncableLog;
   readonly keys: DataKeys | undefined;
   readonly shard: ShardOptions;
+  readonly memory: MemoryPlan;
   /** Their file system stays with this very directory, even if another one gets its path. */
   readonly ports: StorePorts;
   readonly close: () => Promise<void>;
@@ -43,7 +46,9 @@ export async function openData(
   const unlocked = new NodeDirectory(ports.fileSystem, path);
   const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
   const shard = shardOptionsOf(settings, keys);
-  const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys };
+  const memory = memoryPlanOf(settings);
+  const cacheBytes = memory.bufferBytes;
+  const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys, cacheBytes };
   if (settings.autoJoin) await discardDepartedData(unlocked, deps);
   const used = await checkKeysInUse(ports.fileSystem, path, keys);
   if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
@@ -76,6 +81,7 @@ export async function openData(
       logs,
       keys,
       shard,
+      memory,
       ports: { ...ports, fileSystem },
       close: () => directory.close().then(close),
     };
@@ -112,10 +118,12 @@ const CODECS = { deflate: deflateCodec, brotli: brotliCodec };
 /** Turns the node's settings into options of its shards' stores. */
 export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): ShardOptions {
   const { compression } = settings;
+  const memory = memoryPlanOf(settings);
   // All stores that get this `cacheGroup` share one budget.
-  const cache = { valueCacheBytes: settings.cacheBytes, cacheGroup: {} };
+  const cache = { valueCacheBytes: memory.cacheBytes, cacheGroup: {} };
   return {
     dataFileMaxBytes: settings.dataFileBytes,
+    recentValues: new RecentValues(memory.bufferBytes),
     store: {
       ...cache,
       encryption: keys?.storeEncryption,

@@ -22,6 +22,7 @@ export interface OpenLogDeps {
   readonly ports: StorePorts;
   readonly logger: Logger;
   readonly maxEntryBytes: number;
+  readonly cacheBytes?: number;
   readonly keys: DataKeys | undefined;
 }
 
@@ -31,13 +32,14 @@ export interface OpenLogDeps {
  */
 export async function openLog(
   path: string,
-  { ports, logger, maxEntryBytes, keys }: OpenLogDeps,
+  { ports, logger, maxEntryBytes, keys, cacheBytes }: OpenLogDeps,
 ): Promise<{ readonly wal: RaftWal; readonly logs: SyncableLog }> {
   const wanted = BATCHES_PER_SEGMENT * (maxEntryBytes + BATCH_ROOM_BYTES);
   const segmentBytes = Math.max(LEAST_SEGMENT_BYTES, Math.ceil(wanted / MIB) * MIB);
   const wal = await RaftWal.open(path, ports, {
     segmentBytes,
     cacheEntries: CACHED_ENTRIES,
+    ...(cacheBytes !== undefined && { cacheBytes }),
     rewriteLiveShare: REWRITE_LIVE_SHARE,
     ...(keys && { maxBatchBytes: (SEALED_GROWTH * segmentBytes) / BATCHES_PER_SEGMENT }),
     observer: {

@@ -1,4 +1,4 @@
-import { Bitcask } from "@titan/bitcask";
+import { Bitcask, resizeCacheGroup } from "@titan/bitcask";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { settingsSchema } from "../model/settings/settings.js";
@@ -20,4 +20,20 @@ test("the stores of a node share one cache of --cache-bytes", async () => {
   const cached = one.stats().cache.bytes + two.stats().cache.bytes;
   expect(cached).toBeGreaterThan(40_000);
   expect(cached).toBeLessThanOrEqual(65_536);
+});
+
+test("the shared cache shrinks, and grows back to no more than --cache-bytes", async () => {
+  const processes = new FakeMachine().start(1);
+  const ports = { ...nodePorts(), processes, fileSystem: new MemoryFileSystem() };
+  const shard = shardOptionsOf(settingsSchema.parse({ cacheBytes: "8MiB" }), undefined);
+  await using db = await Bitcask.open("/one", storeOptions(resolveShardOptions(shard), ports));
+  const keys = Array.from({ length: 1200 }, (_, at) => `${at}`);
+  await db.batch(keys.map((key) => ({ type: "put", key, value: Buffer.alloc(8000) })));
+  const cached = [8, 4, 100].map((mebibytes) => {
+    resizeCacheGroup(shard.store?.cacheGroup ?? {}, mebibytes * 2 ** 20);
+    expect(db.stats().cache.bytes).toBeLessThan(mebibytes * 2 ** 20);
+    for (const key of keys) db.getSync(key);
+    return Math.ceil(db.stats().cache.bytes / 2 ** 20);
+  });
+  expect(cached).toEqual([8, 4, 8]);
 });

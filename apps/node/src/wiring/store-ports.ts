@@ -16,6 +16,8 @@ export interface StorePorts extends BitcaskPorts {
   readonly cpuUsage?: (() => CpuUsage) | undefined;
   /** The resident memory of the process. */
   readonly residentBytes?: (() => number) | undefined;
+  /** Runs a full garbage collection, if the process allows that. */
+  readonly collectGarbage?: (() => void) | undefined;
 }
 
 export function nodePorts(): StorePorts {
@@ -27,5 +29,6 @@ export function nodePorts(): StorePorts {
     machineTime: systemMachineTime(),
     cpuUsage: systemCpuUsage,
     residentBytes: () => process.memoryUsage.rss(),
+    collectGarbage: () => globalThis.gc?.(),
   };
 }

@@ -139,6 +139,7 @@ class Node {
       ...shared,
       isReachable,
       quorum: this.quorum,
+      maxMarkedBytes: 64 * 1024 * 1024,
       intervalMs: PASS_MS,
       logger: { debug: () => undefined, warn: (fields) => rig.warnings.push(fields) },
       meta: () => ({

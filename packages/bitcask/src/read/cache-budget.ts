@@ -24,6 +24,7 @@ export interface BudgetMember {
   readonly nextEvictionTick: number;
   /** @param keepsHot whether entries that were read stay */
   evict(keepsHot: boolean, asker: BudgetMember): void;
+  clear(): void;
 }
 
 export class CacheBudget {
@@ -34,7 +35,8 @@ export class CacheBudget {
   readonly members = new Set<BudgetMember>();
   /** Counts the segments that were taken. */
   tick = 0;
-  readonly #maxSegments: number;
+  readonly #initialSegments: number;
+  #maxSegments: number;
   readonly #mayGrow: (() => boolean) | undefined;
   readonly #vacant: ByteView[] = [];
   #used = 0;
@@ -44,6 +46,7 @@ export class CacheBudget {
     const largest = mayGrow === undefined ? MAX_SEGMENT_BYTES : MAX_SHARED_SEGMENT_BYTES;
     this.segmentBytes = Math.min(segmentBytesFor(maxBytes), largest);
     this.#maxSegments = Math.floor(maxBytes / this.segmentBytes);
+    this.#initialSegments = this.#maxSegments;
     this.isUsable = this.#maxSegments >= MIN_SEGMENTS;
     this.ghosts = new GhostTable(maxBytes / 512);
     this.#mayGrow = mayGrow;
@@ -57,6 +60,15 @@ export class CacheBudget {
   hasRoom(): boolean {
     if (this.#used + 1 >= this.#maxSegments) return false;
     return this.#used < MIN_SEGMENTS || this.#vacant.length > 1 || (this.#mayGrow?.() ?? true);
+  }
+
+  /** Empties whole caches, because evicting segment by segment would block the event loop. */
+  limit(maxBytes: number): void {
+    if (!this.isUsable) return;
+    const segments = Math.max(MIN_SEGMENTS, Math.floor(maxBytes / this.segmentBytes));
+    this.#maxSegments = Math.min(this.#initialSegments, segments);
+    this.#vacant.length = 0;
+    for (const member of this.members) if (this.#used >= this.#maxSegments) member.clear();
   }
 
   take(): ByteView {
@@ -97,6 +109,16 @@ export function budgetOf(maxBytes: number, group: object | undefined): CacheBudg
   const budget = groupBudgets.get(group) ?? new CacheBudget(maxBytes, () => true);
   groupBudgets.set(group, budget);
   return budget;
+}
+
+/**
+ * Changes the size of the value cache that the stores of a `cacheGroup` share, up to their
+ * `valueCacheBytes`. Up to 4 MiB remain in use. It has no effect before the first store is opened.
+ * Cache groups are meant for the server, and are not a stable API.
+ */
+export function resizeCacheGroup(group: object, maxBytes: number): void {
+  if (!(maxBytes >= 0)) throw new RangeError(`maxBytes must be at least 0, not ${maxBytes}`);
+  groupBudgets.get(group)?.limit(maxBytes);
 }
 
 /** The budget of all stores that were given no `valueCacheBytes`. */

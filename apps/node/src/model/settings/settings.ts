@@ -8,6 +8,7 @@ import { z } from "zod";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
 import { nextPort, overlap } from "./host-port.js";
+import { MEMORY_SETTINGS } from "./memory-settings.js";
 import { TIMING_SETTINGS, timingConflict } from "./timing-settings.js";
 import { TLS_SETTINGS, tlsConflict } from "./tls-settings.js";
 import {
@@ -171,11 +172,6 @@ const STORAGE_SETTINGS = {
     "CODEC",
     "Compression of newly written values: none, deflate or brotli.",
   ),
-  cacheBytes: setting(
-    byteSize(0, 4096 * MiB).optional(),
-    "SIZE",
-    "Size of the read cache, shared by all shards of the node. 0 disables it. [default: 1/16 of the machine's or container's memory, at most 1GiB]",
-  ),
   dataFileBytes: setting(
     byteSize(MiB, 4096 * MiB).default(64 * MiB),
     "SIZE",
@@ -257,11 +253,6 @@ const LIMIT_SETTINGS = {
     "COUNT",
     "Maximum number of concurrent scans.",
   ),
-  maxRequestBytes: setting(
-    byteSize(1, 4096 * MiB).default(256 * MiB),
-    "SIZE",
-    "Maximum total size of the keys and values of all writes in flight.",
-  ),
   maxClientRequests: setting(
     wholeNumber(0, 1_000_000).default(0),
     "COUNT",
@@ -276,11 +267,6 @@ const LIMIT_SETTINGS = {
     wholeNumber(0, 100_000_000).default(0),
     "COUNT",
     "Maximum number of requests per second per client on this node. 0 means no limit.",
-  ),
-  maxKeyMemory: setting(
-    byteSize(MiB, 1024 ** 4).optional(),
-    "SIZE",
-    "Maximum memory for the key index. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of the machine's or container's memory]",
   ),
   maxSiblings: setting(
     wholeNumber(1, 1024).default(64),
@@ -353,6 +339,7 @@ export const SETTING_GROUPS = {
   Cluster: CLUSTER_SETTINGS,
   TLS: TLS_SETTINGS,
   Storage: STORAGE_SETTINGS,
+  Memory: MEMORY_SETTINGS,
   "Access control": ACCESS_SETTINGS,
   Limits: LIMIT_SETTINGS,
   Monitoring: MONITORING_SETTINGS,
@@ -364,6 +351,7 @@ export const settingsSchema = z.strictObject({
   ...CLUSTER_SETTINGS,
   ...TLS_SETTINGS,
   ...STORAGE_SETTINGS,
+  ...MEMORY_SETTINGS,
   ...ACCESS_SETTINGS,
   ...LIMIT_SETTINGS,
   ...MONITORING_SETTINGS,

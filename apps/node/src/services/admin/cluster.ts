@@ -13,6 +13,7 @@ import type { LeaderReporter } from "../cluster/leader-report.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
 import type { PeerAddresses } from "../join/peer-addresses.js";
+import type { MemoryGovernor } from "../limits/memory-governor.js";
 import type { Quotas } from "../limits/quotas.js";
 import type { QuorumRepair } from "../repair/quorum-repair.js";
 
@@ -21,6 +22,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly wallClocks: WallClocks;
   readonly detector: FailureDetector;
   readonly keyMemory: KeyMemory;
+  readonly memory: MemoryGovernor;
   readonly quotas: Quotas;
   readonly quorum: Quorum;
   readonly repair: QuorumRepair;

@@ -1,9 +1,10 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { KeyMemory, usualKeyMemory } from "./key-memory.js";
+import { memoryPlanOf } from "../../model/settings/memory-settings.js";
+import { KeyMemory } from "./key-memory.js";
 
 test("keys may take half of the memory", () => {
-  expect(usualKeyMemory(64)).toBe(32);
+  expect(memoryPlanOf({}, 64).keyBytes).toBe(32);
 });
 
 test("it is full while the keys of all replicas together reach the limit", () => {

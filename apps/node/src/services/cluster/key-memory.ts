@@ -2,7 +2,7 @@
  * The memory that the keys of this node's replicas use. A shard's leader checks it before it
  * proposes, so that a replica never refuses what the others have applied.
  */
-import { type Clock, memoryLimit } from "@titan/platform";
+import type { Clock } from "@titan/platform";
 
 interface KeyHolder {
   readonly keyMemoryBytes: number;
@@ -10,8 +10,6 @@ interface KeyHolder {
 
 /** How long the result of a check is reused. */
 const CHECK_MS = 1_000;
-/** The share of the memory for keys. The rest is for requests, caches, the log and the system. */
-const SHARE = 0.5;
 
 export class KeyMemory {
   readonly maxBytes: number;
@@ -38,9 +36,4 @@ export class KeyMemory {
     }
     return this.#isFull;
   }
-}
-
-/** The default of `--max-key-memory`. */
-export function usualKeyMemory(memoryBytes: number = memoryLimit()): number {
-  return Math.floor(SHARE * memoryBytes);
 }

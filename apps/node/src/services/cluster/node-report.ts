@@ -68,6 +68,8 @@ export const reportSchema = z.object({
   isFit: z.boolean().default(true),
   /** Whether its keys take all the memory that they may. */
   isMemoryFull: z.boolean().optional(),
+  /** Set near `--max-memory`: the bytes per second that clients may write. */
+  writeRate: z.number().positive().optional(),
   /** Whether its disk is down to `--min-free-bytes`. */
   isDiskLow: z.boolean().optional(),
   /** The id of the key that it encrypts its data with, if it does. */

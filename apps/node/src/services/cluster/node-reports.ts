@@ -30,6 +30,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
   readonly isDiskLow?: () => boolean;
+  readonly writeRate?: () => number | undefined;
   readonly leaders?: LeaderReporter;
   readonly keys?: DataKeys | undefined;
   /** How long a peer may take to answer. @default 1_000 */
@@ -70,6 +71,7 @@ export class NodeReports {
   /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
+  readonly #writeRates = new Map<number, number | undefined>();
   /** As of each peer's last full report. */
   readonly #placements = new Map<number, LeaderPlacement>();
   readonly #keyIds = new Map<number, number | undefined>();
@@ -110,6 +112,12 @@ export class NodeReports {
     if (this.#fullPeers.size === 0) return false;
     const place = this.#deps.map.current.shards[shard];
     return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
+  }
+
+  /** The lowest write rate that a peer asks for. Polls the peers as `hasFullPeer` does. */
+  peerWriteRate(): number {
+    if (this.#cancelAsking === undefined) this.#askSoon();
+    return Math.min(...this.#others().map((peer) => this.#writeRates.get(peer) ?? Infinity));
   }
 
   /**
@@ -163,11 +171,13 @@ export class NodeReports {
       else this.#fullPeers.delete(peer);
       if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
       else this.#lowDiskPeers.delete(peer);
+      this.#writeRates.set(peer, report.writeRate);
       this.#keyIds.set(peer, report.keyId);
       if (kind === "all") this.#placements.set(peer, report.leaders?.placement ?? "even");
       if (report.hasAskerLeft) onLeft();
       return report;
     } catch {
+      this.#writeRates.delete(peer);
       this.#fullPeers.delete(peer);
       this.#lowDiskPeers.delete(peer);
       return undefined;
@@ -185,6 +195,7 @@ export class NodeReports {
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
       isMemoryFull: this.#deps.isMemoryFull(),
       isDiskLow: this.#deps.isDiskLow?.(),
+      writeRate: this.#deps.writeRate?.(),
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
       silent: kind === "all" ? this.#deps.detector.silences() : new Map(),

@@ -33,6 +33,7 @@ interface QuorumRepairDeps {
   readonly random: Random;
   readonly logger: Pick<Logger, "debug" | "warn">;
   readonly intervalMs: number;
+  readonly maxMarkedBytes: number;
 }
 
 interface RepairStats extends Readonly<RepairCounters> {
@@ -67,7 +68,7 @@ export class QuorumRepair {
   /** Registers the peer calls, so it must precede the start of the transport. */
   constructor(deps: QuorumRepairDeps) {
     this.#deps = deps;
-    const { self, map, quorum, clock, isReachable, intervalMs } = deps;
+    const { self, map, quorum, clock, isReachable, intervalMs, maxMarkedBytes } = deps;
     const { epochs } = quorum;
     const { signal } = this.#stopping;
     const counters: RepairCounters = {
@@ -90,7 +91,7 @@ export class QuorumRepair {
       counters,
       handle: (message) => service.handle(message),
     });
-    this.#context = { self, epochs, records, index, peers, counters, isReachable };
+    this.#context = { self, epochs, records, index, peers, counters, isReachable, maxMarkedBytes };
     this.#tasks = new Tasks(clock);
     const service: RepairService = new RepairService(this.#context, {
       map,

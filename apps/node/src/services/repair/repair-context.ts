@@ -30,4 +30,6 @@ export interface RepairContext {
   readonly peers: RepairCalls;
   readonly counters: RepairCounters;
   readonly isReachable: (node: number) => boolean;
+  /** The memory for the tombstones of one round of collection. */
+  readonly maxMarkedBytes: number;
 }

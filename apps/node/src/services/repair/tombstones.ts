@@ -14,7 +14,6 @@ interface Batch {
   readonly tombstones: readonly RecordSummary[];
 }
 
-const MAX_MARKED_BYTES = 64 * 1024 * 1024;
 /** The approximate memory of a mark, without its key. */
 const MARK_BYTES = 200;
 
@@ -35,7 +34,7 @@ export class Tombstones {
       const tombstones = await this.#onAllHolders(map, batch);
       batches.push({ ...batch, tombstones });
       for (const { bytes } of tombstones) memory += bytes + MARK_BYTES;
-      if (memory >= MAX_MARKED_BYTES) break;
+      if (memory >= this.#context.maxMarkedBytes) break;
     }
     this.#marked = { round, batches };
   }

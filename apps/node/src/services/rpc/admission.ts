@@ -3,6 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { KvError } from "../../model/kv/kv-error.js";
 import { FairShare } from "../limits/fair-share.js";
+import type { MemoryGovernor } from "../limits/memory-governor.js";
 import type { Quotas } from "../limits/quotas.js";
 import type { ClientRates } from "../limits/rates.js";
 import type { Caller } from "./calls.js";
@@ -33,6 +34,7 @@ export function clientOf(caller: Pick<Caller, "user" | "address">): string {
 export class Admission {
   /** Set once the node is part of a cluster. */
   quotas: Pick<Quotas, "admitCall"> | undefined;
+  memory: Pick<MemoryGovernor, "pace"> | undefined;
   readonly #limits: AdmissionLimits;
   readonly #requests: FairShare;
   readonly #scans: FairShare;

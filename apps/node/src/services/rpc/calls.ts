@@ -295,6 +295,8 @@ export class Calls {
       if (bytes === undefined) this.#admission.check();
       else this.#admission.enter(bytes, client, request);
       try {
+        const delay = work.kind === "write" ? this.#admission.memory?.pace(bytes ?? 0) : undefined;
+        if (delay !== undefined) await delay;
         const answer = await work.serve(request, withTrace(given, call), caller);
         call?.end();
         recent?.record(startMs, false);

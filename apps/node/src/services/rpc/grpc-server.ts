@@ -10,6 +10,7 @@ import { createServer, type ServiceImplementation } from "nice-grpc";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import { memoryPlanOf } from "../../model/settings/memory-settings.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { tellTimeLeft } from "./call-deadline.js";
@@ -60,7 +61,7 @@ export async function listenGrpc(
     interceptors: [
       keepAliveWhileDraining,
       await explainOversizedRequests(messageBytes),
-      await boundHalfReceived(Math.max(messageBytes, settings.maxRequestBytes / 2)),
+      await boundHalfReceived(Math.max(messageBytes, memoryPlanOf(settings).requestBytes / 2)),
       tellTimeLeft(Date.now),
       answerDirectly(handlers),
       ...(secure === undefined ? [] : [secure.interceptor]),

@@ -2,6 +2,7 @@
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { isWildcard } from "../../model/settings/host-port.js";
+import { memoryWarnings } from "../../model/settings/memory-settings.js";
 import {
   flagOf,
   isDefault,
@@ -23,7 +24,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
     ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [
       "joinTokenFile",
-      join.length === 0,
+      join.length === 0 && !settings.autoJoin,
       "without --join; --root-token-file enables access control",
     ],
     [
@@ -54,7 +55,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
       (name) =>
         `${flagOf(name)} ${settings[name]} is a wildcard address, which other machines cannot connect to`,
     );
-  return [...ineffective, ...unreachable];
+  return [...ineffective, ...unreachable, ...memoryWarnings(settings)];
 }
 
 /** The given settings that are fixed when a cluster is created, and differ from the cluster's. */

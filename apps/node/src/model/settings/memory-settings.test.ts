@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { memoryPlanOf, memoryWarnings, replicaPlanOf } from "./memory-settings.js";
+import { settingsSchema } from "./settings.js";
+import { MiB } from "./value-types.js";
+
+const GiB = 1024 * MiB;
+
+test("--max-memory and a container of that size give the same plan", () => {
+  const plan = memoryPlanOf({ maxMemory: GiB }, 64 * GiB);
+  expect(plan).toEqual(memoryPlanOf({}, GiB));
+  expect(Object.values(plan).map((bytes) => bytes / MiB)).toEqual([1024, 512, 224, 64, 64, 32]);
+  expect(replicaPlanOf(plan, 16)).toEqual({ historyBytes: 4 * MiB, windowBytes: 2 * MiB });
+  expect(replicaPlanOf(plan, 256)).toEqual({ historyBytes: MiB / 4, windowBytes: MiB / 2 });
+});
+
+test("the specific flags keep their meaning, with a warning if they do not fit", () => {
+  const settings = { maxKeyMemory: 2 * GiB, cacheBytes: 0, maxRequestBytes: 7 };
+  const expected = { keyBytes: 2 * GiB, cacheBytes: 0, requestBytes: 7 };
+  expect(memoryPlanOf(settings, GiB)).toMatchObject(expected);
+  expect(memoryWarnings(settings, GiB)).toEqual([expect.stringContaining("too little")]);
+  expect(memoryWarnings(settings, 4 * GiB)).toEqual([]);
+});
+
+test("a limit above the container's is lowered", () => {
+  expect(memoryPlanOf({ maxMemory: 8 * GiB }, GiB).maxBytes).toBe(GiB);
+  expect(memoryWarnings({ maxMemory: 8 * GiB }, GiB).join()).toContain("using 1024MiB");
+});
+
+test("a limit that is too small is refused with the minimum; a small container is a warning", () => {
+  for (const maxMemory of ["255MiB", "512", 0])
+    expect(settingsSchema.safeParse({ maxMemory }).error?.message).toContain("256MiB");
+  expect(memoryWarnings({}, 200 * MiB).join()).toContain("needs 256MiB");
+});

@@ -1,0 +1,88 @@
+/** The memory settings, and how `--max-memory` is divided (docs/operate/sizing.md). */
+
+import { memoryLimit } from "@titan/platform";
+import { byteSize, MiB, setting } from "./value-types.js";
+
+export const MIN_MEMORY_BYTES = 256 * MiB;
+/** The runtime, the code and an idle heap. */
+const PROCESS_BYTES = 128 * MiB;
+
+export const MEMORY_SETTINGS = {
+  maxMemory: setting(
+    byteSize(MIN_MEMORY_BYTES, 1024 ** 5).optional(),
+    "SIZE",
+    "Memory for the whole process, which sizes the index, caches and buffers. Near it, the node shrinks its caches and then slows writes. [default: the machine's or container's memory]",
+  ),
+  maxKeyMemory: setting(
+    byteSize(MiB, 1024 ** 4).optional(),
+    "SIZE",
+    "Maximum memory for the key index. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of --max-memory]",
+  ),
+  cacheBytes: setting(
+    byteSize(0, 4096 * MiB).optional(),
+    "SIZE",
+    "Size of the read cache, shared by all shards of the node. 0 disables it. [default: 1/16 of --max-memory, at most 1GiB]",
+  ),
+  maxRequestBytes: setting(
+    byteSize(1, 4096 * MiB).optional(),
+    "SIZE",
+    "Maximum total size of the keys and values of all writes in flight. [default: 1/16 of --max-memory, at most 256MiB]",
+  ),
+};
+
+type MemorySettings = {
+  readonly [Name in "maxMemory" | "maxKeyMemory" | "cacheBytes" | "maxRequestBytes"]?:
+    | number
+    | undefined;
+};
+
+export type MemoryPlan = Readonly<ReturnType<typeof memoryPlanOf>>;
+
+export function memoryPlanOf(settings: MemorySettings, machineBytes: number = memoryLimit()) {
+  const maxBytes = Math.min(settings.maxMemory ?? Infinity, machineBytes);
+  const share = (divisor: number, max = Infinity) => Math.min(max, Math.floor(maxBytes / divisor));
+  return {
+    maxBytes,
+    /** The limit of an index in memory. */
+    keyBytes: settings.maxKeyMemory ?? share(2),
+    /** The memtables and block cache of an index on disk. */
+    indexBytes: Math.max(8 * MiB, Math.floor((maxBytes - PROCESS_BYTES) / 4)),
+    cacheBytes: settings.cacheBytes ?? share(16, 1024 * MiB),
+    requestBytes: settings.maxRequestBytes ?? share(16, 256 * MiB),
+    /** Each of the log cache, the large values kept for watches, and the marked tombstones. */
+    bufferBytes: share(32, 64 * MiB),
+  };
+}
+
+/** The limits of one replica on a node that has `replicas` of them. */
+export function replicaPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
+  const share = (divisor: number, min: number, max: number) =>
+    Math.max(min, Math.min(max, Math.floor(maxBytes / divisor / Math.max(1, replicas))));
+  return {
+    historyBytes: share(16, MiB / 4, 4 * MiB),
+    /** Each of the entries being applied, and those in flight to one follower. */
+    windowBytes: share(32, MiB / 2, 8 * MiB),
+  };
+}
+
+export function memoryWarnings(
+  settings: MemorySettings,
+  machineBytes: number = memoryLimit(),
+): string[] {
+  const { maxMemory = 0, maxKeyMemory = 0, cacheBytes = 0, maxRequestBytes = 0 } = settings;
+  const { maxBytes } = memoryPlanOf(settings, machineBytes);
+  const size = `${Math.floor(maxBytes / MiB)}MiB`;
+  const warnings: string[] = [];
+  if (maxMemory > machineBytes)
+    warnings.push(`--max-memory exceeds the memory of the machine or container; using ${size}`);
+  if (maxBytes < MIN_MEMORY_BYTES) {
+    warnings.push(
+      `the machine or container has ${size} of memory, and a node needs ${MIN_MEMORY_BYTES / MiB}MiB under load`,
+    );
+  } else if (maxKeyMemory + cacheBytes + maxRequestBytes > maxBytes - PROCESS_BYTES) {
+    warnings.push(
+      `--max-key-memory, --cache-bytes and --max-request-bytes leave the process too little of --max-memory (${size})`,
+    );
+  }
+  return warnings;
+}

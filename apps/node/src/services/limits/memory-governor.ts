@@ -1,0 +1,167 @@
+/**
+ * Keeps the process within `--max-memory`: it shrinks the caches first, and then slows writers.
+ * Writes never stop, because the allocator may keep memory that the node has already freed.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Logger } from "../../model/logger.js";
+import { sleep, type Timers } from "../../model/waiting.js";
+
+interface MemoryGovernorDeps {
+  readonly maxBytes: number;
+  readonly clock: Timers;
+  readonly logger: Pick<Logger, "warn">;
+  /** Without it, the governor does nothing. */
+  readonly residentBytes?: (() => number) | undefined;
+  readonly collectGarbage?: (() => void) | undefined;
+  /** @param share of the configured sizes, at most 1 */
+  readonly resizeCaches: (share: number) => void;
+  /** The lowest `writeRate` of the other nodes, which receive this node's writes. */
+  readonly peerWriteRate: () => number;
+}
+
+const SAMPLE_MS = 100;
+/** Shares of the limit. */
+const GROW_BELOW = 0.65;
+const SHRINK_ABOVE = 0.75;
+const THROTTLE_ABOVE = 0.8;
+const MIN_RATE_ABOVE = 0.95;
+const MIN_CACHE_SHARE = 1 / 4;
+const SHRINK_PAUSE_MS = 500;
+const GROW_PAUSE_MS = 10_000;
+/** A collection blocks the event loop, so the next one waits for this many times its duration. */
+const COLLECTION_PAUSE_FACTOR = 10;
+/** It also waits until the process has grown, or clients have written, this share of the limit. */
+const COLLECTION_STEP = 1 / 64;
+const IDLE_COLLECTION_MS = 10_000;
+/** In each second, clients may write this share of the remaining memory. */
+const HEADROOM_SHARE = 1 / 4;
+const MIN_WRITE_RATE = 1024 * 1024;
+const WRITE_OVERHEAD_BYTES = 512;
+/** Smaller writes queue separately, so that a bulk load does not delay lease renewals. */
+const LARGE_WRITE_BYTES = 4096;
+const MAX_DELAY_MS = 1_000;
+const WARNING_PAUSE_MS = 60_000;
+
+export class MemoryGovernor {
+  readonly maxBytes: number;
+  /** The share of their configured sizes that the caches may use. */
+  cacheShare = 1;
+  /** The bytes per second that this node can take; undefined if there is no limit. */
+  writeRate: number | undefined;
+  delayedWrites = 0;
+  rejectedWrites = 0;
+  readonly #deps: MemoryGovernorDeps;
+  readonly #nextWriteMs = { small: 0, large: 0 };
+  #clusterRate = Infinity;
+  #hasWrites = false;
+  #resizedMs = -Infinity;
+  #warnedMs = -Infinity;
+  #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
+  #cancel: (() => void) | undefined;
+
+  constructor(deps: MemoryGovernorDeps) {
+    this.#deps = deps;
+    this.maxBytes = deps.maxBytes;
+  }
+
+  start(): void {
+    if (this.#deps.residentBytes === undefined) return;
+    this.#cancel = this.#deps.clock.schedule(SAMPLE_MS, () => {
+      this.#sample();
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /**
+   * @returns undefined if the write may start at once
+   * @throws KvError `OVERLOADED` if it would wait too long
+   */
+  pace(bytes: number): Promise<unknown> | undefined {
+    this.#hasWrites = true;
+    if (this.#clusterRate === Infinity) return undefined;
+    const { clock } = this.#deps;
+    const queue = bytes < LARGE_WRITE_BYTES ? "small" : "large";
+    const nowMs = clock.monotonicMs();
+    const delayMs = Math.max(0, this.#nextWriteMs[queue] - nowMs);
+    this.#collection.writtenBytes += bytes;
+    if (delayMs > MAX_DELAY_MS) {
+      this.rejectedWrites += 1;
+      const message = "a node is near its memory limit (--max-memory); the request was not applied";
+      throw new KvError({ code: "OVERLOADED", message });
+    }
+    const costMs = (1000 * (bytes + WRITE_OVERHEAD_BYTES)) / this.#clusterRate;
+    this.#nextWriteMs[queue] = nowMs + delayMs + costMs;
+    if (delayMs < 1) return undefined;
+    this.delayedWrites += 1;
+    return sleep(clock, delayMs);
+  }
+
+  #sample(): void {
+    const residentBytes = this.#measure();
+    if (residentBytes === undefined) return;
+    const used = residentBytes / this.maxBytes;
+    this.#resizeCaches(used);
+    if (used > SHRINK_ABOVE) this.#collect(residentBytes);
+    else this.#collection.residentBytes = 0;
+    const rate = Math.floor((MIN_RATE_ABOVE - used) * this.maxBytes * HEADROOM_SHARE);
+    this.writeRate = used > THROTTLE_ABOVE ? Math.max(MIN_WRITE_RATE, rate) : undefined;
+    if (this.writeRate !== undefined) this.#warn(residentBytes);
+    // Asking for the peers' rates polls them, which an idle node need not do.
+    const asksPeers = this.#hasWrites || this.#clusterRate !== Infinity;
+    const peerRate = asksPeers ? this.#deps.peerWriteRate() : Infinity;
+    this.#clusterRate = Math.min(this.writeRate ?? Infinity, peerRate);
+    this.#hasWrites = false;
+  }
+
+  #measure(): number | undefined {
+    try {
+      return this.#deps.residentBytes?.();
+    } catch {
+      // Linux needs a free file descriptor to answer. The last limits stay in force.
+      return undefined;
+    }
+  }
+
+  #resizeCaches(used: number): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const sinceMs = nowMs - this.#resizedMs;
+    let share = this.cacheShare;
+    if (used > SHRINK_ABOVE && sinceMs >= SHRINK_PAUSE_MS)
+      share = Math.max(MIN_CACHE_SHARE, share / 2);
+    if (used < GROW_BELOW && sinceMs >= GROW_PAUSE_MS) share = Math.min(1, share + MIN_CACHE_SHARE);
+    if (share === this.cacheShare) return;
+    this.cacheShare = share;
+    this.#resizedMs = nowMs;
+    this.#collection.residentBytes = 0;
+    this.#deps.resizeCaches(share);
+  }
+
+  /** V8 does not know the limit, and may keep unused buffers until the process is killed. */
+  #collect(residentBytes: number): void {
+    const { clock, collectGarbage } = this.#deps;
+    const last = this.#collection;
+    const startMs = clock.monotonicMs();
+    last.residentBytes = Math.min(last.residentBytes, residentBytes);
+    const growth = Math.max(residentBytes - last.residentBytes, last.writtenBytes);
+    const waitMs = growth >= COLLECTION_STEP * this.maxBytes ? 0 : IDLE_COLLECTION_MS;
+    if (startMs < last.notBeforeMs + waitMs) return;
+    collectGarbage?.();
+    const notBeforeMs = startMs + COLLECTION_PAUSE_FACTOR * (clock.monotonicMs() - startMs);
+    this.#collection = { notBeforeMs, residentBytes, writtenBytes: 0 };
+  }
+
+  #warn(residentBytes: number): void {
+    const { clock, logger, maxBytes } = this.#deps;
+    if (clock.monotonicMs() - this.#warnedMs < WARNING_PAUSE_MS) return;
+    this.#warnedMs = clock.monotonicMs();
+    logger.warn(
+      { residentBytes, maxBytes, bytesPerSecond: this.writeRate },
+      "memory is near --max-memory: caches are reduced and the write rate is limited",
+    );
+  }
+}
