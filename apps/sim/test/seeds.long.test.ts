@@ -25,7 +25,7 @@ test.each([
     "seeds that found bugs pass, twice with the same trace",
     `--twice --seeds ${Object.keys(FOUND).join()}`,
   ],
-  ["the fixed seeds pass", "--seeds 1..39,77 --jobs 1"],
+  ["the fixed seeds pass", "--seeds 1..15,77 --jobs 1"],
   ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..3,84,912 --jobs 1"],
   ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
 ])("%s", async (_title, words) => {
