@@ -143,6 +143,13 @@ export function notApplied(code: BitcaskErrorCode, message: string, cause?: unkn
   return new BitcaskError({ code, message, cause, outcome: "not-applied" });
 }
 
+/** Errors of reads have no outcome. One that ends a change has to say that nothing was written. */
+export function asNotApplied(error: unknown): unknown {
+  if (!isBitcaskError(error) || error.outcome !== undefined) return error;
+  const { code, message, file, offset, key, cause } = error;
+  return new BitcaskError({ code, message, file, offset, key, cause, outcome: "not-applied" });
+}
+
 /** @param outcome is set for writes; reads have none */
 export function storeClosed(outcome?: WriteOutcome): BitcaskError {
   return new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed", outcome });

@@ -92,6 +92,8 @@ export interface BitcaskOptions {
   readonly indexMemoryBytes?: number | undefined;
   /** A resizable budget shared with other stores, instead of `indexMemoryBytes`. @default none */
   readonly indexMemory?: IndexMemory | undefined;
+  /** Called once when a writable store finds its disk index damaged. Reopening rebuilds it. */
+  readonly onIndexDamage?: ((error: BitcaskError) => void) | undefined;
   /** Keeps keys in order, for scans. Without it scans are refused, fresh keys and deletions are
    *  faster, and each key takes 6 bytes less. @default true */
   readonly ordered?: boolean | undefined;
@@ -262,6 +264,7 @@ const PUBLIC_DEFAULTS = {
   maxQueuedWrites: 1_000_000,
   maxOpenFiles: 256,
   indexMemoryBytes: 128 * MIB,
+  onIndexDamage: (_error: BitcaskError): void => undefined,
   ordered: true,
   maxKeydirBytes: Number.POSITIVE_INFINITY,
   // Only the type counts: a store without this option uses the shared budget.

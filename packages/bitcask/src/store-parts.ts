@@ -1,3 +1,4 @@
+import type { DiskIndex } from "./disk-index/disk-index.js";
 import type { LogParts } from "./files/log-parts.js";
 import type { KeyIndex } from "./keydir/key-index.js";
 import type { ActiveLog } from "./write/active-log.js";
@@ -5,5 +6,7 @@ import type { ActiveLog } from "./write/active-log.js";
 /** The state that reads, writes and merges share. */
 export interface StoreParts extends LogParts {
   readonly keydir: KeyIndex;
+  /** The same object as `keydir`, if the index is on disk. */
+  readonly diskIndex: DiskIndex | undefined;
   readonly log: ActiveLog;
 }

@@ -1,5 +1,7 @@
 /** An open store: wires its parts together, and closes them in order. `open-store.ts` opens it. */
 
+import { IndexFlusher } from "./disk-index/index-flusher.js";
+import { IndexGate } from "./disk-index/index-gate.js";
 import { storeClosed } from "./errors.js";
 import type { FileSet } from "./files/file-set.js";
 import { withFiles, withProgress, withTime } from "./files/manifest-store.js";
@@ -43,6 +45,8 @@ export class Store {
   readonly scans = new Scans(this);
   readonly queue: WriteQueue;
   readonly merger: Merger;
+  /** Present in a writable store with a disk index. */
+  readonly flusher: IndexFlusher | undefined;
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
   readonly #saver: ImageSaver;
@@ -51,22 +55,27 @@ export class Store {
   #isClosing = false;
 
   constructor(parts: OpenedParts) {
-    const { options, keydir, files, health, time, log } = parts;
+    const { options, keydir, diskIndex, files, health, time, log } = parts;
     this.parts = parts;
     this.options = options;
     this.keydir = keydir;
     this.files = files;
     this.health = health;
     this.time = time;
-    this.#cache = createCache(options, keydir);
+    this.#cache = createCache(parts);
     this.reader = new RecordReader(parts, this.#cache, new ReadSlab(options));
     const applier = new WriteApplier(parts, this.#cache);
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);
-    this.merger = new Merger({ ...parts, queue: this.queue });
+    if (diskIndex !== undefined && !this.isReadOnly) {
+      this.flusher = new IndexFlusher(parts, diskIndex, this.queue);
+      this.queue.setGate(new IndexGate(diskIndex, this.flusher, options.clock));
+    }
+    this.merger = new Merger({ ...parts, queue: this.queue, flusher: this.flusher });
     this.#saver = new ImageSaver(parts, this.queue);
     this.merger.onMerged = (created) => this.#saver.noteMerge(created);
     log.onAppend = (records, bytes) => {
+      if (this.flusher !== undefined) this.flusher.coveredBytes += bytes;
       parts.image.noteAppend(records, bytes, log.disk.freeBytes);
       this.#saver.noteAppend(records, bytes);
     };
@@ -118,6 +127,7 @@ export class Store {
         hits: this.#cache?.hits ?? 0,
         misses: this.#cache?.misses ?? 0,
       },
+      ...(this.parts.diskIndex && { index: this.parts.diskIndex.stats() }),
       merge: this.merger.stats(),
       open: this.parts.report,
     };
@@ -127,12 +137,11 @@ export class Store {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#cache?.clear();
-    if (this.isReadOnly) return this.files.closeAll();
+    if (this.isReadOnly) return this.files.closeAll().finally(() => this.#cache?.clear());
     // Reading the image in the background would delay every step of closing.
     void this.parts.image.stop();
     try {
-      await Promise.all([this.#saver.stop(), this.merger.stop()]);
-      if (!this.health.isPoisoned) await this.queue.settleForGood();
+      await this.#stopWriting();
       // No group is under way or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
@@ -145,6 +154,15 @@ export class Store {
       await this.parts.lock?.release();
     }
     this.health.assertSound();
+  }
+
+  async #stopWriting(): Promise<void> {
+    try {
+      await Promise.all([this.#saver.stop(), this.merger.stop()]);
+      if (!this.health.isPoisoned) await this.queue.settleForGood();
+    } finally {
+      await this.flusher?.close();
+    }
   }
 
   /** Shifts the expiries written since the opening, so that each keeps its time to live. */
@@ -200,9 +218,18 @@ export class Store {
   }
 }
 
-function createCache(options: ResolvedOptions, { probe }: KeyIndex): ValueCache | undefined {
+function createCache({
+  options,
+  keydir: { probe },
+  diskIndex,
+}: StoreParts): ValueCache | undefined {
   const { valueCacheBytes: bytes, cacheGroup } = options;
   if (bytes === 0) return undefined;
+  if (bytes === undefined && diskIndex !== undefined) {
+    const { indexMemory } = options;
+    const share = Math.min(Math.floor(indexMemory.maxBytes / 4), 1024 ** 3);
+    return new ValueCache(budgetOf(share, indexMemory), probe);
+  }
   return new ValueCache(
     bytes === undefined ? sharedCacheBudget() : budgetOf(bytes, cacheGroup),
     probe,

@@ -14,8 +14,8 @@ export class WorkSlices {
   }
 
   /** Call it after each step. @returns a promise when the event loop is due for a turn */
-  pause(): Promise<void> | undefined {
-    return this.#clock.monotonicMs() - this.#turnedAtMs < SLICE_MS ? undefined : this.#turn();
+  pause(turn: () => Promise<void> = turnOfEventLoop): Promise<void> | undefined {
+    return this.#clock.monotonicMs() - this.#turnedAtMs < SLICE_MS ? undefined : this.#turn(turn);
   }
 
   /** Does all steps. @returns what the last one returns */
@@ -28,8 +28,8 @@ export class WorkSlices {
     }
   }
 
-  async #turn(): Promise<void> {
-    await turnOfEventLoop();
+  async #turn(turn: () => Promise<void>): Promise<void> {
+    await turn();
     this.#turnedAtMs = this.#clock.monotonicMs();
   }
 }

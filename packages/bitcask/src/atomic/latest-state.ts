@@ -11,7 +11,7 @@ import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
 import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import type { StoredEntry } from "../entries.js";
-import { BitcaskError, isBitcaskError, notApplied } from "../errors.js";
+import { asNotApplied, notApplied } from "../errors.js";
 import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import { createLocation } from "../keydir/key-index.js";
 import type { SyncMode } from "../options.js";
@@ -122,13 +122,6 @@ export class LatestState {
 
 export function deletionOf(key: Uint8Array): QueuedRecord {
   return { key, value: undefined, expiresAt: 0 };
-}
-
-/** Errors of reads have no outcome. One that ends a change has to say that nothing was written. */
-function asNotApplied(error: unknown): unknown {
-  if (!isBitcaskError(error) || error.outcome !== undefined) return error;
-  const { code, message, file, offset, key, cause } = error;
-  return new BitcaskError({ code, message, file, offset, key, cause, outcome: "not-applied" });
 }
 
 /** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */

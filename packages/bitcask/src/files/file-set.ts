@@ -121,6 +121,22 @@ export class FileSet {
     if (this.#readCount === 0) this.#onReadsDone?.();
   }
 
+  /** Runs a read that does not know its file yet. All files stay, and closing waits for it. */
+  async readInView<T>(read: (view: FileView) => Promise<T>): Promise<T> {
+    const view = this.openView();
+    this.#readCount += 1;
+    try {
+      return await read(view);
+    } finally {
+      view.release();
+      if (--this.#readCount === 0) this.#onReadsDone?.();
+    }
+  }
+
+  get readsInFlight(): number {
+    return this.#readCount;
+  }
+
   /** A reader of a pinned file. Closing the store waits only for a read that is under way. */
   readerOf(file: DataFile): Pick<FileHandle, "read"> {
     return {
@@ -184,13 +200,17 @@ export class FileSet {
     for (const path of extraPaths) await this.#fileSystem.unlink(path).catch(() => undefined);
   }
 
+  /** Waits for the reads in flight. One caller at a time. */
+  async readsDone(): Promise<void> {
+    if (this.#readCount === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#onReadsDone = resolve;
+    });
+  }
+
   /** Waits for reads under way, then closes every descriptor, for good. */
   async closeAll(): Promise<void> {
-    if (this.#readCount > 0) {
-      await new Promise<void>((resolve) => {
-        this.#onReadsDone = resolve;
-      });
-    }
+    if (this.#readCount > 0) await this.readsDone();
     this.#isClosed = true;
     for (const file of [...this.#files.values(), ...this.#retired]) this.#closeHandle(file);
     for (const other of this.#others) await other.close().catch(() => undefined);

@@ -31,6 +31,8 @@ const BOOKKEEPING_BYTES = 24 * 1024;
 const LEAST_BYTES = 4096;
 /** The first piece that is given up, enough for a manifest. Each further one is twice as large. */
 const FIRST_PIECE_BYTES = 8 * 1024;
+/** Enough for two flushes of a disk index, or one compaction step. */
+const MAX_INDEX_BYTES = 128 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** However full the disk is, a data file may grow to this size. */
 const LEAST_CROWDED_BYTES = 512 * 1024;
@@ -48,6 +50,8 @@ export class SpareSpace {
   readonly #imagePath: string;
   /** Bytes that the next merge on a full disk needs. They are kept whatever the store's size. */
   needed = 0;
+  /** Additional bytes for a disk index, which a merge must flush before it frees any space. */
+  indexBytes = 0;
   /** Whether the spare file is smaller than it should be, for lack of room. */
   isShort = false;
   /** The size of the spare file when there is room. */
@@ -82,7 +86,9 @@ export class SpareSpace {
   keptForMerging(files: readonly { readonly liveBytes: number }[]): number {
     const needs = files.map(({ liveBytes }) => liveBytes + BOOKKEEPING_BYTES);
     const possible = needs.filter((bytes) => bytes <= this.#share * MERGE_SHARE);
-    return possible.reduce((most, bytes) => Math.max(most, bytes), BOOKKEEPING_BYTES);
+    return (
+      this.indexBytes + possible.reduce((most, bytes) => Math.max(most, bytes), BOOKKEEPING_BYTES)
+    );
   }
 
   /**
@@ -92,11 +98,13 @@ export class SpareSpace {
   refill(
     bytes: Readonly<Record<"store" | "file" | "free", number>>,
     leastBytes: number,
+    hasDiskIndex = false,
   ): Promise<void> {
     return this.#inTurn(async () => {
       this.#most = await this.#mostBeside(bytes.free, FEW_FILES * bytes.file);
       this.#share = Math.min(this.#most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
-      this.isShort = await this.#fill(Math.max(this.#share, this.needed)).then(
+      this.indexBytes = hasDiskIndex ? Math.min(this.#share, MAX_INDEX_BYTES) : 0;
+      this.isShort = await this.#fill(Math.max(this.#share, this.needed) + this.indexBytes).then(
         () => false,
         isOutOfSpace,
       );
@@ -222,7 +230,8 @@ export class DiskRoom {
       this.fileBytes = Math.min(dataFileMaxBytes, mergeableFileBytes(store + free));
       const third = Math.max(LEAST_CROWDED_BYTES, (this.#activeBytes() + free) / 3);
       this.crowdedAt = Math.min(third, mergeableFileBytes(store + free));
-      await manifest.spare.refill({ store, free, file: this.fileBytes }, minSpareBytes);
+      const bytes = { store, free, file: this.fileBytes };
+      await manifest.spare.refill(bytes, minSpareBytes, manifest.current.index === "disk");
     };
     this.#refreshing = this.#refreshing.then(check).catch(() => undefined);
     return this.#refreshing;

@@ -10,6 +10,7 @@
  */
 import { crc32 } from "node:zlib";
 import { type BitcaskError, corruption } from "../errors.js";
+import { isRunLayout, type RunLayout } from "../runs/run-format.js";
 import type { ExpiryCorrection, TimeRecord } from "../time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
 
@@ -35,7 +36,7 @@ export interface IndexedFile {
 
 /** A disk index as of its last flush. */
 export interface IndexState {
-  readonly layout: readonly unknown[];
+  readonly layout: RunLayout;
   /** Opening replays the records from here on, except those in the outputs of merges. */
   readonly replayFileId: number;
   readonly replayPosition: number;
@@ -150,7 +151,7 @@ function isIndexState(value: unknown): value is IndexState {
   const isFile = (file: IndexedFile | null): boolean =>
     [file?.id, file?.liveBytes, file?.minSequence ?? 0].every(isCount);
   return (
-    Array.isArray(state.layout) &&
+    isRunLayout(state.layout) &&
     [state.replayFileId, state.replayPosition, state.keys, state.highestSequence].every(isCount) &&
     Array.isArray(state.files) &&
     state.files.every(isFile)

@@ -203,14 +203,17 @@ export class KeyCursor implements IndexCursor {
   }
 }
 
-interface RangeEnd {
+export interface RangeEnd {
   readonly key: KeyWords;
   /** Whether the key itself belongs to the range. */
   readonly inclusive: boolean;
 }
 
 /** The ends of the range; one that is `undefined` is open. It overwrites `probe`. */
-function toKeyRange(options: CursorOptions, probe: KeyProbe) {
+export function toKeyRange(
+  options: CursorOptions,
+  probe: KeyProbe,
+): Record<"lower" | "upper", RangeEnd | undefined> {
   const end = (key: string | Uint8Array | undefined, inclusive: boolean): RangeEnd | undefined =>
     key === undefined ? undefined : { key: toKeyWords(key, probe), inclusive };
   let lower = tighter(end(options.gt, false), end(options.gte, true), 1);

@@ -1,12 +1,14 @@
 /**
  * What the store needs of its index: which record is the newest of each key. Code outside this
- * folder imports only this module and `create-key-index.ts`. Lookups may read the disk and throw.
+ * folder and `disk-index` imports only this module and `create-key-index.ts`.
+ * Lookups may read the disk and throw.
  *
  * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
  * are the store's write order, from 1. While snapshots are open every write's number must be above
  * all that the newest of them has seen; without any, numbers may come in any order (`set` always
  * wins; it is `load` that compares).
  */
+import { BitcaskError } from "../errors.js";
 import type { ScanOptions } from "../options.js";
 import type { FrozenTables } from "../tables/frozen-tables.js";
 import type { KeyInput, KeyProbe, KeySlice } from "../tables/key-probe.js";
@@ -16,13 +18,18 @@ import type { Location, RecordPlace } from "./location.js";
 
 export { createLocation, type Location } from "./location.js";
 
+export function unordered(): BitcaskError {
+  const message = "the store was opened with `ordered: false`: scans are not supported";
+  return new BitcaskError({ code: "BITCASK_UNORDERED", message });
+}
+
 /** What a write replaced: `"none"` for a key that was not there. */
 export type Displaced = "none" | "location";
 
 export interface KeyIndex {
   /** Holds the key of the last call. A caller may load a key and use {@link KeyIndex.find}. */
   readonly probe: KeyProbe;
-  readonly prefetcher: KeyPrefetcher;
+  readonly prefetcher?: KeyPrefetcher;
   readonly expiries: IndexExpiries;
   /** Absent if the index is not saved as an image. */
   readonly image?: ImagedIndex;
@@ -93,6 +100,10 @@ export interface KeyIndex {
    * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
    */
   cursor(options?: CursorOptions): IndexCursor;
+}
+
+/** An index that is filled at every opening. */
+export interface MemoryIndex extends KeyIndex {
   /**
    * Begins to fill a fresh index, from records in any order. Writes and snapshots throw until the
    * loader has finished.

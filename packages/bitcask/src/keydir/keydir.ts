@@ -12,7 +12,6 @@
  */
 
 import type { Random } from "@titan/platform";
-import { BitcaskError } from "../errors.js";
 import { FrozenTables } from "../tables/frozen-tables.js";
 import type { HashIndex } from "../tables/hash-index.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
@@ -25,8 +24,9 @@ import type {
   Displaced,
   ImagedIndex,
   IndexSnapshot,
-  KeyIndex,
+  MemoryIndex,
 } from "./key-index.js";
+import { unordered } from "./key-index.js";
 import type { KeyOrder } from "./key-order.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
@@ -58,7 +58,7 @@ const TRIM_PER_WRITE = 4;
 const TRIM_PER_READING = 16_384;
 const RECORDS_PER_STEP = 128;
 
-export class Keydir implements KeyIndex {
+export class Keydir implements MemoryIndex {
   readonly #budget: MemoryBudget;
   readonly #records: RecordTable;
   readonly #hash: HashIndex;
@@ -253,8 +253,7 @@ export class Keydir implements KeyIndex {
 
   assertOrdered(): KeyOrder {
     if (this.#order !== undefined) return this.#order;
-    const message = "the store was opened with `ordered: false`: scans are not supported";
-    throw new BitcaskError({ code: "BITCASK_UNORDERED", message });
+    throw unordered();
   }
 
   cursor(options: CursorOptions = {}): KeyCursor {

@@ -3,12 +3,15 @@
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
 import { type Clock, turnOfEventLoop } from "@titan/platform";
-import type { StoreParts } from "../store-parts.js";
+import { WorkSlices } from "../work-slices.js";
+import type { MergeParts } from "./merge-step.js";
 
 /** The minimum pause between two sweeps, since each one visits every expiry. */
 const MIN_PAUSE_MS = 1000;
 /** The pause after a sweep is at least this multiple of its duration. */
 const PAUSE_FACTOR = 200;
+/** A disk index visits only due keys, so the sweeps that find some must keep up with writes. */
+const DISK_PAUSE_FACTOR = 2;
 /** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */
 const HURRY_FACTOR = 50;
 /**
@@ -18,7 +21,7 @@ const HURRY_FACTOR = 50;
 const CLOCK_POLL_MS = 5000;
 
 export class ExpirySweep {
-  readonly #parts: StoreParts;
+  readonly #parts: MergeParts;
   readonly #clock: Clock;
   /** Called after a sweep that removed keys. */
   readonly #onSwept: () => void;
@@ -31,7 +34,7 @@ export class ExpirySweep {
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(parts: StoreParts, onSwept: () => void) {
+  constructor(parts: MergeParts, onSwept: () => void) {
     this.#parts = parts;
     this.#clock = parts.options.clock;
     this.#onSwept = onSwept;
@@ -62,6 +65,11 @@ export class ExpirySweep {
     return this.#running;
   }
 
+  /** Resolves when the sweep in flight has ended. Never rejects. */
+  async settled(): Promise<void> {
+    await this.#running?.catch(() => undefined);
+  }
+
   /** Stops sweeping; the keydir is not touched afterwards. */
   stop(): void {
     this.#isStopped = true;
@@ -73,23 +81,37 @@ export class ExpirySweep {
     let count = 0;
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
-    const { keydir, files, time } = this.#parts;
+    const { keydir, diskIndex, files, time } = this.#parts;
     const steps = keydir.expiries.forget(time.certainNow(), (from) => {
       count += 1;
       files.get(from.fileId).liveBytes -= from.size;
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
     });
-    let step = this.#isStopped ? undefined : steps.next();
-    while (step !== undefined && step.done !== true) {
-      await turnOfEventLoop();
-      step = this.#isStopped ? undefined : steps.next();
+    // After a failure, the keys are still due.
+    let earliest = 0;
+    try {
+      earliest = await this.#runSteps(steps);
+    } finally {
+      steps.return(0);
+      this.#earliest = Math.min(this.#earliest, earliest);
+      this.#sweptAtMs = this.#clock.monotonicMs();
+      const factor = diskIndex !== undefined && count > 0 ? DISK_PAUSE_FACTOR : PAUSE_FACTOR;
+      this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt) * factor);
+      if (count > 0 && !this.#isStopped) this.#onSwept();
     }
-    this.#earliest = Math.min(this.#earliest, step?.value ?? Number.POSITIVE_INFINITY);
-    const now = this.#clock.monotonicMs();
-    this.#sweptAtMs = now;
-    this.#pauseMs = Math.max(MIN_PAUSE_MS, (now - startedAt) * PAUSE_FACTOR);
-    if (count > 0 && !this.#isStopped) this.#onSwept();
+  }
+
+  async #runSteps(steps: Generator<void, number>): Promise<number> {
+    const { flusher, health } = this.#parts;
+    const slices = new WorkSlices(this.#clock);
+    while (!this.#isStopped && !health.isPoisoned) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      if (flusher === undefined) await turnOfEventLoop();
+      else await (flusher.isFull() ? flusher.flush() : slices.pause());
+    }
+    return Number.POSITIVE_INFINITY;
   }
 
   #schedule(): void {
@@ -105,7 +127,7 @@ export class ExpirySweep {
     this.#cancelTimer = this.#clock.schedule(Math.ceil(isPoll ? CLOCK_POLL_MS : untilSweep), () => {
       this.#cancelTimer = undefined;
       if (isPoll) return this.#schedule();
-      // A failure to read the index has poisoned the store, so every call reports it.
+      // A failure to read the index is reported by the calls that need it.
       this.run().catch(() => undefined);
     });
   }

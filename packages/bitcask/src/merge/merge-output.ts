@@ -49,7 +49,7 @@ export class MergeOutput {
   #minSequence = Number.POSITIVE_INFINITY;
   #tombstoneBytes = 0;
   /** Lists the added records, for the hint file and for updating the keydir. */
-  readonly hint = new HintBuilder();
+  readonly hint: HintBuilder | undefined;
 
   /** @param spare lends space when the disk is full */
   constructor(
@@ -57,7 +57,9 @@ export class MergeOutput {
     directory: string,
     identity: MergeOutputIdentity,
     spare?: MergeSpace,
+    hasHint = true,
   ) {
+    this.hint = hasHint ? new HintBuilder() : undefined;
     this.#spare = spare;
     this.#fileSystem = fileSystem;
     this.#identity = identity;
@@ -87,7 +89,7 @@ export class MergeOutput {
     const valueSize = content.value?.length ?? 0;
     const { expiresAt } = content;
     const entry = { sequence, flags, valueSize, expiresAt, position: this.#written + at };
-    this.hint.add(entry, content.key);
+    this.hint?.add(entry, content.key);
     if (isTombstone) this.#tombstoneBytes += bytes;
     if (sequence < this.#minSequence) this.#minSequence = sequence;
   }
@@ -137,7 +139,7 @@ export class MergeOutput {
 
   /** Without a hint the next opening takes longer, which is better than no merge on a full disk. */
   async #writeHint(file: DataFile): Promise<void> {
-    if (this.hint.isTooLarge) return;
+    if (this.hint === undefined || this.hint.isTooLarge) return;
     try {
       await this.hint.save(this.#fileSystem, this.#hintPath, file, this.#identity.storeId);
     } catch (error) {

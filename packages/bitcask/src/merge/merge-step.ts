@@ -10,19 +10,20 @@
  *
  * Before the swap the log is synced: a record that was dropped because a newer one exists must not
  * go before that newer one is durable.
+ *
+ * A disk index outlives a crash, so it must never point to a file that the manifest lacks. The output
+ * is listed first, then keys are moved and flushed, and only then are the inputs removed. After a
+ * crash in between, the surplus copies count as dead.
  */
 import { turnOfEventLoop } from "@titan/platform";
+import type { IndexFlusher } from "../disk-index/index-flusher.js";
+import { indexedFileOf, withIndexState } from "../disk-index/index-state.js";
 import { corruption } from "../errors.js";
 import { notify } from "../events.js";
 import type { DataFile } from "../files/data-file.js";
 import { withFiles, withProgress } from "../files/manifest-store.js";
 import type { RecordVisitor, ScanPauses } from "../files/record-scanner.js";
-import {
-  createHintEntry,
-  type HintEntry,
-  hintedRecordSize,
-  readHintEntry,
-} from "../format/hint-format.js";
+import { createHintEntry, hintedRecordSize, readHintEntry } from "../format/hint-format.js";
 import {
   CONTROL,
   keyOf,
@@ -34,6 +35,7 @@ import { createLocation } from "../keydir/key-index.js";
 import type { StoreParts } from "../store-parts.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import { KeySlice } from "../tables/key-probe.js";
+import { WorkSlices } from "../work-slices.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
 import { MergeOutput } from "./merge-output.js";
@@ -41,10 +43,13 @@ import type { MergePace } from "./merge-pace.js";
 
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
+  readonly flusher: IndexFlusher | undefined;
 }
 
 /** Entries between two turns of the event loop while the keydir is moved over. */
 const MOVE_SLICE = 256;
+/** With a disk index any lookup may block, so the time is checked after this many bytes. */
+const LOOKUP_BYTES = 2048;
 /** Bytes between two reports of progress. */
 const PROGRESS_BYTES = 1024 * 1024;
 
@@ -93,11 +98,14 @@ export class MergeStep implements ScanPauses {
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
     const spare = inputs.length === 1 ? this.#space : undefined;
-    this.#output = new MergeOutput(parts.options.fileSystem, parts.directory, identity, spare);
+    const hasHint = parts.diskIndex === undefined;
+    const { fileSystem } = parts.options;
+    this.#output = new MergeOutput(fileSystem, parts.directory, identity, spare, hasHint);
   }
 
   /** @returns the new file; `undefined` when nothing of the inputs was needed any more */
   async run(): Promise<DataFile | undefined> {
+    const { flusher } = this.#parts;
     let created: DataFile | undefined;
     try {
       for (const input of this.#inputs) await this.#readInput(input);
@@ -106,12 +114,19 @@ export class MergeStep implements ScanPauses {
       this.#throttle.enter("waiting");
       await this.#parts.queue.settle();
       this.#throttle.enter("finishing");
-      await this.#swap(created);
+      if (flusher === undefined) await this.#swap(created, this.#inputIds);
+      else if (created !== undefined) await this.#swap(created, new Set());
     } catch (error) {
       // The manifest on disk of a poisoned store may name the file, so it stays.
       if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
       else await this.#space.giveBack(() => this.#output.abandon());
       throw error;
+    }
+    if (flusher !== undefined) {
+      if (created !== undefined) await this.#moveRecords(created);
+      await this.#throttle.whileWaiting(() => flusher.flush());
+      await this.#swap(undefined, this.#inputIds);
+      return created;
     }
     if (created !== undefined) await this.#moveKeys(created);
     await this.#forgetExpired();
@@ -129,10 +144,32 @@ export class MergeStep implements ScanPauses {
       this.#consider(input, header, buffer, at, position);
       this.doneBytes += header.recordSize;
     };
-    const { offset, fault } = await this.#parts.files.scan(input, visit, this);
+    await this.#scan(input, visit, this);
+  }
+
+  async #scan(input: DataFile, visit: RecordVisitor, pace?: ScanPauses): Promise<void> {
+    const { files, flusher } = this.#parts;
+    const pauses = flusher === undefined ? pace : this.#withIndexPauses(flusher, pace);
+    const { offset, fault } = await files.scan(input, visit, pauses);
     if (fault === undefined) return;
     const message = `${input.path} is damaged at offset ${offset}: ${fault}`;
     throw corruption(`${message}; it was not merged, nothing was changed`, input.path, offset);
+  }
+
+  /** Adds pauses for a disk index: when its lookups have taken long, and when it needs a flush. */
+  #withIndexPauses(flusher: IndexFlusher, pace: ScanPauses | undefined): ScanPauses {
+    const slices = new WorkSlices(this.#parts.options.clock);
+    let unpaced = 0;
+    let limit = pace?.sliceBytes ?? 0;
+    const pause = async (bytes: number): Promise<void> => {
+      if (flusher.isFull()) await this.#throttle.whileWaiting(() => flusher.flush());
+      unpaced += bytes;
+      if (pace === undefined || unpaced < limit) return slices.pause();
+      await pace.pause(unpaced);
+      unpaced = 0;
+      limit = pace.sliceBytes;
+    };
+    return { sliceBytes: LOOKUP_BYTES, pause };
   }
 
   get sliceBytes(): number {
@@ -172,7 +209,8 @@ export class MergeStep implements ScanPauses {
     const expiry = this.#found.expiresAt;
     if (expiry !== 0 && expiry <= time.certainNow()) {
       time.judge(expiry);
-      this.#expired.push({ key: Uint8Array.from(key), sequence });
+      if (this.#parts.diskIndex !== undefined) this.#forget(key, sequence);
+      else this.#expired.push({ key: Uint8Array.from(key), sequence });
       this.#keepTombstone(key, sequence);
       return;
     }
@@ -185,16 +223,18 @@ export class MergeStep implements ScanPauses {
     this.#output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
   }
 
-  async #swap(created: DataFile | undefined): Promise<void> {
+  async #swap(created: DataFile | undefined, removedIds: ReadonlySet<number>): Promise<void> {
     const { files, manifest, log, time } = this.#parts;
+    const added = created === undefined ? [] : [created];
     await manifest.replace((current) => {
-      const staying = current.files.filter(({ id }) => !this.#inputIds.has(id));
-      return {
+      const staying = current.files.filter(({ id }) => !removedIds.has(id));
+      const next = {
         ...withProgress(current, time, log),
         nextSequence: Math.max(log.upcomingSequence, current.nextSequence),
-        files: withFiles(staying, created === undefined ? [] : [created]),
-        obsoleteFileIds: [...current.obsoleteFileIds, ...this.#inputIds],
+        files: withFiles(staying, added),
+        obsoleteFileIds: [...current.obsoleteFileIds, ...removedIds],
       };
+      return withIndexState(next, { files: added.map(indexedFileOf) });
     });
     if (created === undefined) return;
     files.add(created);
@@ -206,41 +246,61 @@ export class MergeStep implements ScanPauses {
     const entry = createHintEntry();
     const key = new KeySlice();
     let count = 0;
-    for (const chunk of this.#output.hint.chunks()) {
+    for (const chunk of this.#output.hint?.chunks() ?? []) {
       for (let at = 0; at < chunk.length; at = entry.end) {
         readHintEntry(chunk, at, entry);
         if (!(entry.flags & TOMBSTONE)) {
           key.bytes = chunk;
           key.start = entry.keyStart;
           key.length = entry.keySize;
-          this.#moveKey(key, created, entry);
+          this.#moveKey(key, created, entry.sequence, entry.position, hintedRecordSize(entry));
         }
         if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
       }
     }
   }
 
+  /** As `#moveKeys`, but reads the new file back instead of holding its keys in memory. */
+  #moveRecords(created: DataFile): Promise<void> {
+    const key = new KeySlice();
+    return this.#scan(created, (header, buffer, at, position) => {
+      if (header.flags & TOMBSTONE) return;
+      key.bytes = buffer;
+      key.start = at + header.keyStart;
+      key.length = header.keySize;
+      this.#moveKey(key, created, header.sequence, position, header.recordSize);
+    });
+  }
+
   /** Old versions that only snapshots see stay where they are, in files that the snapshots pin. */
-  #moveKey(key: KeySlice, created: DataFile, entry: HintEntry): void {
+  #moveKey(
+    key: KeySlice,
+    created: DataFile,
+    sequence: number,
+    position: number,
+    size: number,
+  ): void {
     const { keydir, files } = this.#parts;
     const found = this.#found;
-    if (!keydir.get(key, found) || found.sequence !== entry.sequence) return;
-    const { position } = entry;
+    if (!keydir.get(key, found) || found.sequence !== sequence) return;
     // The size changes if only one of the two files is encrypted.
-    const size = hintedRecordSize(entry);
     if (!keydir.relocate(key, found, { fileId: created.id, position, size })) return;
     files.get(found.fileId).liveBytes -= found.size;
     created.liveBytes += size;
   }
 
-  async #forgetExpired(): Promise<void> {
+  #forget(key: Uint8Array, sequence: number): void {
     const { keydir, files } = this.#parts;
+    const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
+    if (isSame && keydir.forget(key, this.#found, this.#found)) {
+      files.get(this.#found.fileId).liveBytes -= this.#found.size;
+    }
+  }
+
+  async #forgetExpired(): Promise<void> {
     let count = 0;
     for (const { key, sequence } of this.#expired) {
-      const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
-      if (isSame && keydir.forget(key, this.#found, this.#found)) {
-        files.get(this.#found.fileId).liveBytes -= this.#found.size;
-      }
+      this.#forget(key, sequence);
       if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
     }
   }
@@ -265,7 +325,8 @@ export class MergeSpace {
       await write();
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      await this.#withWritesPaused(() => this.#parts.manifest.spare.spend(write));
+      const { spare } = this.#parts.manifest;
+      await this.#withWritesPaused(() => spare.spend(write, spare.indexBytes));
     }
   }
 

@@ -178,7 +178,8 @@ export class Merger {
    * so the next open need not read it. Costs about half of what it saves. Never rejects.
    */
   async hintActive(): Promise<void> {
-    const { log, health } = this.#parts;
+    const { log, health, diskIndex } = this.#parts;
+    if (diskIndex !== undefined) return;
     const unhinted = log.file.size - log.file.hintedBytes;
     const worthwhile = Math.min(MIN_HINTED_BYTES, this.#options.dataFileMaxBytes / 4);
     if (unhinted < worthwhile || unhinted * 4 < log.file.size || health.isPoisoned) return;
@@ -203,6 +204,7 @@ export class Merger {
     this.#cancelRetry = undefined;
     this.#fullDisk.stop();
     await this.#jobs;
+    if (this.#parts.flusher !== undefined) await this.sweep.settled();
   }
 
   stats(): MergeStats {
@@ -222,6 +224,8 @@ export class Merger {
 
   #sealed(file: DataFile): void {
     if (this.#isStopping) return;
+    // Opening a disk index reads no hints.
+    if (this.#parts.diskIndex !== undefined) return this.#mergeIfDue();
     void this.#enqueue(async () => {
       if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
         return;
@@ -264,7 +268,10 @@ export class Merger {
     const { log, files } = this.#parts;
     await this.sweep.run();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
-    return this.#runSteps(files.list().filter((file) => this.#isTaken(file, isForced)));
+    const taken = files.list().filter((file) => this.#isTaken(file, isForced));
+    const result = await this.#runSteps(taken);
+    if (!this.#isStopping) await this.#parts.flusher?.rewriteRuns(isForced);
+    return result;
   }
 
   async #sealActive(): Promise<void> {
@@ -370,6 +377,7 @@ export class Merger {
     } finally {
       this.#throttle.enter("idle");
       this.#step = undefined;
+      if (this.#parts.flusher !== undefined) await this.#parts.flusher.resumeCompaction();
       await this.#parts.log.disk.refresh();
     }
   }

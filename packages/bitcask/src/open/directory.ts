@@ -24,6 +24,7 @@ import {
   MANIFEST_NAME,
   type Manifest,
 } from "../format/manifest.js";
+import { runIdOf } from "../runs/run-format.js";
 import { writeFailure } from "../system/io-errors.js";
 import type { StoreLock } from "./lock-file.js";
 
@@ -192,6 +193,8 @@ async function judge(
   const isOurs = name === MANIFEST_NAME || name === IMAGE_NAME || name === SPARE_NAME;
   if (isOurs || DirectoryLock.owns(name)) return "ours";
   if (ASIDE_NAME.test(name)) return "leftover";
+  // A disk index removes its own leftovers.
+  if (runIdOf(name) !== undefined) return manifest.index === "disk" ? "ours" : "leftover";
   const hint = HINT_NAME.exec(name);
   if (hint !== null) return listed.has(Number(hint[1])) ? "ours" : "leftover";
   const id = dataFileId(name);

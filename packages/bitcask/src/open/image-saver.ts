@@ -74,7 +74,7 @@ export class ImageSaver {
     this.#parts = parts;
     this.#queue = queue;
     this.#imagedKeys = parts.keydir.size;
-    this.#isStopped = !parts.options.indexImage || parts.options.readOnly;
+    this.#isStopped = !parts.options.indexImage || parts.options.readOnly || !parts.keydir.image;
     const { recordsScanned, hintEntriesLoaded } = parts.report;
     this.noteAppend(parts.image.replayedRecords ?? recordsScanned + hintEntriesLoaded, 0);
   }

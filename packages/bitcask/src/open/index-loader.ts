@@ -4,7 +4,7 @@
  */
 import type { DataFile } from "../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import { type BulkLoad, createLocation, type KeyIndex } from "../keydir/key-index.js";
+import { type BulkLoad, createLocation, type MemoryIndex } from "../keydir/key-index.js";
 import { copyKey, KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 
@@ -42,7 +42,7 @@ export class IndexLoader {
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL`, as do all methods */
   constructor(
-    keydir: KeyIndex,
+    keydir: MemoryIndex,
     fileOf: (fileId: number) => DataFile,
     corrections: readonly ExpiryCorrection[] = [],
   ) {

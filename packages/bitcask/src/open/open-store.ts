@@ -73,7 +73,9 @@ async function openLocked(
   const { manifest: found, names } = await prepareDirectory(context, lock, options);
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();
-  const leftovers = await findLeftovers(context, found, names);
+  const { disk } = state;
+  const mode = { index: disk && ("disk" as const), indexState: disk?.state };
+  const leftovers = await findLeftovers(context, { ...found, ...mode }, names);
   const { time, expiryCorrections, hasCorrected } = await recoverTime(options.clock, found, state);
   const parts = createParts(target, found, state, time, leftovers.highestId + 1);
   const { manifest, log, image } = parts;
@@ -82,15 +84,18 @@ async function openLocked(
   // nothing has changed, and only then may the files go that it calls obsolete.
   const replaced = manifest.replace((current) => ({
     ...withTime(current, time),
+    ...mode,
     expiryCorrections,
     imageCrc: keptImage?.header.contentsCrc,
     nextImageCrc: undefined,
     nextSequence: state.nextSequence,
     files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
   }));
-  await unlessFull(replaced, () => manifest.renew());
+  const hasSameIndex = mode.index === found.index && mode.indexState === found.indexState;
+  await (hasSameIndex ? unlessFull(replaced, () => manifest.renew()) : replaced);
   if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
+  await disk?.keydir.runFiles.removeUnnamed(disk.state.layout);
   if (keptImage === undefined) await image.remove();
   // A file has one encryption key, so another key needs a new file.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
@@ -102,6 +107,7 @@ async function openLocked(
     staleLockTakenOver: lock.directoryLock.hasTakenOver,
   };
   const store = new Store({ ...parts, lock, report });
+  store.flusher?.begin();
   store.merger.begin();
   return store;
 }
@@ -157,7 +163,7 @@ function createParts(
   const health = new Health();
   state.image?.source.reportTo(health);
   const manifest = new ManifestStore(options.fileSystem, directory, health, found);
-  const parts = { ...target, health, manifest, time, keydir };
+  const parts = { ...target, health, manifest, time, keydir, diskIndex: state.disk?.keydir };
   const log = new ActiveLog(parts, active, nextSequence, Math.max(found.nextFileId, leastFileId));
   const image = new IndexImageFile(options.fileSystem, directory, keydir, state.image);
   return { ...parts, log, image };

@@ -3,6 +3,7 @@
  * written before everything has been read and found sound.
  * 1. The manifest names the files; one that is missing or too short is corruption.
  * 2. The image of the index fills the keydir, or else hints do. Later records follow.
+ *    For a disk index, see `disk-index-loader.ts`.
  * 3. A torn end of the active file is cut. What may have been in the page cache only is written
  *    once more and synced: after a failed fsync the cache can hold bytes that the disk never got.
  * 4. The caller removes the leftovers of an interrupted rotation or merge.
@@ -25,6 +26,7 @@ import type { IgnoredFile, OpenReport } from "../stats.js";
 import type { StoreParts } from "../store-parts.js";
 import { readFailure, writeFailure } from "../system/io-errors.js";
 import { WorkSlices } from "../work-slices.js";
+import { type LoadedDiskIndex, loadDiskIndex } from "./disk-index-loader.js";
 import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
 import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
@@ -37,6 +39,7 @@ const MIN_HINTED_TAIL_BYTES = 1024 * 1024;
 
 export interface RecoveredState {
   readonly keydir: KeyIndex;
+  readonly disk: LoadedDiskIndex | undefined;
   readonly nextSequence: number;
   readonly timeFloorMs: number;
   /** The file that takes writes; `undefined` in a store that has none yet. */
@@ -93,11 +96,13 @@ export class Recovery {
     }
     const [active, second] = files.filter(({ isSealed }) => !isSealed);
     if (second !== undefined) throw unusable(second.path, "the manifest names two active files");
-    const loaded = (await this.#loadImage(files)) ?? (await this.#loadFiles(files));
+    const disk = await this.#loadDiskIndex();
+    const loaded: Loaded = disk ?? (await this.#loadImage(files)) ?? (await this.#loadFiles(files));
     const { scan } = loaded;
     const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
     return {
       keydir: loaded.keydir,
+      disk,
       nextSequence: Math.max(this.#manifest.nextSequence, loaded.highestSequence + 1),
       timeFloorMs: Math.max(this.#manifest.timeFloorMs, loaded.timeFloorMs),
       active,
@@ -111,8 +116,20 @@ export class Recovery {
         recordsScanned: this.#recordsScanned,
         hintEntriesLoaded: this.#hintEntriesLoaded,
         staleLockTakenOver: false,
+        ...disk?.report,
       },
     };
+  }
+
+  /** A read-only store cannot write runs, so it uses a disk index only if there is one. */
+  #loadDiskIndex(): Promise<LoadedDiskIndex> | undefined {
+    const options = this.#options;
+    const { index, indexState } = this.#manifest;
+    const isOnDisk = options.readOnly
+      ? indexState !== undefined
+      : (options.index ?? index) === "disk";
+    const target = { directory: this.#directory, options, files: this.#files, keys: this.#keys };
+    return isOnDisk ? loadDiskIndex(target, this.#manifest) : undefined;
   }
 
   /** Opens a data file, and checks its size and header against the manifest. */

@@ -2,6 +2,7 @@
 
 import { toBytes } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
+import type { DiskIndex } from "../disk-index/disk-index.js";
 import type { Entry, Key } from "../entries.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
@@ -28,12 +29,15 @@ import type { StoreParts } from "../store-parts.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
+import { DiskLatency } from "./disk-latency.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
 
 /** Even asynchronous calls block for records up to this size, because that is faster. */
 const BLOCKING_READ_BYTES = 64 * 1024;
+/** Further gets block, which bounds the memory of a large `getMany`. */
+const MAX_READS_IN_FLIGHT = 1024;
 
 export class RecordReader {
   readonly #keydir: KeyIndex;
@@ -51,10 +55,13 @@ export class RecordReader {
   readonly #view: FrozenView | undefined;
   /** The cache's count of hits when values were last prefetched. */
   #hitsAtPrefetch = 0;
+  /** Only with a disk index, whose store is likely to exceed the page cache. */
+  readonly #latency: DiskLatency | undefined;
 
   constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
     this.#parts = parts;
     this.#view = view;
+    this.#latency = parts.diskIndex && !view ? new DiskLatency(parts.options.clock) : undefined;
     this.#slab = slab;
     this.#inSlab = { source: slab.source, at: 0, count: 0 };
     this.#keydir = parts.keydir;
@@ -83,11 +90,53 @@ export class RecordReader {
     return location && this.#valueSync(key, location);
   }
 
-  /** As {@link RecordReader.getSync}; the value of a large record comes as a promise. */
-  getSoon(key: Key): Uint8Array | Promise<Uint8Array> | undefined {
+  /** As {@link RecordReader.getSync}; a large or slow read returns a promise. */
+  getSoon(key: Key): SoonValue {
     this.#keydir.probe.load(key);
     const address = this.#findCached();
     if (address !== 0) return this.#cache?.read(address, this.#slab);
+    return this.#latency === undefined
+      ? this.#getUncached(key)
+      : this.#getAdaptively(key, this.#latency);
+  }
+
+  /** Blocks while reads are served by the page cache, and uses the thread pool otherwise. */
+  #getAdaptively(key: Key, latency: DiskLatency): SoonValue {
+    if (latency.isSampleDue()) return latency.measure(() => this.#getUncached(key));
+    if (!latency.isSlow || this.#files.readsInFlight >= MAX_READS_IN_FLIGHT)
+      return this.#getUncached(key);
+    const index = this.#parts.diskIndex as DiskIndex;
+    const { changes } = index;
+    const copy = typeof key === "string" ? key : Uint8Array.from(key);
+    if (!(index.runFiles.isSlow && index.needsRead())) {
+      const found = this.#find();
+      return found && this.#readAndCache(copy, { ...found }, this.#fileOf(found), changes);
+    }
+    return this.#files.readInView(async (view) => {
+      const found = await index.findAsync();
+      if (found === undefined || this.#time.hasExpired(found.expiresAt)) return undefined;
+      return this.#readAndCache(copy, found, view.get(found.fileId), changes);
+    });
+  }
+
+  /** @param changes the disk index's count at the lookup; after more, the value may be outdated */
+  async #readAndCache(
+    key: Key,
+    location: Location,
+    file: DataFile,
+    changes: number,
+  ): Promise<Uint8Array> {
+    const value = await this.#readRecord(key, location, file);
+    const cache = this.#cache;
+    if (cache === undefined) return value;
+    cache.misses += 1;
+    if (changes !== this.#parts.diskIndex?.changes) return value;
+    this.#keydir.probe.load(key);
+    cache.add(this.#keydir.probe, versionOf(value, location));
+    return value;
+  }
+
+  #getUncached(key: Key): SoonValue {
     const location = this.#find();
     if (location === undefined) return undefined;
     if (location.size <= BLOCKING_READ_BYTES) return this.#valueSync(key, location);
@@ -195,12 +244,14 @@ export class RecordReader {
     const cache = this.#cache;
     if (cache === undefined || cache.hits === this.#hitsAtPrefetch) return;
     this.#hitsAtPrefetch = cache.hits;
-    cache.touch(this.#keydir.prefetcher.hashesOfRecords(records, range), range.to - range.from);
+    const hashes = this.#keydir.prefetcher?.hashesOfRecords(records, range);
+    if (hashes !== undefined) cache.touch(hashes, range.to - range.from);
   };
 
   /** Prefetches the cached values of the next keys, or else their keydir records. */
   #prefetch(keys: readonly Key[], from: number): void {
     const { prefetcher } = this.#keydir;
+    if (prefetcher === undefined) return;
     const count = Math.min(PREFETCH_KEYS, keys.length - from);
     const hashes = prefetcher.hashesOf(keys, from, count);
     prefetcher.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
@@ -229,7 +280,9 @@ export class RecordReader {
     const cache = this.#cache;
     if (cache === undefined || this.#view !== undefined) return 0;
     const address = cache.find(this.#keydir.probe);
-    return address !== 0 && this.#time.hasExpired(cache.expiresAt(address)) ? 0 : address;
+    const expiresAt = address === 0 ? 0 : cache.expiresAt(address);
+    // Reading the time may correct expiries, which empties the cache of a disk index.
+    return expiresAt !== 0 && (this.#time.hasExpired(expiresAt) || cache.isEmpty) ? 0 : address;
   }
 
   #readRecordSync(key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
@@ -343,6 +396,8 @@ export class RecordReader {
     return isOurs ? undefined : "a different record is at that offset";
   }
 }
+
+type SoonValue = Uint8Array | Promise<Uint8Array | undefined> | undefined;
 
 /** A record as it was read: `count` bytes of it, at `at`. */
 interface ReadBytes {

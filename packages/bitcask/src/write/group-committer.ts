@@ -10,12 +10,22 @@ import type { Health } from "../health.js";
 import type { StoreParts } from "../store-parts.js";
 import { isFileTooLarge, isOutOfSpace } from "../system/io-errors.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
+import type { RecordBuffer } from "./record-buffer.js";
 import type { WriteApplier } from "./write-applier.js";
 import type { WriteCohort, WriteSegment } from "./write-backlog.js";
 import { WritePace } from "./write-pace.js";
 
 /** Larger writes go through the thread pool. Smaller ones block, even if their sync does not. */
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
+
+/** What a disk index does before records are appended. A rejection refuses the group. */
+export interface WriteGate {
+  isFull(): boolean;
+  /** Called with no group in flight. */
+  makeRoom(): Promise<void>;
+  /** Loads the old entries of the records in `[from, to)`, so that applying them cannot fail. */
+  prepare(records: RecordBuffer, from: number, to: number): Promise<void> | undefined;
+}
 
 interface Group {
   readonly segment: WriteSegment;
@@ -24,6 +34,7 @@ interface Group {
   readonly to: number;
   readonly calls: number;
   readonly mustSync: boolean;
+  isPrepared: boolean;
   /** Where its records begin in the active file, once their write has begun. */
   position: number | undefined;
 }
@@ -33,6 +44,7 @@ export class GroupCommitter {
   readonly #applier: WriteApplier;
   readonly #health: Health;
   readonly #pace: WritePace;
+  gate: WriteGate | undefined;
   recordCount = 0;
   groupCount = 0;
   writtenBytes = 0;
@@ -62,6 +74,9 @@ export class GroupCommitter {
   commit(segment: WriteSegment): Promise<void> | undefined {
     const next = segment.cohorts[segment.taken];
     if (next === undefined) return undefined;
+    if (this.gate?.isFull() === true && segment.cohorts.at(-1)?.end !== next.start) {
+      return this.gate.makeRoom().catch((error: unknown) => this.#fail(this.#take(segment), error));
+    }
     if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
       return this.#commitAfterRotation(segment, next.bytes);
     }
@@ -71,6 +86,13 @@ export class GroupCommitter {
     const mustWait = group.mustSync && this.#log.isSyncing;
     if (mustWait || !this.#pace.mayBlock(group.calls, group.to - group.from)) {
       return this.#commitPooled(this.#halfOf(group));
+    }
+    const preparing = this.#prepare(group);
+    if (preparing !== undefined) {
+      return preparing.then(
+        () => this.#commitPooled(group),
+        (error: unknown) => this.#fail(group, error),
+      );
     }
     try {
       const startedAt = this.#pace.started();
@@ -82,6 +104,12 @@ export class GroupCommitter {
     }
     this.#finish(group);
     return undefined;
+  }
+
+  #prepare(group: Group): Promise<void> | undefined {
+    if (this.gate === undefined || group.isPrepared) return undefined;
+    group.isPrepared = true;
+    return this.gate.prepare(group.segment.records, group.from, group.to);
   }
 
   async #commitAfterRotation(segment: WriteSegment, bytes: number): Promise<void> {
@@ -126,6 +154,8 @@ export class GroupCommitter {
 
   /** Writes a group, and syncs it if asked to. It runs synchronously up to its first wait. */
   async #store(group: Group): Promise<void> {
+    const preparing = this.#prepare(group);
+    if (preparing !== undefined) await preparing;
     const bytes = group.to - group.from;
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
     const isSynced = group.mustSync && (bytes > 0 || this.#log.hasUnsynced);
@@ -191,7 +221,7 @@ export class GroupCommitter {
     const segment = this.nextSegment?.();
     const cohort = segment?.cohorts[segment.taken];
     if (segment === undefined || cohort === undefined) return undefined;
-    if (this.#log.isTooFullFor(cohort.bytes)) return undefined;
+    if (this.#log.isTooFullFor(cohort.bytes) || this.gate?.isFull() === true) return undefined;
     const isOpen = segment.taken === 0;
     const next = this.#take(segment);
     if (!isOpen || this.#pace.mayOverlap(2 * next.calls)) return next;
@@ -249,6 +279,10 @@ export class GroupCommitter {
     if (this.#health.isPoisoned) {
       const isBegun = group.position !== undefined;
       this.#reject(group, this.#errorForCallers(error, isBegun ? "unknown" : "not-applied"));
+      return;
+    }
+    if (group.position === undefined && !isOutOfSpace(error)) {
+      this.#reject(group, error);
       return;
     }
     // The disk is full: the whole group is undone, and the file is cut back.
@@ -338,5 +372,5 @@ function groupOf(segment: WriteSegment, cohorts: readonly WriteCohort[]): Group 
   }
   const from = cohorts[0]?.start ?? 0;
   const to = cohorts.at(-1)?.end ?? from;
-  return { segment, cohorts, from, to, calls, mustSync, position: undefined };
+  return { segment, cohorts, from, to, calls, mustSync, isPrepared: false, position: undefined };
 }

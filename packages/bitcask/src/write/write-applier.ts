@@ -26,6 +26,8 @@ export class WriteApplier {
   readonly #files: FileSet;
   readonly #time: StoreTime;
   readonly #cache: ValueCache | undefined;
+  /** A disk index stores expiries as the records do, and corrects them on reading. */
+  readonly #hasDiskIndex: boolean;
   readonly #header = createRecordHeader();
   readonly #location = createLocation();
   readonly #displaced = createLocation();
@@ -42,7 +44,8 @@ export class WriteApplier {
   /** Called for each record that is deleted or overwritten. */
   onDisplaced: (() => void) | undefined;
 
-  constructor({ keydir, files, time }: StoreParts, cache?: ValueCache) {
+  constructor({ keydir, diskIndex, files, time }: StoreParts, cache?: ValueCache) {
+    this.#hasDiskIndex = diskIndex !== undefined;
     this.#keydir = keydir;
     this.#files = files;
     this.#time = time;
@@ -52,6 +55,7 @@ export class WriteApplier {
   /** Corrects the expiries in the keydir, and those of records that are still queued. */
   correctExpiries(correction: ExpiryCorrection): void {
     for (const _ of this.#keydir.expiries.correct(correction, (probe) => this.#cache?.drop(probe)));
+    if (this.#hasDiskIndex) this.#cache?.clear();
     this.#corrections = withCorrection(this.#corrections, correction);
   }
 
@@ -85,14 +89,15 @@ export class WriteApplier {
         existed = this.#remove(key, header.sequence);
         continue;
       }
+      location.expiresAt = header.expiresAt;
       if (this.#corrections.length > 0) {
         header.expiresAt = correctedExpiry(this.#corrections, header.sequence, header.expiresAt);
+        if (!this.#hasDiskIndex) location.expiresAt = header.expiresAt;
       }
       location.fileId = file.id;
       location.position = position + (at - from);
       location.size = header.recordSize;
       location.sequence = header.sequence;
-      location.expiresAt = header.expiresAt;
       const isOverwrite = this.#keydir.set(key, location, this.#displaced) === "location";
       if (isOverwrite) this.#discount();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
@@ -125,7 +130,7 @@ export class WriteApplier {
       count += 1;
       at += header.recordSize;
     }
-    if (count >= LEAST_AHEAD) {
+    if (count >= LEAST_AHEAD && this.#keydir.prefetcher !== undefined) {
       const hashes = this.#keydir.prefetcher.fetch(ahead, 0, count);
       for (let index = 0; index < count; index++) (ahead[index] as KeySlice).hash = hashes[index];
       if (this.#hasAskedCache) this.#cache?.touch(hashes, count);

@@ -9,14 +9,14 @@
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
-import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
+import { asNotApplied, type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
 import type { KeyIndex } from "../keydir/key-index.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
 import type { StoreParts } from "../store-parts.js";
 import { FLOOR_DELAY_MS, type StoreTime } from "../time/store-time.js";
 import type { ActiveLog } from "./active-log.js";
-import { GroupCommitter } from "./group-committer.js";
+import { GroupCommitter, type WriteGate } from "./group-committer.js";
 import { mostBytes } from "./record-buffer.js";
 import {
   mostRecordBytes,
@@ -87,6 +87,10 @@ export class WriteQueue {
     this.#time.onFloorWanted = () => this.#scheduleFloor();
   }
 
+  setGate(gate: WriteGate): void {
+    this.#committer.gate = gate;
+  }
+
   get queuedWrites(): number {
     return this.backlog.calls + this.#waiting.count;
   }
@@ -125,7 +129,7 @@ export class WriteQueue {
 
   /** @returns whether the key was there, at the delete's place in the order */
   delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
-    if (this.queuedWrites === 0 && !this.#keydir.has(key)) {
+    if (this.queuedWrites === 0 && !this.#exists(key)) {
       // The key is absent, but perhaps only through a delete that is not synced yet.
       const isDurable = sync !== "always" || !this.#log.hasUnsynced;
       return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
@@ -208,6 +212,14 @@ export class WriteQueue {
     this.#time.onFloorWanted = undefined;
   }
 
+  #exists(key: Uint8Array | string): boolean {
+    try {
+      return this.#keydir.has(key);
+    } catch (error) {
+      throw asNotApplied(error);
+    }
+  }
+
   #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
@@ -254,7 +266,9 @@ export class WriteQueue {
     const extraBytes = fresh.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
     if (fresh.length === 0 || this.#hasIndexRoom(fresh.length, extraBytes)) return undefined;
     this.onIndexFull?.();
-    const message = "the index has no room for another key; delete some or raise maxKeydirBytes";
+    const message =
+      "the index has no room for another key; delete some, raise maxKeydirBytes, " +
+      'or open the store with index: "disk"';
     return notApplied("BITCASK_INDEX_FULL", message);
   }
 

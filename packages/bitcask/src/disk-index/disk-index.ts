@@ -1,0 +1,357 @@
+/**
+ * The index on disk: an active memtable, at most one that is being flushed, and the sorted runs. The
+ * newest layer that has a key wins; sequence numbers cannot decide, because merges preserve them.
+ *
+ * A change first copies the key's old entry into the active memtable. Only that step reads the disk
+ * and can fail, so writes take it (`preload`) before their records are appended.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { BitcaskError } from "../errors.js";
+import type { IndexState, Manifest } from "../format/manifest.js";
+import {
+  type CursorOptions,
+  createLocation,
+  type Displaced,
+  type IndexSnapshot,
+  type KeyIndex,
+  type Location,
+  unordered,
+} from "../keydir/key-index.js";
+import type { RecordPlace } from "../keydir/location.js";
+import { SnapshotRegistry } from "../keydir/snapshot-registry.js";
+import type { ResolvedOptions } from "../options.js";
+import { FOUND, UNCACHED } from "../runs/run.js";
+import type { RunFiles } from "../runs/run-files.js";
+import { type RunLayout, runFileName } from "../runs/run-format.js";
+import { RunKey } from "../runs/run-key.js";
+import type { RunSet } from "../runs/run-set.js";
+import { RunTree } from "../runs/run-tree.js";
+import type { IndexStats } from "../stats.js";
+import { isDamage } from "../system/io-errors.js";
+import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
+import { DiskCursor } from "./disk-cursor.js";
+import { DiskExpiries } from "./disk-expiries.js";
+import { DiskSnapshot } from "./disk-snapshot.js";
+import { EmptySpans } from "./empty-spans.js";
+import { MemoryPool, type PoolMember } from "./memory-pool.js";
+import { Memtable } from "./memtable.js";
+
+const MAX_SNAPSHOTS = 4096;
+/** The oldest snapshots are ended when flushed memtables take more than this and half the budget. */
+const MAX_PINNED_BYTES = 64 * 1024 * 1024;
+
+/** What a writable store does for its index. */
+export interface IndexListener {
+  /** Records the result of a compaction in the manifest. */
+  commit(layout: RunLayout): Promise<void>;
+  /** A compaction step has ended. */
+  onCompacted(error?: unknown): void;
+  onDamage(error: BitcaskError): void;
+}
+
+export class DiskIndex implements KeyIndex, PoolMember {
+  readonly probe: KeyProbe;
+  readonly expiries: DiskExpiries;
+  readonly emptySpans = new EmptySpans();
+  readonly runFiles: RunFiles;
+  readonly tree: RunTree;
+  readonly pool: MemoryPool;
+  active = new Memtable();
+  frozen: Memtable | undefined;
+  size: number;
+  highestSequence: number;
+  /** Counts writes, relocations and expiries since the replay position at opening. */
+  changes = 0;
+  activeBytes = 0;
+  writeStalls = 0;
+  isDamaged = false;
+  listener: IndexListener | undefined;
+  onFlushWanted: (() => void) | undefined;
+  readonly #options: ResolvedOptions;
+  readonly #snapshots = new SnapshotRegistry(MAX_SNAPSHOTS);
+  readonly #found = createLocation();
+  #pinnedBytes = 0;
+  #flushes = 0;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: ResolvedOptions, runFiles: RunFiles, state: IndexState, manifest: Manifest) {
+    const seed = (): number => options.random.nextInt(2 ** 32) | 0;
+    this.#options = options;
+    this.probe = new KeyProbe({ k0: seed(), k1: seed() });
+    this.expiries = new DiskExpiries(this, manifest.expiryCorrections);
+    this.runFiles = runFiles;
+    this.size = state.keys;
+    this.highestSequence = state.highestSequence;
+    this.tree = new RunTree(runFiles, state.layout, {
+      commit: (layout) => (this.listener as IndexListener).commit(layout),
+      onError: (error) => this.listener?.onCompacted(this.noteFailure(error)),
+      onProgress: () => this.listener?.onCompacted(),
+    });
+    this.pool = MemoryPool.of(options.indexMemory);
+    this.pool.join(this);
+  }
+
+  get usedBytes(): number {
+    return this.active.bytes + (this.frozen?.bytes ?? 0) + this.#pinnedBytes;
+  }
+
+  get allocatedBytes(): number {
+    return this.usedBytes;
+  }
+
+  hasRoomFor(): boolean {
+    return true;
+  }
+
+  extraBytes(): number {
+    return 0;
+  }
+
+  has(key: KeyInput): boolean {
+    return this.get(key, this.#found);
+  }
+
+  get(key: KeyInput, out: Location, snapshot?: IndexSnapshot): boolean {
+    this.probe.load(key);
+    return this.find(out, snapshot);
+  }
+
+  find(out: Location, snapshot?: IndexSnapshot): boolean {
+    let isFound: boolean;
+    if (snapshot === undefined) {
+      const at = this.active.find(this.probe);
+      isFound =
+        at === 0 ? this.#findBelow(this.frozen, this.tree.current, out) : this.active.read(at, out);
+      out.isNewest = true;
+    } else {
+      const { active, epoch, frozen, runs, changes } = (snapshot as DiskSnapshot).layers();
+      const at = active.versionAt(active.find(this.probe), epoch);
+      isFound = at === 0 ? this.#findBelow(frozen, runs, out) : active.read(at, out);
+      out.isNewest = changes === this.changes;
+    }
+    if (isFound) out.expiresAt = this.expiries.of(out);
+    return isFound;
+  }
+
+  /** Whether finding the key in the probe would read the disk. */
+  needsRead(): boolean {
+    const { probe } = this;
+    if (this.active.find(probe) !== 0 || (this.frozen?.find(probe) ?? 0) !== 0) return false;
+    return this.tree.current.getCached(probe, this.#found) === UNCACHED;
+  }
+
+  /** Finds the key in the probe, as of the call, without blocking. It must need a read. */
+  async findAsync(): Promise<Location | undefined> {
+    const key = new RunKey().copy(this.probe);
+    const runs = this.tree.current.retain();
+    try {
+      await runs.prefetch([key]);
+      const location = createLocation();
+      this.probe.loadWords(key);
+      if (!this.#findBelow(undefined, runs, location)) return undefined;
+      location.expiresAt = this.expiries.of(location);
+      return location;
+    } finally {
+      runs.release();
+    }
+  }
+
+  prefetch(keys: readonly KeyInput[]): Promise<void> | undefined {
+    if (!this.runFiles.isSlow) return undefined;
+    const uncached: RunKey[] = [];
+    for (const key of keys) {
+      try {
+        this.probe.load(key);
+        if (this.needsRead()) uncached.push(new RunKey().copy(this.probe));
+      } catch {
+        // The call that uses the key reports the error.
+      }
+    }
+    if (uncached.length === 0) return undefined;
+    const runs = this.tree.current.retain();
+    return runs.prefetch(uncached).finally(() => runs.release());
+  }
+
+  /** After this, changing the key needs no read until the next `freeze`. @returns its address */
+  preload(key: KeyInput): number {
+    this.probe.load(key);
+    return this.#preloadProbe();
+  }
+
+  /** @param location has the expiry of the record, without corrections */
+  set(key: KeyInput, location: Location, displaced = this.#found): Displaced {
+    const at = this.preload(key);
+    const existed = this.#displace(at, location.sequence, displaced);
+    this.active.set(at, location);
+    if (existed) return "location";
+    this.size += 1;
+    this.emptySpans.noteKey(this.probe);
+    return "none";
+  }
+
+  delete(key: KeyInput, sequence: number, displaced = this.#found): Displaced {
+    return this.#remove(this.preload(key), sequence, displaced);
+  }
+
+  forget(key: KeyInput, { fileId, position }: RecordPlace, displaced: Location): boolean {
+    const found = this.#found;
+    const at = this.preload(key);
+    if (!this.active.read(at, found)) return false;
+    if (found.fileId !== fileId || found.position !== position) return false;
+    return this.#remove(at, found.sequence, displaced) === "location";
+  }
+
+  /** Removes the key in the probe, which was just found at `location`. */
+  forgetFound(location: Location): void {
+    this.#remove(this.#preloadProbe(), location.sequence, this.#found);
+  }
+
+  /** Snapshots keep the old location, in a file that they pin. */
+  relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean {
+    const found = this.#found;
+    const at = this.preload(key);
+    if (!this.active.read(at, found)) return false;
+    if (found.fileId !== from.fileId || found.position !== from.position) return false;
+    found.fileId = to.fileId;
+    found.position = to.position;
+    found.size = to.size;
+    this.active.set(at, found);
+    this.changes += 1;
+    return true;
+  }
+
+  snapshot(): DiskSnapshot {
+    const registered = this.#snapshots.open(this.highestSequence);
+    const { active, frozen, changes } = this;
+    const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
+    return new DiskSnapshot(registered, layers, this.#onUnpinned);
+  }
+
+  assertOrdered(): void {
+    if (!this.#options.ordered) throw unordered();
+  }
+
+  cursor(options: CursorOptions = {}): DiskCursor {
+    this.assertOrdered();
+    return new DiskCursor(this, options);
+  }
+
+  /** Begins a new memtable. None may be frozen. */
+  freeze(): void {
+    this.frozen = this.active;
+    this.active = new Memtable();
+    this.pool.report(this, 0);
+  }
+
+  /** Drops the frozen memtable, whose entries are now in the runs. */
+  dropFrozen(): void {
+    const { pins, bytes } = this.frozen as Memtable;
+    this.frozen = undefined;
+    this.#flushes += 1;
+    if (pins > 0) this.#addPinned(bytes);
+    // One snapshot always fits, even if a large batch has enlarged its memtables.
+    const limit = Math.max(MAX_PINNED_BYTES, this.#options.indexMemory.maxBytes / 2);
+    while (this.#pinnedBytes > limit && this.#snapshots.size > 1) this.#snapshots.giveUpOldest();
+  }
+
+  /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
+  matches({ indexState }: Manifest): boolean {
+    return (
+      indexState === undefined || isDeepStrictEqual(indexState.layout, this.tree.current.layout)
+    );
+  }
+
+  /** Keeps the current runs on disk, for copying. */
+  pinRuns(): { readonly names: string[]; release(): void } {
+    const runs = this.tree.current.retain();
+    const names = runs.layout.flat(2).map(({ id }) => runFileName(id));
+    return { names, release: () => runs.release() };
+  }
+
+  /** Marks the index for rebuilding if `error` is damage to a run. @returns `error` */
+  noteFailure(error: unknown): unknown {
+    if (this.isDamaged || this.#closing !== undefined || !isRunDamage(error)) return error;
+    this.isDamaged = true;
+    this.listener?.onDamage(error);
+    return error;
+  }
+
+  stats(): IndexStats {
+    const tree = this.tree.stats();
+    return {
+      memoryLimitBytes: this.#options.indexMemory.maxBytes,
+      cacheBytes: this.pool.cache.allocatedBytes,
+      memtableBytes: this.usedBytes,
+      diskBytes: tree.bytes,
+      levels: tree.levels.map(({ runs, bytes, entries }) => ({ runs, bytes, entries })),
+      compactionBacklogBytes: tree.backlogBytes,
+      flushes: this.#flushes,
+      compactions: tree.compactions,
+      writeStalls: this.writeStalls,
+      cacheHits: tree.cacheHits,
+      cacheMisses: tree.cacheMisses,
+      filterChecks: tree.filterProbes,
+      filterNegatives: tree.filterNegatives,
+      filterFalsePositives: tree.filterFalsePositives,
+      isDamaged: this.isDamaged,
+    };
+  }
+
+  /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
+  close(): Promise<void> {
+    while (this.#snapshots.giveUpOldest());
+    this.pool.leave(this);
+    this.#closing ??= this.tree.close();
+    return this.#closing;
+  }
+
+  readonly #onUnpinned = (table: Memtable): void => {
+    if (table !== this.active && table !== this.frozen) this.#addPinned(-table.bytes);
+  };
+
+  #addPinned(bytes: number): void {
+    this.#pinnedBytes += bytes;
+    this.pool.addPinned(bytes);
+  }
+
+  #preloadProbe(): number {
+    const at = this.active.find(this.probe);
+    if (at !== 0) return at;
+    const exists = this.#findBelow(this.frozen, this.tree.current, this.#found);
+    return this.active.insert(this.probe, exists ? this.#found : undefined);
+  }
+
+  #findBelow(frozen: Memtable | undefined, runs: RunSet, out: Location): boolean {
+    if (frozen !== undefined) {
+      const at = frozen.find(this.probe);
+      if (at !== 0) return frozen.read(at, out);
+    }
+    try {
+      return runs.get(this.probe, out) === FOUND;
+    } catch (error) {
+      throw this.noteFailure(error);
+    }
+  }
+
+  #remove(at: number, sequence: number, displaced: Location): Displaced {
+    const existed = this.#displace(at, sequence, displaced);
+    this.active.setTombstone(at, sequence);
+    if (!existed) return "none";
+    this.size -= 1;
+    return "location";
+  }
+
+  /** Counts a change of an entry. @returns whether the key existed, at `displaced` */
+  #displace(at: number, sequence: number, displaced: Location): boolean {
+    this.changes += 1;
+    if (sequence > this.highestSequence) this.highestSequence = sequence;
+    if (!this.active.read(at, displaced)) return false;
+    displaced.expiresAt = this.expiries.of(displaced);
+    return true;
+  }
+}
+
+/** Whether a run is missing, unreadable or corrupt. */
+export function isRunDamage(error: unknown): error is BitcaskError {
+  return isDamage(error) && error.file?.endsWith(".run") === true;
+}

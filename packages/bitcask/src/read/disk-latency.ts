@@ -1,0 +1,37 @@
+import type { Clock } from "@titan/platform";
+
+/** A read from the page cache takes a few microseconds, and one from a device much longer. */
+const SLOW_READ_MS = 0.05;
+const SAMPLE_INTERVAL = 32;
+const SAMPLE_WEIGHT = 1 / 8;
+/** From this share of slow reads on, the thread pool saves more time than it costs. */
+const MIN_SLOW_SHARE = 0.3;
+
+/** Estimates from a sample of blocking reads whether they miss the page cache. */
+export class DiskLatency {
+  readonly #clock: Clock;
+  #reads = 0;
+  #slowShare = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isSlow(): boolean {
+    return this.#slowShare >= MIN_SLOW_SHARE;
+  }
+
+  /** Counts a read. @returns whether it should be measured */
+  isSampleDue(): boolean {
+    this.#reads = (this.#reads + 1) % SAMPLE_INTERVAL;
+    return this.#reads === 0;
+  }
+
+  measure<T>(read: () => T): T {
+    const startedAt = this.#clock.monotonicMs();
+    const result = read();
+    const isSlow = this.#clock.monotonicMs() - startedAt > SLOW_READ_MS;
+    this.#slowShare += (Number(isSlow) - this.#slowShare) * SAMPLE_WEIGHT;
+    return result;
+  }
+}
