@@ -19,7 +19,11 @@ import { createCoding, RAW_CODING, type ViewOptions } from "./coding.js";
 import type { Entry, KeyedEntry } from "./entries.js";
 import { notApplied, rejection, storeClosed } from "./errors.js";
 import { streamBackup } from "./maintenance/backup.js";
-import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
+import {
+  type CheckpointOptions,
+  type CheckpointReport,
+  makeCheckpoint,
+} from "./maintenance/checkpoint.js";
 import type { MergeResult } from "./merge/merge.js";
 import { openStore } from "./open/open-store.js";
 import {
@@ -289,9 +293,9 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    * that a crash interrupted is refused when opened.
    * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_DISK_FULL`, …
    */
-  async checkpoint(directory: string): Promise<CheckpointReport> {
+  async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<CheckpointReport> {
     checkDirectory(directory);
-    const copy = makeCheckpoint(this.#writable(), directory);
+    const copy = makeCheckpoint(this.#writable(), directory, options);
     this.#copies.add(copy);
     try {
       return await copy;

@@ -57,12 +57,12 @@ export {
   type WriteOutcome,
 } from "./errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./events.js";
-export type { CheckpointReport } from "./maintenance/checkpoint.js";
+export type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
 export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js";
 export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
 export type { ByteSource } from "./maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";
-export type { CareProgress } from "./maintenance/store-examination.js";
+export type { CareProgress, IndexVerdict } from "./maintenance/store-examination.js";
 export {
   type VerifiedFile,
   type VerifyOptions,

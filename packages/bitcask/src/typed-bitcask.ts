@@ -12,7 +12,7 @@ import { toBytes } from "./bytes.js";
 import { type Coding, createCoding, type ViewOptions } from "./coding.js";
 import type { Entry, Key, KeyedEntry, StoredEntry } from "./entries.js";
 import { rejection } from "./errors.js";
-import type { CheckpointReport } from "./maintenance/checkpoint.js";
+import type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
 import type { MergeResult } from "./merge/merge.js";
 import type {
   MergeOptions,
@@ -156,8 +156,8 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   }
 
   /** As {@link Bitcask.checkpoint}. */
-  checkpoint(directory: string): Promise<CheckpointReport> {
-    return this.raw.checkpoint(directory);
+  checkpoint(directory: string, options?: CheckpointOptions): Promise<CheckpointReport> {
+    return this.raw.checkpoint(directory, options);
   }
 
   /** As {@link Bitcask.backup}. */

@@ -82,7 +82,12 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 
   async repair(line, ports) {
     const encryption = await readKeys(line.keyFiles, ports);
-    const report = await repair(directoryOf(line), { encryption, ports: ports.store });
+    const { indexMemoryBytes } = line;
+    const report = await repair(directoryOf(line), {
+      encryption,
+      indexMemoryBytes,
+      ports: ports.store,
+    });
     await print(line, ports, report, describeRepair(report));
     const isLossless = report.found.damages.every(({ kind }) => kind === "hint");
     return isLossless && report.found.moreDamages === 0 ? EXIT.ok : EXIT.damaged;
@@ -93,6 +98,16 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const { filesMerged, filesCreated, bytesReclaimed } = result;
     const text = `${filesMerged} files merged into ${filesCreated}, ${bytesReclaimed} bytes reclaimed\n`;
     return print(line, ports, result, text);
+  },
+
+  async convert(line, ports) {
+    const { keys } = await withStore(line, ports, "write", async (db) => db.stats());
+    return print(
+      line,
+      ports,
+      { index: line.index, keys },
+      `${keys} keys in a ${line.index} index\n`,
+    );
   },
 
   async dump(line, ports) {
@@ -132,7 +147,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 
   async checkpoint(line, ports) {
     const target = line.arguments[1] ?? "";
-    const report = await withStore(line, ports, "write", (db) => db.checkpoint(target));
+    const source = { ...line, index: undefined };
+    const report = await withStore(source, ports, "write", (db) =>
+      db.checkpoint(target, { index: line.index }),
+    );
     const text = `${report.files} files, ${report.bytes} bytes, ${report.copiedBytes} of them copied\n`;
     return print(line, ports, report, text);
   },
@@ -149,7 +167,13 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   async restore(line, ports) {
     const [file = "-", directory = ""] = line.arguments;
     const source = file === "-" ? ports.stdin : ports.openInput(file);
-    const report = await restore(source, directory, { ports: ports.store });
+    const { index, indexMemoryBytes } = line;
+    const report = await restore(source, directory, {
+      index,
+      indexMemoryBytes,
+      ports: ports.store,
+    });
+    warn(report.warnings ?? [], ports);
     const madeAt = new Date(report.createdAtMs).toISOString();
     const text = `${report.files} files, ${report.bytes} bytes, as of ${madeAt}\n`;
     return print(line, ports, report, text);
@@ -185,6 +209,7 @@ async function withStore<T>(
   access: "read" | "write",
   work: (db: Bitcask) => Promise<T>,
 ): Promise<T> {
+  const showStatus = line.index && ports.showStatus;
   const db = await Bitcask.open(directoryOf(line), {
     ...LIMITS,
     readOnly: access === "read",
@@ -192,7 +217,11 @@ async function withStore<T>(
     autoMerge: false,
     encryption: await readKeys(line.keyFiles, ports),
     ports: ports.store,
-  });
+    index: line.index,
+    indexMemoryBytes: line.indexMemoryBytes,
+    onOpenProgress: ({ loadedBytes, totalBytes }) =>
+      showStatus?.(`indexing: ${Math.floor((100 * loadedBytes) / totalBytes)}%`),
+  }).finally(() => showStatus?.(""));
   try {
     return await work(db);
   } finally {

@@ -20,14 +20,34 @@ export function describeStats(stats: BitcaskStats): string {
       const key = encryptionKeyId === undefined ? "" : `, encrypted with key ${encryptionKeyId}`;
       return `  ${id}: ${bytes} bytes, ${deadBytes} dead${key}${isActive ? ", active" : ""}`;
     }),
+    ...describeIndex(stats),
     ...open.ignoredHints.map(({ file, reason }) => `unusable hint ${file}: ${reason}`),
   ];
   return `${lines.join("\n")}\n`;
 }
 
+function describeIndex({ index }: BitcaskStats): string[] {
+  if (index === undefined) return [];
+  return [
+    `disk index  ${index.diskBytes} bytes, ${index.compactionBacklogBytes} to compact`,
+    ...index.levels.map(
+      ({ runs, entries, bytes }, level) =>
+        `  level ${level}: ${runs} runs, ${entries} entries, ${bytes} bytes`,
+    ),
+  ];
+}
+
+const INDEX_VERDICTS = {
+  sound: "matches the data",
+  missing: "will be built when the store is next opened for writing",
+  damaged: "is damaged; repair rebuilds it",
+  unchecked: "could not be compared with the data",
+};
+
 export function describeVerification(report: VerifyReport): string {
   const { files, records, hints, damages, moreDamages, tornTail } = report;
   const lines = [`${files.length} files, ${records} valid records, ${hints} valid hints`];
+  if (report.index !== undefined) lines.push(`the disk index ${INDEX_VERDICTS[report.index]}`);
   if (tornTail !== undefined) {
     lines.push(
       `${tornTail.file}: an incomplete tail of ${tornTail.bytes} bytes, never acknowledged`,

@@ -2,6 +2,7 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { reasonOf } from "@titan/platform";
 import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/platform/import";
+import { MIN_INDEX_MEMORY_BYTES } from "../disk-index/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 
@@ -10,6 +11,7 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
   repair DIR               recover intact records and move damaged files aside
   merge DIR                rewrite files with dead bytes or a different encryption key
       --all                rewrite all files
+  convert DIR --index MODE move the key index to disk or to memory
   dump DIR                 write entries as JSON lines to standard output
       --prefix TEXT        only keys with this prefix
       --limit N            at most N entries
@@ -33,6 +35,9 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
   --key-file [ID=]PATH     an encryption key, as 32 bytes, hexadecimal or base64; ID defaults to 1.
                            May be repeated; the last key encrypts new files. The variable
                            BITCASK_KEYS also supplies keys: [ID=]KEY, separated by commas
+  --index MODE             memory or disk: the index of the store that convert, load, checkpoint
+                           or restore writes (default: unchanged; memory for a new store)
+  --index-memory SIZE      memory for a disk index, in bytes, KiB, MiB or GiB (default 128MiB)
   --json                   print results as JSON
   --help, --version        show this help or the package version
 
@@ -57,6 +62,8 @@ export interface CommandLine {
   readonly batchLines: number;
   readonly mayCreate: boolean;
   readonly mergesAll: boolean;
+  readonly index: "memory" | "disk" | undefined;
+  readonly indexMemoryBytes: number | undefined;
   readonly keyFiles: readonly string[];
   readonly isDryRun: boolean;
   readonly input: ImportOptions;
@@ -65,6 +72,7 @@ export interface CommandLine {
 }
 
 const LOAD_OPTIONS = {
+  index: { type: "string" },
   batch: { type: "string" },
   create: { type: "boolean" },
   "dry-run": { type: "boolean" },
@@ -85,12 +93,13 @@ const OPTIONS = {
   prefix: { type: "string" },
   limit: { type: "string" },
   ...LOAD_OPTIONS,
+  "index-memory": { type: "string" },
   all: { type: "boolean" },
   "key-file": { type: "string", multiple: true },
 } as const satisfies ParseArgsConfig["options"];
 
 /** The options that every command takes. */
-const COMMON = ["json", "help", "key-file"];
+const COMMON = ["json", "help", "key-file", "index-memory"];
 
 /** For each command: its fewest and most arguments, and its own options. */
 const COMMANDS: Readonly<Record<string, readonly [number, number, readonly string[]]>> = {
@@ -98,11 +107,12 @@ const COMMANDS: Readonly<Record<string, readonly [number, number, readonly strin
   verify: [1, 1, []],
   repair: [1, 1, []],
   merge: [1, 1, ["all"]],
+  convert: [1, 1, ["index"]],
   dump: [1, 1, ["prefix", "limit"]],
   load: [1, 2, Object.keys(LOAD_OPTIONS)],
-  checkpoint: [2, 2, []],
+  checkpoint: [2, 2, ["index"]],
   backup: [1, 2, []],
-  restore: [2, 2, []],
+  restore: [2, 2, ["index"]],
 };
 
 /** @throws UsageError */
@@ -128,6 +138,8 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
     batchLines: values.batch === undefined ? 1000 : count("batch", values.batch, 1, 100_000),
     mayCreate: values.create === true,
     mergesAll: values.all === true,
+    index: choice("index", values.index, ["memory", "disk"]),
+    indexMemoryBytes: indexMemory(values["index-memory"]),
     keyFiles: values["key-file"] ?? [],
     isDryRun: values["dry-run"] === true,
     input: importOptions(parsed),
@@ -182,6 +194,9 @@ function warningsOf({ values, positionals, tokens }: ReturnType<typeof parse>): 
       "--key-file has no effect on restore: files are encrypted as in the backup, if at all",
     );
   }
+  if (values["index-memory"] !== undefined && (command === "verify" || values.index === "memory")) {
+    warnings.push("--index-memory has no effect on verify or on a memory index");
+  }
   if (command === "backup" && file === "-" && values.json) {
     warnings.push("--json has no effect when the backup goes to standard output");
   }
@@ -207,6 +222,9 @@ function check(command: string, rest: readonly string[], options: readonly strin
   if (rest.length > most)
     throw new UsageError(`${command} does not accept the argument "${rest[most]}"`);
   if (rest.includes("")) throw new UsageError(`an argument of ${command} is empty`);
+  if (command === "convert" && !options.includes("index")) {
+    throw new UsageError("convert needs --index disk or --index memory");
+  }
   for (const option of options) {
     if (COMMON.includes(option) || allowed.includes(option)) continue;
     throw new UsageError(`${command} has no option --${option}`);
@@ -217,6 +235,16 @@ function count(option: string, text: string, lowest: number, highest: number): n
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= lowest && value <= highest) return value;
   throw new UsageError(`--${option} must be an integer of at least ${lowest}: ${text}`);
+}
+
+function indexMemory(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const [, number, unit = " "] =
+    /^(\d+(?:\.\d+)?) ?(?:([kmg])i?)?b?$/.exec(text.toLowerCase()) ?? [];
+  const bytes = Math.floor(Number(number) * 1024 ** " kmg".indexOf(unit));
+  if (bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
+  const minimum = `${MIN_INDEX_MEMORY_BYTES / 2 ** 20}MiB`;
+  throw new UsageError(`--index-memory must be a size of at least ${minimum}: ${text}`);
 }
 
 /** The exit codes. The numbers are API: scripts test them. */

@@ -41,5 +41,6 @@ export async function releaseStore(shared: SharedStore): Promise<void> {
 
 /** A read-only store shows the moment of its opening, so each adapter opens its own. */
 function canShare(a: BitcaskOptions, b: BitcaskOptions): boolean {
-  return a.readOnly !== true && a.ports === b.ports && isDeepStrictEqual(a, b);
+  const hasSameParts = a.ports === b.ports && a.indexMemory === b.indexMemory;
+  return a.readOnly !== true && hasSameParts && isDeepStrictEqual(a, b);
 }

@@ -84,7 +84,10 @@ const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
  */
 export function toStoreOptions(options: Readonly<Record<string, unknown>>): BitcaskOptions {
   assertNoneMisnamed(options);
-  const known = Object.entries(options).filter(([name]) => name in PASSED_ON);
+  // Hooks may have an option `index` of their own.
+  const known = Object.entries(options).filter(
+    ([name, value]) => name in PASSED_ON && (name !== "index" || typeof value === "string"),
+  );
   return { ...Object.fromEntries(known), createIfMissing: options["createIfMissing"] !== false };
 }
 

@@ -18,7 +18,7 @@
 import { crc32 } from "node:zlib";
 import { BitcaskError } from "../errors.js";
 import { BACKUP_VERSIONS, isReadable, newerFormat } from "../format/format-versions.js";
-import type { ManifestTime } from "../format/manifest.js";
+import type { Manifest, ManifestTime } from "../format/manifest.js";
 import { readUint64, writeUint64 } from "../format/record-format.js";
 
 const MAGIC = Buffer.from("TITANBKB", "latin1");
@@ -49,24 +49,27 @@ export interface BackupFile {
   readonly keptTombstoneBytes: number;
 }
 
-/** Five u64 (40 bytes) in the order of these fields, then the times as JSON. */
+/** The fields of the manifest that version 2 adds. */
+export type BackupExtras = ManifestTime & Pick<Manifest, "index">;
+
+/** Five u64 (40 bytes) in the order of these fields, then the extras as JSON. */
 export interface BackupEnd {
   readonly fileCount: number;
   readonly bytes: number;
   readonly nextSequence: number;
   readonly nextFileId: number;
   readonly timeFloorMs: number;
-  /** What version 2 adds; `undefined` if the header's times are enough. */
-  readonly times: ManifestTime | undefined;
+  /** `undefined` in version 1. */
+  readonly extras: BackupExtras | undefined;
 }
 
-/** @param hasTimes whether the end will have them */
-export function encodeBackupHeader(header: BackupHeader, hasTimes: boolean): Buffer {
+/** @param hasExtras whether the end will have them */
+export function encodeBackupHeader(header: BackupHeader, hasExtras: boolean): Buffer {
   const { storeId, createdAtMs, storeTimeMs } = header;
   const bytes = Buffer.alloc(BACKUP_HEADER_BYTES);
   MAGIC.copy(bytes, 0);
   // Version 1 is written whenever possible, so that earlier releases can restore the backup.
-  bytes.writeUInt16LE(hasTimes ? 2 : 1, 8);
+  bytes.writeUInt16LE(hasExtras ? 2 : 1, 8);
   bytes.write(storeId, 12, "hex");
   writeUint64(bytes, createdAtMs, 28);
   writeUint64(bytes, storeTimeMs, 36);
@@ -130,17 +133,17 @@ export function encodeBackupEnd(end: BackupEnd): Buffer {
   const bytes = Buffer.alloc(END_BYTES);
   const fields = [end.fileCount, end.bytes, end.nextSequence, end.nextFileId, end.timeFloorMs];
   for (const [index, field] of fields.entries()) writeUint64(bytes, field, index * 8);
-  if (end.times === undefined) return bytes;
-  return Buffer.concat([bytes, Buffer.from(JSON.stringify(end.times))]);
+  if (end.extras === undefined) return bytes;
+  return Buffer.concat([bytes, Buffer.from(JSON.stringify(end.extras))]);
 }
 
 /** @returns `undefined` for a payload that cannot be one */
 export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
   if (bytes.length < END_BYTES) return undefined;
-  let times: ManifestTime | undefined;
+  let extras: BackupExtras | undefined;
   try {
     if (bytes.length > END_BYTES)
-      times = JSON.parse(bytes.toString("utf8", END_BYTES)) as ManifestTime;
+      extras = JSON.parse(bytes.toString("utf8", END_BYTES)) as BackupExtras;
   } catch {
     return undefined;
   }
@@ -150,7 +153,7 @@ export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
     nextSequence: readUint64(bytes, 16),
     nextFileId: readUint64(bytes, 24),
     timeFloorMs: readUint64(bytes, 32),
-    times,
+    extras,
   };
 }
 

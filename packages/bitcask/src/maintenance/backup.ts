@@ -3,11 +3,12 @@
 import { corruption } from "../errors.js";
 import { FileWindow } from "../files/record-scanner.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
-import type { Manifest, ManifestTime } from "../format/manifest.js";
+import type { Manifest } from "../format/manifest.js";
 import { createRecordHeader } from "../format/record-format.js";
 import type { Store } from "../store.js";
 import type { StoreTime } from "../time/store-time.js";
 import {
+  type BackupExtras,
   type BackupHeader,
   DATA_FRAME,
   END_FRAME,
@@ -32,8 +33,8 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
   const frozen = await freezeFiles(store, Number.POSITIVE_INFINITY);
   try {
     const { manifest, files } = frozen;
-    const times = timesBeyondHeader(manifest);
-    const header = encodeBackupHeader(headerOf(manifest, store.time), times !== undefined);
+    const extras = extrasOf(manifest);
+    const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);
     let crc = header.readUInt32LE(header.length - 4);
     yield plain(header);
     const frame = (type: number, payload: Uint8Array): Uint8Array => {
@@ -52,7 +53,7 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
     }
     const { nextSequence, nextFileId, timeFloorMs } = manifest;
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-    const end = { fileCount: files.length, bytes, nextSequence, nextFileId, timeFloorMs, times };
+    const end = { fileCount: files.length, bytes, nextSequence, nextFileId, timeFloorMs, extras };
     yield frame(END_FRAME, encodeBackupEnd(end));
   } finally {
     frozen.release();
@@ -66,10 +67,10 @@ function headerOf({ storeId, time }: Manifest, now: StoreTime): BackupHeader {
   return { storeId, createdAtMs: time.wallMs, storeTimeMs };
 }
 
-/** The header cannot say that part of the time is only claimed, nor which expiries are wrong. */
-function timesBeyondHeader({ time, expiryCorrections = [] }: Manifest): ManifestTime | undefined {
-  const isAll = (time?.claimMs ?? 0) === 0 && expiryCorrections.length === 0;
-  return isAll ? undefined : { ...(time && { time }), expiryCorrections };
+/** The header has no room for an unconfirmed time, expiry corrections or the index mode. */
+function extrasOf({ time, expiryCorrections = [], index }: Manifest): BackupExtras | undefined {
+  const isAll = (time?.claimMs ?? 0) === 0 && expiryCorrections.length === 0 && index === undefined;
+  return isAll ? undefined : { ...(time && { time }), expiryCorrections, index };
 }
 
 /**

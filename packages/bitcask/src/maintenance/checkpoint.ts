@@ -4,8 +4,10 @@
  * sealed when there is much of it.
  */
 
-import { createSyncedFile, posixCode } from "@titan/platform";
+import { checkOptions, createSyncedFile, posixCode } from "@titan/platform";
 import { dataFileName, hintFileName } from "../files/data-file.js";
+import type { Manifest } from "../format/manifest.js";
+import { type BitcaskOptions, resolveOptions } from "../options.js";
 import type { Store } from "../store.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
 import { writeFailure } from "../system/io-errors.js";
@@ -15,20 +17,33 @@ import { type FrozenFile, type FrozenFiles, freezeFiles } from "./frozen-files.j
 /** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
 const MAX_COPIED_BYTES = 1024 * 1024;
 
+export interface CheckpointOptions {
+  /** The index of the copy. If it differs, the first opening builds it. @default the store's */
+  readonly index?: BitcaskOptions["index"];
+}
+
 export interface CheckpointReport {
   readonly files: number;
   /** Bytes of data files, most of them shared with the store. */
   readonly bytes: number;
-  /** Bytes that were copied rather than linked. */
+  /** Bytes of data files that were copied rather than linked. */
   readonly copiedBytes: number;
 }
 
 /** @throws BitcaskError; the target is then as it was, or marked as incomplete */
-export async function makeCheckpoint(store: Store, directory: string): Promise<CheckpointReport> {
+export async function makeCheckpoint(
+  store: Store,
+  directory: string,
+  options: CheckpointOptions,
+): Promise<CheckpointReport> {
+  checkOptions(options, { index: true }, "checkpoint()");
+  const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
+  const index = mode === "disk" ? mode : undefined;
   try {
     return await CopyTarget.fill(store.options.fileSystem, directory, async (target) => {
-      const frozen = await freezeFiles(store, MAX_COPIED_BYTES);
-      return fill(store, frozen, target).finally(() => frozen.release());
+      const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk");
+      const manifest: Manifest = { ...frozen.manifest, index };
+      return fill(store, { ...frozen, manifest }, target).finally(() => frozen.release());
     });
   } catch (error) {
     throw writeFailure(error, "create a checkpoint in", directory);
@@ -37,7 +52,7 @@ export async function makeCheckpoint(store: Store, directory: string): Promise<C
 
 async function fill(
   store: Store,
-  { files, manifest }: FrozenFiles,
+  { files, runs, manifest }: FrozenFiles,
   target: CopyTarget,
 ): Promise<CheckpointReport> {
   let copiedBytes = 0;
@@ -52,6 +67,10 @@ async function fill(
       await copyTail(store, frozen, target);
       copiedBytes += bytes;
     }
+  }
+  for (const name of runs) {
+    const { fileSystem } = target;
+    await linkOrCopy(fileSystem, fileSystem.join(store.parts.directory, name), target.claim(name));
   }
   await target.complete(manifest);
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);

@@ -4,7 +4,7 @@
  * - `"manifest"`: the list of files is missing or unreadable.
  * - `"name"`: a file is missing, or lies under a name that is not its own.
  * - `"data"`: bytes of a data file that are no record, or a batch without all of its parts.
- * - `"hint"`: a hint that cannot be used. Costs time at the next open and loses nothing.
+ * - `"hint"`: a hint or the disk index cannot be used. Both derive from the data, so nothing is lost.
  */
 export type DamageKind = "manifest" | "name" | "data" | "hint";
 

@@ -35,6 +35,7 @@ import { unsupported } from "../open/file-loader.js";
 import type { TornTail } from "../stats.js";
 import type { DamageList, LostRecord } from "./damage.js";
 import { type BatchState, HintComparison, type HintedLoss } from "./hint-comparison.js";
+import type { RecordObserver } from "./index-check.js";
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;
@@ -81,11 +82,17 @@ export class FileExamination {
    * @param progress called about once per megabyte
    * @throws BitcaskError `BITCASK_NEWER_FORMAT` for a sound record of an unknown kind
    */
-  async run(progress: (position: number) => void): Promise<void> {
+  async run(progress: (position: number) => void, observer?: RecordObserver): Promise<void> {
     const subject = this.#subject;
     const { to } = subject.range;
-    const visit: RecordVisitor = (...record) => this.#visit(...record);
-    const pauses = everyMegabyte(async () => progress(this.#position));
+    const visit: RecordVisitor = (...record) => {
+      this.#visit(...record);
+      observer?.visit(...record);
+    };
+    const pauses = everyMegabyte(async () => {
+      progress(this.#position);
+      await observer?.drain();
+    });
     let rescannedAt = -1;
     for (let from = subject.range.from; from < to; ) {
       const { offset, fault } = await scanRecords(subject, from, to, visit, pauses);

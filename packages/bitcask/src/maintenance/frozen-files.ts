@@ -21,6 +21,8 @@ export interface FrozenFiles {
   /** The manifest of an exact copy. */
   readonly manifest: Manifest;
   readonly files: readonly FrozenFile[];
+  /** The names of the runs that the manifest lists. */
+  readonly runs: readonly string[];
   /** Lets merges remove the files. Idempotent. */
   release(): void;
 }
@@ -28,9 +30,14 @@ export interface FrozenFiles {
 /**
  * Freezes the store between two groups of writes.
  * @param maxTailBytes an active file with more records than this is sealed first
+ * @param keepsRuns whether the copy includes a disk index, rather than rebuilding it
  */
-export function freezeFiles(store: Store, maxTailBytes: number): Promise<FrozenFiles> {
-  const { files, manifest, log, time } = store.parts;
+export function freezeFiles(
+  store: Store,
+  maxTailBytes: number,
+  keepsRuns = false,
+): Promise<FrozenFiles> {
+  const { files, manifest, log, time, diskIndex } = store.parts;
   if (store.isReadOnly) {
     const { current } = manifest;
     // Without a record of time, the copy corrects its expiries as this store did.
@@ -43,24 +50,33 @@ export function freezeFiles(store: Store, maxTailBytes: number): Promise<FrozenF
     // Reading the time notices a wall clock that was set, which may queue a new manifest.
     time.now();
     await manifest.settled();
-    // The manifest lists a merge's output some microtasks before the file set has it.
-    const isInUse = () => manifest.current.files.every(({ id }) => files.has(id));
+    // The manifest lists new data files and runs some microtasks before they are in use.
+    const isInUse = () =>
+      manifest.current.files.every(({ id }) => files.has(id)) &&
+      diskIndex?.matches(manifest.current) !== false;
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
-    return freeze(files, listed, withProgress(manifest.current, time, log));
+    const runs = keepsRuns ? diskIndex?.pinRuns() : undefined;
+    return freeze(files, listed, withProgress(manifest.current, time, log), runs);
   });
 }
 
 /** Releases the files of backups that were abandoned without `return()`. */
 const forgotten = new FinalizationRegistry<() => void>((release) => release());
 
-function freeze(set: FileSet, listed: readonly DataFile[], manifest: Manifest): FrozenFiles {
+function freeze(
+  set: FileSet,
+  listed: readonly DataFile[],
+  manifest: Manifest,
+  runs?: { readonly names: readonly string[]; release(): void },
+): FrozenFiles {
   for (const file of listed) set.pin(file);
   let isReleased = false;
   const release = (): void => {
     if (isReleased) return;
     isReleased = true;
     for (const file of listed) set.unpin(file);
+    runs?.release();
   };
   const frozen: FrozenFiles = {
     manifest: {
@@ -69,7 +85,9 @@ function freeze(set: FileSet, listed: readonly DataFile[], manifest: Manifest): 
         return { id, durableBytes: size, isSealed, keptTombstoneBytes };
       }),
       obsoleteFileIds: [],
+      indexState: runs && manifest.indexState,
     },
+    runs: runs?.names ?? [],
     files: listed.map((file) => ({ file, bytes: file.size, isSealed: file.isSealed })),
     release,
   };

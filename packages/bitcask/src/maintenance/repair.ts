@@ -30,11 +30,15 @@ import { lockStore } from "../open/lock-file.js";
 import { type ResolvedOptions, resolveOptions } from "../options.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
 import { readFailure } from "../system/io-errors.js";
+import { buildIndex } from "./build-index.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
 import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
-export interface RepairOptions extends VerifyOptions {}
+export interface RepairOptions extends VerifyOptions {
+  /** Memory for rebuilding a disk index, as for opening a store. */
+  readonly indexMemoryBytes?: number | undefined;
+}
 
 export interface RepairReport {
   /** False: nothing was damaged, and nothing was done. */
@@ -54,7 +58,7 @@ export interface RepairReport {
  * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
  * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
  * is lost has its next older one again, if there is one; the report names such keys where they are
- * known.
+ * known. A disk index is not kept but rebuilt.
  *
  * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
  * a deleted key may then come back. The report warns of it.
@@ -71,13 +75,20 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
     const keys = await KeyRing.open(options.encryption, resolved.random);
     const lock = await lockStore(resolved, directory);
+    let report: RepairReport;
     try {
-      const context = { fileSystem: lock.fileSystem, directory };
+      const { clock, random } = resolved;
+      const context = { fileSystem: lock.fileSystem, directory, clock, random };
       const examination = await examineStore(context, keys, onProgress);
-      return await mend(context, resolved, examination, keys);
+      report = await mend(context, resolved, examination, keys);
     } finally {
       await lock.release();
     }
+    if (!report.isChanged || report.found.index === undefined) return report;
+    return {
+      ...report,
+      warnings: [...report.warnings, ...(await buildIndex(directory, resolved))],
+    };
   } catch (error) {
     throw readFailure(error, "repair the store in", directory);
   }
@@ -209,6 +220,8 @@ function nextManifest(
     // If a crash leaves the image behind, opening must not mistake the repair for a merge.
     imageCrc: undefined,
     nextImageCrc: undefined,
+    index: examination.index && "disk",
+    indexState: undefined,
     storeId,
     generation: manifest?.generation ?? 0,
     nextFileId,

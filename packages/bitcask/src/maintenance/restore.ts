@@ -6,7 +6,7 @@ import { dataFileName } from "../files/data-file.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { ManifestFile } from "../format/manifest.js";
 import { absolutePath } from "../open/directory.js";
-import { type OptionalPorts, resolveOptions } from "../options.js";
+import { type BitcaskOptions, type OptionalPorts, resolveOptions } from "../options.js";
 import { readFailure, writeFailure } from "../system/io-errors.js";
 import { recordOf } from "../time/time-record.js";
 import {
@@ -25,9 +25,16 @@ import {
   frameCrc,
   MAX_PAYLOAD_BYTES,
 } from "./backup-format.js";
+import { buildIndex } from "./build-index.js";
 import { CopyTarget } from "./copy-target.js";
 
 export interface RestoreOptions {
+  /** The index of the restored store. @default that of the store that was backed up */
+  readonly index?: BitcaskOptions["index"];
+  /** Memory for building a disk index, as for opening a store. */
+  readonly indexMemoryBytes?: number | undefined;
+  /** Only needed to build the disk index of an encrypted store. */
+  readonly encryption?: BitcaskOptions["encryption"];
   /** @default the real ones */
   readonly ports?: OptionalPorts | undefined;
 }
@@ -37,6 +44,8 @@ export interface RestoreReport {
   readonly bytes: number;
   /** When the backup was made, in ms since the Unix epoch. */
   readonly createdAtMs: number;
+  /** Present if the store has a disk index. Says why it was not built, if it was not. */
+  readonly warnings?: readonly string[];
 }
 
 /**
@@ -51,16 +60,19 @@ export async function restore(
   directory: string,
   options: RestoreOptions = {},
 ): Promise<RestoreReport> {
-  const { fileSystem } = resolveOptions(options);
+  const resolved = resolveOptions(options);
+  const { fileSystem } = resolved;
   const reader = new BackupReader(source);
   // Resolved before any wait, since the working directory may change.
   const path = absolutePath(fileSystem, directory);
   try {
     const header = await reader.header();
     const end = await CopyTarget.fill(fileSystem, path, (target) =>
-      restoreFiles(reader, target, header),
+      restoreFiles(reader, target, header, options.index),
     );
-    return { files: end.fileCount, bytes: end.bytes, createdAtMs: header.createdAtMs };
+    const report = { files: end.fileCount, bytes: end.bytes, createdAtMs: header.createdAtMs };
+    if ((options.index ?? end.extras?.index) !== "disk") return report;
+    return { ...report, warnings: await buildIndex(path, resolved) };
   } catch (error) {
     throw writeFailure(error, "restore into", directory);
   } finally {
@@ -72,6 +84,7 @@ async function restoreFiles(
   reader: BackupReader,
   target: CopyTarget,
   header: BackupHeader,
+  mode: RestoreOptions["index"],
 ): Promise<BackupEnd> {
   const files: ManifestFile[] = [];
   let frame = await reader.frame();
@@ -98,9 +111,10 @@ async function restoreFiles(
   const { nextSequence, nextFileId, timeFloorMs } = end;
   const { storeId, createdAtMs, storeTimeMs } = header;
   const time = storeTimeMs === 0 ? undefined : recordOf(storeTimeMs, createdAtMs);
-  const times = end.times ?? (time && { time });
-  const manifest = { storeId, generation: 0, nextFileId, nextSequence, timeFloorMs, ...times };
-  await target.complete({ ...manifest, files, obsoleteFileIds: [] });
+  const extras = end.extras ?? (time && { time });
+  const index = (mode ?? end.extras?.index) === "disk" ? "disk" : undefined;
+  const manifest = { storeId, generation: 0, nextFileId, nextSequence, timeFloorMs, ...extras };
+  await target.complete({ ...manifest, index, files, obsoleteFileIds: [] });
   return end;
 }
 

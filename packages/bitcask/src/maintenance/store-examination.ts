@@ -10,10 +10,12 @@ import { openIfPresent } from "../files/unreadable-blocks.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { MANIFEST_NAME } from "../format/manifest.js";
 import { type DirectoryContext, findLeftovers } from "../open/directory.js";
+import { runFileName, runIdOf } from "../runs/run-format.js";
 import { DamageList } from "./damage.js";
 import { FileExamination } from "./file-examination.js";
 import { type FileSecrets, secretsOf } from "./file-secrets.js";
-import { type MemberFile, type StoreSurvey, surveyStore } from "./store-survey.js";
+import { type CheckContext, IndexCheck, type RecordObserver } from "./index-check.js";
+import { type MemberFile, readManifest, type StoreSurvey, surveyStore } from "./store-survey.js";
 
 /** How far `verify` or `repair` has come, in bytes. Parts of a damaged file may be read twice. */
 export interface CareProgress {
@@ -35,15 +37,77 @@ export interface StoreExamination {
   readonly survey: StoreSurvey;
   readonly damages: DamageList;
   readonly files: readonly ExaminedFile[];
+  readonly index: IndexVerdict | undefined;
 }
+
+/**
+ * The state of a disk index. `"missing"`: the next opening for writing builds it. `"unchecked"`: it
+ * could not be compared, because data is damaged or a writer replaced files meanwhile.
+ */
+export type IndexVerdict = "sound" | "missing" | "damaged" | "unchecked";
+
+/** How often to start over because a writer's compaction removed a run before it was opened. */
+const MAX_ATTEMPTS = 8;
 
 /** @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`, … */
 export async function examineStore(
-  context: DirectoryContext,
+  context: CheckContext,
   keys: KeyRing,
   onProgress?: (progress: CareProgress) => void,
 ): Promise<StoreExamination> {
-  const survey = await surveyStore(context);
+  for (let attempt = 1; ; attempt += 1) {
+    const survey = await surveyStore(context);
+    const check = await IndexCheck.open(context, survey.manifest, keys);
+    try {
+      const isOutdated =
+        check?.damage !== undefined && !(await isListedRun(context, check.damage.file));
+      if (isOutdated && attempt < MAX_ATTEMPTS) continue;
+      const found = await examineData(context, survey, { keys, onProgress, check });
+      return { ...found, index: isOutdated ? "unchecked" : await examineIndex(found, check) };
+    } finally {
+      await check?.close();
+    }
+  }
+}
+
+async function isListedRun(context: DirectoryContext, path: string): Promise<boolean> {
+  const { manifest } = await readManifest(context);
+  const runs = manifest?.indexState?.layout.flat(2) ?? [];
+  return runs.some(({ id }) => path.endsWith(runFileName(id)));
+}
+
+async function examineIndex(
+  { survey, damages, files }: Omit<StoreExamination, "index">,
+  check: IndexCheck | undefined,
+): Promise<IndexVerdict | undefined> {
+  const { manifest, names } = survey;
+  if (check === undefined) {
+    const isOnDisk = manifest
+      ? manifest.index === "disk"
+      : names.some((name) => runIdOf(name) !== undefined);
+    return isOnDisk ? "missing" : undefined;
+  }
+  const intact = files.filter(({ member, mustBeSalvaged }) => member.listed && !mustBeSalvaged);
+  const hasAllRecords = intact.length === manifest?.files.length;
+  const fault = await check.finish(hasAllRecords);
+  if (fault === undefined) return hasAllRecords ? "sound" : "unchecked";
+  damages.add({ kind: "hint", offset: 0, bytes: 0, ...fault });
+  return "damaged";
+}
+
+async function examineData(
+  context: DirectoryContext,
+  survey: StoreSurvey,
+  {
+    keys,
+    onProgress,
+    check,
+  }: {
+    readonly keys: KeyRing;
+    readonly onProgress: ((progress: CareProgress) => void) | undefined;
+    readonly check: IndexCheck | undefined;
+  },
+): Promise<Omit<StoreExamination, "index">> {
   // Loads all keys first, because a file with a damaged header may need any of them.
   for (const { header, path } of survey.members) {
     if (header !== undefined) await keys.cipherOf(header, path);
@@ -58,7 +122,14 @@ export async function examineStore(
     const before = doneBytes;
     const progress = (position: number): void =>
       report?.({ file: member.path, doneBytes: before + position, totalBytes });
-    const examined = await examineFile(context, survey, member, { damages, progress, keys });
+    const observer = check?.observerOf(member);
+    const examined = await examineFile(context, survey, member, {
+      damages,
+      progress,
+      keys,
+      observer,
+    });
+    await observer?.drain();
     if (examined !== undefined) files.push(examined);
     doneBytes += member.size;
     progress(member.size);
@@ -123,6 +194,7 @@ async function examineFile(
     readonly damages: DamageList;
     readonly progress: (position: number) => void;
     readonly keys: KeyRing;
+    readonly observer: RecordObserver | undefined;
   },
 ): Promise<ExaminedFile | undefined> {
   const { fileSystem, directory } = context;
@@ -146,7 +218,7 @@ async function examineFile(
     const { path, listed } = member;
     const subject = { path, handle, range, salt: salt ?? 0, cipher, listed };
     const examination = new FileExamination(subject, damages, cursor);
-    if (salt !== undefined) await examination.run(progress);
+    if (salt !== undefined) await examination.run(progress, report.observer);
     const { tornTail, hasReserve } = examination;
     const isTornStranger = (tornTail !== undefined || hasReserve) && member.listed === undefined;
     const isMisnamed = member.name !== dataFileName(member.id);

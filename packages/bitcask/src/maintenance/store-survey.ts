@@ -76,7 +76,7 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
   return { storeId, manifest, manifestFault, salvagedTime, names, members, missing, intruders };
 }
 
-async function readManifest(
+export async function readManifest(
   context: DirectoryContext,
 ): Promise<{ manifest?: Manifest; fault?: string; salvagedTime?: ManifestTime | undefined }> {
   const path = context.fileSystem.join(context.directory, MANIFEST_NAME);

@@ -7,7 +7,12 @@ import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../options.js
 import type { TornTail } from "../stats.js";
 import { readFailure } from "../system/io-errors.js";
 import type { Damage } from "./damage.js";
-import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
+import {
+  type CareProgress,
+  examineStore,
+  type IndexVerdict,
+  type StoreExamination,
+} from "./store-examination.js";
 
 export interface VerifyOptions {
   /** The keys of an encrypted store, as for opening it. */
@@ -39,6 +44,8 @@ export interface VerifyReport {
   readonly records: number;
   /** Sound hint files. */
   readonly hints: number;
+  /** Present if the store has a disk index. */
+  readonly index?: IndexVerdict;
   /** The first 10,000 damages. */
   readonly damages: readonly Damage[];
   /** How many damages there are beyond those. */
@@ -48,8 +55,8 @@ export interface VerifyReport {
 }
 
 /**
- * Reads the whole store: every checksum, batches, hints against data, the manifest against the
- * directory. Takes no lock and changes no byte. Memory is bounded, whatever the size of the store.
+ * Reads the whole store: every checksum, batches, hints and the disk index against data, the
+ * manifest against the directory. Takes no lock, changes no byte and uses bounded memory.
  *
  * Beside a live writer the report covers the files that made up the store at the beginning; what
  * the writer appends meanwhile is not looked at.
@@ -60,9 +67,9 @@ export async function verify(path: string, options: VerifyOptions = {}): Promise
   // A port may be named beside `ports` too, but only there does it take effect.
   checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
   const { ports, encryption } = options;
-  const { fileSystem, random } = resolveOptions({ ports, encryption });
+  const { fileSystem, clock, random } = resolveOptions({ ports, encryption });
   const directory = absolutePath(fileSystem, path);
-  const context = { fileSystem, directory };
+  const context = { fileSystem, directory, clock, random };
   try {
     const keys = await KeyRing.open(encryption, random);
     const examination = await examineStore(context, keys, options.onProgress);
@@ -73,7 +80,7 @@ export async function verify(path: string, options: VerifyOptions = {}): Promise
 }
 
 export function toReport(
-  { survey, files, damages }: StoreExamination,
+  { survey, files, damages, index }: StoreExamination,
   counted: readonly Damage[],
 ): VerifyReport {
   const verified = files.map(({ member, examination, hint }) => ({
@@ -89,6 +96,7 @@ export function toReport(
     files: verified,
     records: verified.reduce((sum, { records }) => sum + records, 0),
     hints: verified.filter(({ hint }) => hint === "sound").length,
+    ...(index && { index }),
     damages: counted,
     moreDamages: damages.omitted,
     tornTail: files.find(({ examination }) => examination.tornTail)?.examination.tornTail,

@@ -51,6 +51,39 @@ async function run(
 }
 
 describe("the bitcask command", () => {
+  test("converts the index, and other commands keep its mode unless told otherwise", async () => {
+    const machine = portsOver(await sampleStore());
+    const output = async (...argv: string[]) => (await run(machine, argv)).output;
+    const dump = await output("dump", DIRECTORY);
+    const shown: string[] = [];
+    const convert = ["convert", DIRECTORY, "--index", "disk", "--index-memory", "8MiB"];
+    const converted = await run(machine, convert, "", { showStatus: (text) => shown.push(text) });
+    expect(converted).toMatchObject({ code: 0, output: "17 keys in a disk index\n" });
+    expect(shown.slice(-2)).toEqual(["indexing: 100%", ""]);
+    await output("merge", DIRECTORY);
+    await output("checkpoint", DIRECTORY, "/memory", "--index", "memory");
+    await run(machine, ["load", "/loaded", "--create", "--index", "disk"], dump);
+    await run(
+      machine,
+      ["restore", "-", "/restored"],
+      (await run(machine, ["backup", DIRECTORY])).bytes,
+    );
+    for (const directory of [DIRECTORY, "/loaded", "/restored"]) {
+      expect(await output("verify", directory)).toContain("the disk index matches the data");
+      expect(await output("stat", directory)).toContain("disk index");
+      expect(await output("dump", directory)).toBe(dump);
+    }
+    expect(await output("stat", "/memory")).toMatch(/^keys +17\n(?!.*index)/s);
+    for (const [flags, message] of [
+      [[], "needs --index disk or"],
+      [["--index", "lsm"], "one of memory, disk"],
+      [["--index", "disk", "--index-memory", "64"], "at least 4MiB"],
+    ] as const) {
+      const refused = await run(machine, ["convert", DIRECTORY, ...flags]);
+      expect(refused).toMatchObject({ code: 2, errors: expect.stringContaining(message) });
+    }
+  });
+
   test("dumps entries as lines of JSON, and loads them again, bytes that are not UTF-8 included", async () => {
     const machine = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ports: machine.ports });
