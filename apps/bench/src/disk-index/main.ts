@@ -82,6 +82,7 @@ async function compare(setup: Setup): Promise<Column> {
   return {
     "Load, 100 B, keys/s": rate(load),
     "Load, 4 KiB, keys/s": rate(large.load),
+    "CPU to load and compact, ns/key": (1e6 * (load.cpuMs + settle.cpuMs)) / load.operations,
     "Overwrites/s": rate(overwrite),
     "Gets/s, warm": rate(warm.gets),
     "Misses/s, warm": rate(warm.misses),

@@ -25,6 +25,8 @@ export interface Figures {
   readonly step: Step;
   readonly operations: number;
   readonly ms: number;
+  /** Of all threads. */
+  readonly cpuMs: number;
   /** The longest delay of the event loop. */
   readonly stallMs: number;
   /** The peak of the process so far. */
@@ -32,6 +34,7 @@ export interface Figures {
 }
 
 const CALLERS = 64;
+const POOL_THREADS = 4;
 /** Few enough that most of them miss the page cache. */
 const COLD_READS = 3_000;
 const READS_PER_TURN = 100;
@@ -67,13 +70,13 @@ function check(value: ReadValue | undefined, isPresent: boolean): void {
   if (value?.length !== (isPresent ? job.valueBytes : undefined)) throw new Error("wrong value");
 }
 
-async function readAtOnce(isPresent: boolean, more: (count: number) => boolean): Promise<number> {
+async function readCold(isPresent: boolean): Promise<number> {
   const get =
     engine.get ??
     ((key: string) => new Promise<ReadValue | undefined>((done) => engine.getAsync?.(key, done)));
   let count = 0;
   const caller = async (): Promise<void> => {
-    while (more(count)) {
+    while (count < COLD_READS) {
       count += 1;
       check(await get(randomKey(isPresent)), isPresent);
     }
@@ -82,10 +85,24 @@ async function readAtOnce(isPresent: boolean, more: (count: number) => boolean):
   return count;
 }
 
+/** The fastest way to read RocksDB, whose `get` creates an error for each miss. */
+async function readInBatches(isPresent: boolean, end: number): Promise<number> {
+  let count = 0;
+  const caller = async (): Promise<void> => {
+    for (; performance.now() < end; count += READS_PER_TURN) {
+      const keys = Array.from({ length: READS_PER_TURN }, () => randomKey(isPresent));
+      const found = await engine.getMany?.(keys);
+      if (found !== (isPresent ? keys.length : 0)) throw new Error("wrong number of values");
+    }
+  };
+  await Promise.all(Array.from({ length: POOL_THREADS }, caller));
+  return count;
+}
+
 async function readWarm(isPresent: boolean): Promise<number> {
   const end = performance.now() + job.seconds * 1000;
   const { getSync } = engine;
-  if (getSync === undefined) return readAtOnce(isPresent, () => performance.now() < end);
+  if (getSync === undefined) return readInBatches(isPresent, end);
   let count = 0;
   for (; performance.now() < end; count += READS_PER_TURN) {
     for (let at = 0; at < READS_PER_TURN; at += 1) check(getSync(randomKey(isPresent)), isPresent);
@@ -117,8 +134,8 @@ const STEPS = {
   warmUp: () => readWarm(true),
   gets: () => readWarm(true),
   misses: () => readWarm(false),
-  coldGets: () => readAtOnce(true, (count) => count < COLD_READS),
-  coldMisses: () => readAtOnce(false, (count) => count < COLD_READS),
+  coldGets: () => readCold(true),
+  coldMisses: () => readCold(false),
   async ranges(): Promise<number> {
     const end = performance.now() + job.seconds * 1000;
     let rows = 0;
@@ -153,13 +170,16 @@ for (const step of job.steps) {
   delay.enable();
   // The monitor needs a tick before the step and one after it.
   await setTimeout(5);
+  const cpuBefore = process.cpuUsage();
   const start = performance.now();
   const operations = Number(await STEPS[step]());
   const ms = performance.now() - start;
+  const { user, system } = process.cpuUsage(cpuBefore);
+  const cpuMs = (user + system) / 1000;
   await setTimeout(5);
   delay.disable();
   const peak = /VmHWM:\s+(\d+)/.exec(readFileSync("/proc/self/status", "utf8"));
   const residentBytes = Number(peak?.[1]) * 1024;
-  const figures: Figures = { step, operations, ms, stallMs: delay.max / 1e6, residentBytes };
+  const figures: Figures = { step, operations, ms, cpuMs, stallMs: delay.max / 1e6, residentBytes };
   writeSync(1, `${JSON.stringify(figures)}\n`);
 }

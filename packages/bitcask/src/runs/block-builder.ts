@@ -1,7 +1,7 @@
 import { ByteView } from "../format/byte-view.js";
 import type { KeyWords } from "../tables/key-words.js";
-import { LONG_HEADER_BYTES, LONG_KEY, SHORT_HEADER_BYTES } from "./block-reader.js";
-import { EXPIRES, expiryOf, SIZE_MASK } from "./entry-value.js";
+import { Header } from "./block-reader.js";
+import { expiryOf, Tag } from "./entry-value.js";
 import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 
@@ -39,18 +39,19 @@ export class BlockBuilder {
     const isRestart = isFirst || (this.#untilRestart <= 0 && 4 * shared <= at - this.#restartEnd);
     if (isRestart) shared = 0;
     const tag = source.getUint8(valueAt);
-    const origin = at + (length < LONG_KEY ? SHORT_HEADER_BYTES : LONG_HEADER_BYTES) - 4 * shared;
-    const end = origin + length + (tag & SIZE_MASK);
+    const origin =
+      at + (length < Header.LongKey ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
+    const end = origin + length + (tag & Tag.SizeMask);
     const needed = end + 4 * this.#restartCount + 8;
     if (isFirst) this.#maxBytes = Math.max(this.#targetBytes, needed + (needed >> 1));
     else if (needed > this.#maxBytes) return false;
     if (needed > this.#memory.bytes.length) this.#grow(needed);
 
     const { view } = this.#memory;
-    if (length < LONG_KEY) {
+    if (length < Header.LongKey) {
       view.setUint16(at, length | (shared << 8), true);
     } else {
-      view.setInt32(at, LONG_KEY | (shared << 8), true);
+      view.setInt32(at, Header.LongKey | (shared << 8), true);
       view.setInt32(at + 3, length, true);
     }
     last = this.lastKey.resize(length);
@@ -62,7 +63,7 @@ export class BlockBuilder {
     for (let to = origin + length, from = valueAt; to < end; to += 4, from += 4) {
       view.setInt32(to, source.getInt32(from, true), true);
     }
-    if (tag & EXPIRES)
+    if (tag & Tag.Expires)
       this.earliestExpiry = Math.min(this.earliestExpiry, expiryOf(source, valueAt));
     if (isRestart) {
       this.#restarts[this.#restartCount++] = at;

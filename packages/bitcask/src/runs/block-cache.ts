@@ -8,7 +8,7 @@
 import { ByteView } from "../format/byte-view.js";
 import { PAGE_BYTES } from "./run-format.js";
 
-const SLAB_SHIFT = 6;
+const SLAB_SHIFT = 7;
 const SLAB_PAGES = 1 << SLAB_SHIFT;
 const MIN_PAGES = 4;
 /** A page with its share of the tables, which grow by doubling. */
@@ -22,14 +22,16 @@ const FREE = 2;
 export type BlockClass = typeof DATA | typeof METADATA;
 
 /** The fields of a page in the table. */
-const OWNER = 0;
-const OFFSET = 1;
-const CHAIN = 2;
-const USED = 3;
-const LIST = 4;
-const NEXT = 5;
-const PREVIOUS = 6;
-const FIELDS = 8;
+const enum Field {
+  Owner = 0,
+  Offset = 1,
+  Chain = 2,
+  Used = 3,
+  List = 4,
+  Next = 5,
+  Previous = 6,
+  Stride = 8,
+}
 
 /** Where a page starts in its slab. */
 export function pageStart(page: number): number {
@@ -86,12 +88,12 @@ export class BlockCache {
     const table = this.#table;
     let page = this.#buckets[this.#bucketOf(owner, offset)] as number;
     while (page >= 0) {
-      const at = page * FIELDS;
-      if (table[at + OWNER] === owner && table[at + OFFSET] === offset) {
-        table[at + USED] = 1;
+      const at = page * Field.Stride;
+      if (table[at + Field.Owner] === owner && table[at + Field.Offset] === offset) {
+        table[at + Field.Used] = 1;
         break;
       }
-      page = table[at + CHAIN] as number;
+      page = table[at + Field.Chain] as number;
     }
     return page;
   }
@@ -112,9 +114,9 @@ export class BlockCache {
   publish(page: number, owner: number, offset: number, blockClass: BlockClass): void {
     this.#unlink(page);
     this.#link(page, blockClass);
-    this.#set(page, OWNER, owner);
-    this.#set(page, OFFSET, offset);
-    this.#set(page, USED, 0);
+    this.#set(page, Field.Owner, owner);
+    this.#set(page, Field.Offset, offset);
+    this.#set(page, Field.Used, 0);
     this.#chain(page);
   }
 
@@ -138,19 +140,20 @@ export class BlockCache {
     // Data keeps a sixteenth, so that prefetched and hot blocks survive.
     const list = (this.#counts[DATA] as number) > this.#pages >> 4 ? DATA : METADATA;
     let page = this.#heads[list] as number;
-    for (; this.#get(page, USED) === 1; page = this.#get(page, NEXT)) this.#set(page, USED, 0);
+    for (; this.#get(page, Field.Used) === 1; page = this.#get(page, Field.Next))
+      this.#set(page, Field.Used, 0);
     this.#heads[list] = page;
     this.#free(page);
   }
 
   #free(page: number): void {
-    const bucket = this.#bucketOf(this.#get(page, OWNER), this.#get(page, OFFSET));
+    const bucket = this.#bucketOf(this.#get(page, Field.Owner), this.#get(page, Field.Offset));
     let before = this.#buckets[bucket] as number;
     if (before === page) {
-      this.#buckets[bucket] = this.#get(page, CHAIN);
+      this.#buckets[bucket] = this.#get(page, Field.Chain);
     } else {
-      while (this.#get(before, CHAIN) !== page) before = this.#get(before, CHAIN);
-      this.#set(before, CHAIN, this.#get(page, CHAIN));
+      while (this.#get(before, Field.Chain) !== page) before = this.#get(before, Field.Chain);
+      this.#set(before, Field.Chain, this.#get(page, Field.Chain));
     }
     this.#unlink(page);
     this.#link(page, FREE);
@@ -164,9 +167,9 @@ export class BlockCache {
     const slab = ByteView.allocate((to - index * SLAB_PAGES) * PAGE_BYTES);
     this.#slabs[index]?.bytes.copy(slab.bytes);
     this.#slabs[index] = slab;
-    if (to * FIELDS > this.#table.length) {
+    if (to * Field.Stride > this.#table.length) {
       const capacity = 2 ** Math.ceil(Math.log2(to));
-      const table = new Int32Array(capacity * FIELDS);
+      const table = new Int32Array(capacity * Field.Stride);
       table.set(this.#table);
       this.#table = table;
       this.#buckets = new Int32Array(2 * capacity).fill(-1);
@@ -180,7 +183,7 @@ export class BlockCache {
     this.#slabs.pop();
     while (this.#pages > this.#slabs.length * SLAB_PAGES) {
       const page = --this.#pages;
-      if (this.#get(page, LIST) !== FREE) this.#free(page);
+      if (this.#get(page, Field.List) !== FREE) this.#free(page);
       this.#unlink(page);
     }
   }
@@ -191,8 +194,8 @@ export class BlockCache {
   }
 
   #chain(page: number): void {
-    const bucket = this.#bucketOf(this.#get(page, OWNER), this.#get(page, OFFSET));
-    this.#set(page, CHAIN, this.#buckets[bucket] as number);
+    const bucket = this.#bucketOf(this.#get(page, Field.Owner), this.#get(page, Field.Offset));
+    this.#set(page, Field.Chain, this.#buckets[bucket] as number);
     this.#buckets[bucket] = page;
   }
 
@@ -200,30 +203,30 @@ export class BlockCache {
     const count = this.#counts[list] as number;
     if (count === 0) this.#heads[list] = page;
     const head = this.#heads[list] as number;
-    if (count > 0) this.#join(this.#get(head, PREVIOUS), page);
+    if (count > 0) this.#join(this.#get(head, Field.Previous), page);
     this.#join(page, head);
-    this.#set(page, LIST, list);
+    this.#set(page, Field.List, list);
     this.#counts[list] = count + 1;
   }
 
   #unlink(page: number): void {
-    const list = this.#get(page, LIST);
-    const next = this.#get(page, NEXT);
-    this.#join(this.#get(page, PREVIOUS), next);
+    const list = this.#get(page, Field.List);
+    const next = this.#get(page, Field.Next);
+    this.#join(this.#get(page, Field.Previous), next);
     if (this.#heads[list] === page) this.#heads[list] = next;
     this.#counts[list] = (this.#counts[list] as number) - 1;
   }
 
   #join(first: number, second: number): void {
-    this.#set(first, NEXT, second);
-    this.#set(second, PREVIOUS, first);
+    this.#set(first, Field.Next, second);
+    this.#set(second, Field.Previous, first);
   }
 
   #get(page: number, field: number): number {
-    return this.#table[page * FIELDS + field] as number;
+    return this.#table[page * Field.Stride + field] as number;
   }
 
   #set(page: number, field: number, value: number): void {
-    this.#table[page * FIELDS + field] = value;
+    this.#table[page * Field.Stride + field] = value;
   }
 }

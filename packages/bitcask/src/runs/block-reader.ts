@@ -4,19 +4,22 @@
  * read up to three bytes beyond one.
  */
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
-import { SIZE_MASK } from "./entry-value.js";
+import { Tag } from "./entry-value.js";
 import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 
-/** A first byte of this value announces the long form of an entry's header. */
-export const LONG_KEY = 255;
-export const SHORT_HEADER_BYTES = 2;
-export const LONG_HEADER_BYTES = 7;
+export const enum Header {
+  /** A first byte of this value announces the long form of an entry's header. */
+  LongKey = 255,
+  ShortBytes = 2,
+  LongBytes = 7,
+}
+
 const NO_BLOCK: DataView = new DataView(new ArrayBuffer(0));
 
 function keyLengthAt(view: DataView, at: number): number {
   const length = view.getUint8(at);
-  return length === LONG_KEY ? view.getInt32(at + 3, true) : length;
+  return length === Header.LongKey ? view.getInt32(at + 3, true) : length;
 }
 
 /** The end of the entries of the block at `base`, and the start of its restart table. */
@@ -57,7 +60,7 @@ function restartFor(view: DataView, base: number, table: number, key: KeyWords):
     const middle = (low + high + 1) >> 1;
     const at = base + view.getInt32(table + 4 * middle, true);
     const length = keyLengthAt(view, at);
-    const origin = at + (length < LONG_KEY ? SHORT_HEADER_BYTES : LONG_HEADER_BYTES);
+    const origin = at + (length < Header.LongKey ? Header.ShortBytes : Header.LongBytes);
     if (match(view, origin, length, 0, key) === -2) high = middle - 1;
     else low = middle;
   }
@@ -73,14 +76,14 @@ export function findValue(view: DataView, base: number, key: KeyWords, isExact: 
   let matched = 0;
   for (let at = restartFor(view, base, end, key); at < end; ) {
     const length = keyLengthAt(view, at);
-    const isShort = length < LONG_KEY;
+    const isShort = length < Header.LongKey;
     const shared = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
-    const origin = at + (isShort ? SHORT_HEADER_BYTES : LONG_HEADER_BYTES) - 4 * shared;
+    const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
     const valueAt = origin + length;
     // An entry that shares the word in which its predecessor was less is less too.
     if (shared <= matched) matched = match(view, origin, length, shared, key);
     if (matched < 0) return isExact && matched !== -1 ? -1 : valueAt;
-    at = valueAt + (view.getUint8(valueAt) & SIZE_MASK);
+    at = valueAt + (view.getUint8(valueAt) & Tag.SizeMask);
   }
   return -1;
 }
@@ -109,16 +112,16 @@ export class BlockReader {
     if (at >= this.#end) return false;
     const { view } = this;
     const length = keyLengthAt(view, at);
-    const isShort = length < LONG_KEY;
+    const isShort = length < Header.LongKey;
     let index = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
-    const origin = at + (isShort ? SHORT_HEADER_BYTES : LONG_HEADER_BYTES) - 4 * index;
+    const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * index;
     const words = this.key.resize(length);
     for (; index < length >> 2; index++) words[index] = view.getInt32(origin + 4 * index);
     if (length & 3) words[index] = view.getInt32(origin + 4 * index) & (-1 << (-length << 3));
     const valueAt = origin + length;
     this.#at = at;
     this.valueAt = valueAt;
-    this.#nextAt = valueAt + (view.getUint8(valueAt) & SIZE_MASK);
+    this.#nextAt = valueAt + (view.getUint8(valueAt) & Tag.SizeMask);
     return true;
   }
 

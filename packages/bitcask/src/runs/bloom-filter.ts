@@ -7,14 +7,12 @@ import type { KeyWords } from "../tables/key-words.js";
 export const LINE_BYTES = 64;
 /** Large allocations start 16 bytes into a page of memory, so this aligns the lines. */
 export const FIRST_LINE = 48;
-export const MAX_LINES = 63;
+export const MAX_LINES = 31;
 export const BITS_PER_KEY = 11;
-const PROBES = 6;
-const GOLDEN_RATIO = 0x9e37_79b9 | 0;
 
 /** Part of the format. It is not keyed, because a collision costs only one block read. */
 export function filterHash({ words, wordCount, length }: KeyWords): number {
-  let hash = Math.imul(length, GOLDEN_RATIO);
+  let hash = Math.imul(length, 0x9e37_79b9);
   for (let index = 0; index < wordCount; index++) {
     hash = Math.imul(hash ^ (words[index] as number), 0x85eb_ca6b);
     hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2_ae35);
@@ -34,21 +32,23 @@ export function lineOf(hash: number, count: number): number {
   return FIRST_LINE + (((hash & 0x7fff) * count) >>> 15) * LINE_BYTES;
 }
 
-export function addToLine(bytes: Uint8Array, line: number, hash: number): void {
-  for (let probe = 0, bits = hash; probe < PROBES; probe++) {
-    bits = Math.imul(bits, GOLDEN_RATIO);
-    const at = line + (bits >>> 26);
-    bytes[at] = (bytes[at] as number) | (1 << ((bits >>> 23) & 7));
+/** Sets two bits in each of three words. */
+export function addToLine(view: DataView, line: number, hash: number): void {
+  for (let probe = 0, bits = hash; probe < 3; probe++) {
+    bits = Math.imul(bits, 0x9e37_79b9);
+    const at = line + ((bits >>> 26) & 60);
+    view.setInt32(at, view.getInt32(at, true) | (1 << (bits >>> 23)) | (1 << (bits >>> 18)), true);
   }
 }
 
-export function lineMayHold(bytes: Uint8Array, line: number, hash: number): boolean {
+export function lineMayHold(view: DataView, line: number, hash: number): boolean {
   // No early exit: the result is predictable but single bits are not, and a correct prediction
   // lets the processor fetch the line of the next run meanwhile.
   let all = 1;
-  for (let probe = 0, bits = hash; probe < PROBES; probe++) {
-    bits = Math.imul(bits, GOLDEN_RATIO);
-    all &= (bytes[line + (bits >>> 26)] as number) >>> ((bits >>> 23) & 7);
+  for (let probe = 0, bits = hash; probe < 3; probe++) {
+    bits = Math.imul(bits, 0x9e37_79b9);
+    const word = view.getInt32(line + ((bits >>> 26) & 60), true);
+    all &= (word >> (bits >>> 23)) & (word >> (bits >>> 18));
   }
   return all !== 0;
 }

@@ -7,7 +7,7 @@
  */
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
 import type { WorkSlices } from "../work-slices.js";
-import { TOMBSTONE } from "./entry-value.js";
+import { Tag } from "./entry-value.js";
 import { type MergeInput, MergeQueue } from "./merge-queue.js";
 import { Run, runIndexFor, sumOf, type Tier } from "./run.js";
 import type { RunFiles } from "./run-files.js";
@@ -174,7 +174,7 @@ export class Compaction {
       const { source, entry, age, isShadowed } = queue.inputs[0] as MergeInput<TierScanner>;
       const { key, view, valueAt } = entry;
       if (age !== targetAge && limit !== undefined && compareKeyWords(key, limit) >= 0) break;
-      const isTombstone = (view.getUint8(valueAt) & TOMBSTONE) !== 0;
+      const isTombstone = (view.getUint8(valueAt) & Tag.Tombstone) !== 0;
       const isKept = !isShadowed && (!isTombstone || mayContain(older, key));
       if (isKept && writer.copy(key, view, valueAt)) return source;
       if (count === ENTRIES_PER_STEP || !source.next()) return source;

@@ -1,11 +1,14 @@
 /** The values of block entries. Each starts with a tag byte: its size and two flags. */
 import type { Location } from "../keydir/key-index.js";
 
-/** The bits of the tag that hold the size of the value, including the tag. */
-export const SIZE_MASK = 63;
-export const TOMBSTONE = 64;
-/** The value ends with an expiry time. */
-export const EXPIRES = 128;
+// The bundler inlines enums, but turns constants into variables that inner loops must load.
+export const enum Tag {
+  /** The bits of the tag that hold the size of the value, including the tag. */
+  SizeMask = 63,
+  Tombstone = 64,
+  /** The value ends with an expiry time. */
+  Expires = 128,
+}
 
 /** Each of the writers puts its value at the start of `view`. */
 export function writeLocation(view: DataView, location: Location): void {
@@ -17,7 +20,7 @@ export function writeLocation(view: DataView, location: Location): void {
 }
 
 export function writeTombstone(view: DataView, sequence: number): void {
-  view.setUint8(0, TOMBSTONE | writeVarint(view, 1, sequence));
+  view.setUint8(0, Tag.Tombstone | writeVarint(view, 1, sequence));
 }
 
 /** Refers to a block. @param expiry the earliest in that block, or Infinity */
@@ -38,26 +41,26 @@ export function pointerSize(view: DataView, at: number): number {
 /** Infinity if the value has none. */
 export function expiryOf(view: DataView, at: number): number {
   const tag = view.getUint8(at);
-  return tag & EXPIRES ? view.getFloat64(at + (tag & SIZE_MASK) - 8, true) : Infinity;
+  return tag & Tag.Expires ? view.getFloat64(at + (tag & Tag.SizeMask) - 8, true) : Infinity;
 }
 
 /** @returns false for a tombstone, which sets only the sequence */
 export function readLocation(view: DataView, at: number, out: Location): boolean {
   const tag = view.getUint8(at);
-  varintAt = at + (tag & TOMBSTONE ? 1 : 2);
+  varintAt = at + (tag & Tag.Tombstone ? 1 : 2);
   out.sequence = readVarint(view);
-  if (tag & TOMBSTONE) return false;
+  if (tag & Tag.Tombstone) return false;
   out.flags = view.getUint8(at + 1);
   out.fileId = readVarint(view);
   out.position = readVarint(view);
   out.size = readVarint(view);
-  out.expiresAt = tag & EXPIRES ? view.getFloat64(varintAt, true) : 0;
+  out.expiresAt = tag & Tag.Expires ? view.getFloat64(varintAt, true) : 0;
   return true;
 }
 
 function finish(view: DataView, at: number, expiresAt: number): void {
   if (expiresAt !== 0) view.setFloat64(at, expiresAt, true);
-  view.setUint8(0, expiresAt === 0 ? at : EXPIRES | (at + 8));
+  view.setUint8(0, expiresAt === 0 ? at : Tag.Expires | (at + 8));
 }
 
 function writeVarint(view: DataView, from: number, value: number): number {

@@ -3,7 +3,7 @@ import type { Location } from "../keydir/key-index.js";
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
 import { type BlockCache, DATA, METADATA } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
-import { readLocation, TOMBSTONE } from "./entry-value.js";
+import { readLocation, Tag } from "./entry-value.js";
 import { type MergeInput, MergeQueue } from "./merge-queue.js";
 import { type Run, runIndexFor, type Tier } from "./run.js";
 import { RunKey } from "./run-key.js";
@@ -167,7 +167,7 @@ export class MergeCursor {
     if (this.#queue.inputs.length === 0) return false;
     const { entry } = this.#front;
     this.key = entry.key;
-    this.isTombstone = (entry.view.getUint8(entry.valueAt) & TOMBSTONE) !== 0;
+    this.isTombstone = (entry.view.getUint8(entry.valueAt) & Tag.Tombstone) !== 0;
     return true;
   }
 }

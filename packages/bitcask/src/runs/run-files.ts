@@ -13,7 +13,7 @@ import { type BitcaskError, corruption, storeClosed } from "../errors.js";
 import { isOutOfDescriptors, readFailure, writeFailure } from "../system/io-errors.js";
 import type { BlockCache } from "./block-cache.js";
 import { type RunInfo, type RunLayout, runFileName, runIdOf } from "./run-format.js";
-import type { RunSizes } from "./run-sizes.js";
+import { type RunSizes, sizesFor } from "./run-sizes.js";
 
 export interface RunFilesOptions {
   readonly fileSystem: FileSystem;
@@ -75,7 +75,7 @@ export class RunFiles {
   /** Asks for the encryption keys of `layout`. Reads no file. */
   static async open(options: RunFilesOptions, layout: RunLayout): Promise<RunFiles> {
     const { keys, storeId, random } = options;
-    const files = new RunFiles(options);
+    const files = new RunFiles({ ...options, sizes: sizesFor(layout, options.sizes) });
     for (const { id, keyId } of [{ id: 0, keyId: keys.currentKeyId }, ...layout.flat(2)]) {
       files.#nextId = Math.max(files.#nextId, id + 1);
       if (keyId === 0 || files.#ciphers.has(keyId)) continue;

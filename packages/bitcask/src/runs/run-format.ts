@@ -27,7 +27,7 @@ export interface RunInfo {
 export type RunLayout = readonly (readonly (readonly RunInfo[])[])[];
 
 /** The unit of the block cache. Only blocks with very long keys are larger. */
-export const PAGE_BYTES = 4096;
+export const PAGE_BYTES = 2048;
 /** A block starts with its checksum and its length. */
 export const BLOCK_HEADER_BYTES = 8;
 export const FOOTER_BYTES = 64;

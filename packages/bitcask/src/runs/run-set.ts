@@ -1,7 +1,8 @@
 import { createLocation, type Location } from "../keydir/key-index.js";
-import type { KeyWords } from "../tables/key-words.js";
+import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
+import { pageStart } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
-import { filterHash } from "./bloom-filter.js";
+import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
 import { expiryOf, readLocation } from "./entry-value.js";
 import { MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
 import { ABSENT, type Lookup, MissingBlock, Run, runIndexFor, type Tier, UNCACHED } from "./run.js";
@@ -14,6 +15,13 @@ export type Levels = readonly (readonly Tier[])[];
 /** @returns false to be offered the entry again by the next sweep */
 type ExpiryVisitor = (key: KeyWords, location: Location) => boolean;
 
+/** The run of a tier that may hold the current key, and its cached filter line. -1 is none. */
+interface Candidate {
+  index: number;
+  page: number;
+  line: number;
+}
+
 const MAX_CONCURRENT_PREFETCHES = 32;
 const scratch = createLocation();
 
@@ -25,12 +33,14 @@ export class RunSet {
   readonly runs: readonly Run[];
   readonly #files: RunFiles;
   readonly #missing = new MissingBlock();
+  readonly #candidates: readonly Candidate[];
   #references = 1;
 
   constructor(files: RunFiles, levels: Levels) {
     this.#files = files;
     this.levels = levels;
     this.tiers = levels.flat();
+    this.#candidates = this.tiers.map(() => ({ index: -1, page: -1, line: 0 }));
     this.runs = this.tiers.flat();
     for (const run of this.runs) run.retain();
   }
@@ -113,15 +123,48 @@ export class RunSet {
   #find(key: KeyWords, out: Location, missing: MissingBlock | undefined): Lookup {
     const { tiers } = this;
     const hash = filterHash(key);
+    const candidates = this.#candidates;
     for (let age = 0; age < tiers.length; age++) {
       const tier = tiers[age] as Tier;
+      const candidate = candidates[age] as Candidate;
       const index = runIndexFor(tier, key, missing);
       if (index < 0) return UNCACHED;
+      candidate.index = -1;
       if (index === tier.length) continue;
-      const result = (tier[index] as Run).get(key, hash, out, missing);
+      if (compareKeyWords(key, (tier[index] as Run).tail.first) >= 0) candidate.index = index;
+    }
+    this.#applyCachedFilters(hash);
+    for (let age = 0; age < tiers.length; age++) {
+      const { index } = candidates[age] as Candidate;
+      if (index < 0) continue;
+      const result = ((tiers[age] as Tier)[index] as Run).get(key, hash, out, missing);
       if (result !== ABSENT) return result;
     }
     return ABSENT;
+  }
+
+  /** Probes in a loop of its own, so that the processor waits for all lines at the same time. */
+  #applyCachedFilters(hash: number): void {
+    const candidates = this.#candidates;
+    const { counters, options } = this.#files;
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      candidate.page = -1;
+      if (candidate.index < 0) continue;
+      const run = (this.tiers[age] as Tier)[candidate.index] as Run;
+      candidate.page = run.cachedFilter(hash);
+      candidate.line = pageStart(candidate.page) + lineOf(hash, run.tail.filterLines);
+    }
+    let negatives = 0;
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      const { page, line } = candidate;
+      if (page < 0 || lineMayHold(options.cache.slabOf(page).view, line, hash)) continue;
+      candidate.index = -1;
+      negatives++;
+    }
+    counters.filterProbes += negatives;
+    counters.filterNegatives += negatives;
   }
 
   /** An attempt that will be repeated does not count in the statistics. */

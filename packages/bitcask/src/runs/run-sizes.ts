@@ -28,10 +28,16 @@ export function runSizes(memtableEntries: number): RunSizes {
     runEntries,
     runBytes: Math.max(40 * runEntries, 2 ** 20),
     bufferBytes: isTiny ? 512 : Math.min(Math.max(4 * memtableEntries, 2 ** 15), 2 ** 19),
-    tieredLevels: 2,
+    tieredLevels: isTiny ? 2 : 3,
     tiersPerLevel: isTiny ? 2 : 4,
     growth: isTiny ? 2 : 10,
   };
+}
+
+/** A level that has several tiers stays tiered, even if it was written with other sizes. */
+export function sizesFor(layout: RunLayout, sizes: RunSizes): RunSizes {
+  const depths = layout.map((tiers, level) => (tiers.length > 1 ? level + 1 : 0));
+  return { ...sizes, tieredLevels: Math.max(sizes.tieredLevels, ...depths) };
 }
 
 /** The entries that a level below the tiered ones may hold. */

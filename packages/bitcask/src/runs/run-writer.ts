@@ -1,3 +1,4 @@
+import { ByteView } from "../format/byte-view.js";
 import type { Location } from "../keydir/key-index.js";
 import { compareKeyWords, type KeyWords, shortestBetween } from "../tables/key-words.js";
 import { WorkSlices } from "../work-slices.js";
@@ -12,13 +13,7 @@ import {
   MAX_LINES,
   pageOf,
 } from "./bloom-filter.js";
-import {
-  SIZE_MASK,
-  TOMBSTONE,
-  writeLocation,
-  writePointer,
-  writeTombstone,
-} from "./entry-value.js";
+import { Tag, writeLocation, writePointer, writeTombstone } from "./entry-value.js";
 import type { RunFiles } from "./run-files.js";
 import { FOOTER_BYTES, type RunInfo, SUMMARY } from "./run-format.js";
 import { RunKey } from "./run-key.js";
@@ -30,8 +25,8 @@ const INDEX_RESTART_INTERVAL = 4;
 const ENTRIES_PER_STEP = 1024;
 const HASHES_PER_STEP = 16_384;
 
-const value = new DataView(new ArrayBuffer(SIZE_MASK + 1));
-const pointer = new DataView(new ArrayBuffer(SIZE_MASK + 1));
+const value = new DataView(new ArrayBuffer(Tag.SizeMask + 1));
+const pointer = new DataView(new ArrayBuffer(Tag.SizeMask + 1));
 
 /**
  * Writes distinct keys in ascending order as one tier. When a method that adds an entry returns
@@ -79,9 +74,11 @@ export class RunWriter {
     if (this.#entries === 0) this.#first.copy(key);
     if (this.#entries === this.#hashes.length) this.#growHashes();
     this.#hashes[this.#entries++] = filterHash(key);
-    if (source.getUint8(valueAt) & TOMBSTONE) this.#tombstones++;
+    if (source.getUint8(valueAt) & Tag.Tombstone) this.#tombstones++;
     return (
-      isFull || this.#entries % ENTRIES_PER_STEP === 0 || this.#entries >= this.#sizes.runEntries
+      isFull ||
+      (this.#entries & (ENTRIES_PER_STEP - 1)) === 0 ||
+      this.#entries >= this.#sizes.runEntries
     );
   }
 
@@ -168,20 +165,20 @@ export class RunWriter {
     summary.writeUInt32LE(this.#output.offset, SUMMARY.filterOffset);
     summary.writeUInt32LE(pages, SUMMARY.filterPages);
     summary.writeUInt32LE(lines, SUMMARY.filterLines);
-    const filter = Buffer.alloc(pages * pageBytes);
+    const filter = new ByteView(Buffer.alloc(pages * pageBytes));
     for (let from = 0; from < this.#entries; from += HASHES_PER_STEP) {
       const hashes = this.#hashes.subarray(from, Math.min(this.#entries, from + HASHES_PER_STEP));
-      fillFilter(filter, pages, lines, hashes);
+      fillFilter(filter.view, pages, lines, hashes);
       await this.#slices.pause();
     }
-    for (let at = 0; at < filter.length; at += pageBytes) {
-      this.#output.append(filter.subarray(at, at + pageBytes));
+    for (let at = 0; at < filter.bytes.length; at += pageBytes) {
+      this.#output.append(filter.bytes.subarray(at, at + pageBytes));
       if (this.#output.isFull) await this.#output.write();
     }
   }
 }
 
-function fillFilter(filter: Buffer, pages: number, lines: number, hashes: Int32Array): void {
+function fillFilter(filter: DataView, pages: number, lines: number, hashes: Int32Array): void {
   const pageBytes = FIRST_LINE + lines * LINE_BYTES;
   for (let index = 0; index < hashes.length; index++) {
     const hash = hashes[index] as number;

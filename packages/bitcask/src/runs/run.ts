@@ -107,13 +107,21 @@ export class Run {
     if (this.isObsolete) void this.files.remove([this.info]);
   }
 
+  /** The cache page with the filter bits of a key, or -1. */
+  cachedFilter(hash: number): number {
+    const { filterOffset, filterPages, filterPageBytes } = this.tail;
+    return this.#cache.find(
+      this.#owner,
+      filterOffset + pageOf(hash, filterPages) * filterPageBytes,
+    );
+  }
+
   /**
-   * Looks up a key that is not above the run's last.
+   * Looks up a key within the run's range.
    * @param missing forbids reads
    */
   get(key: KeyWords, hash: number, out: Location, missing: MissingBlock | undefined): Lookup {
     const { tail } = this;
-    if (compareKeyWords(key, tail.first) < 0) return ABSENT;
     const { counters } = this.files;
     const offset = tail.filterOffset + pageOf(hash, tail.filterPages) * tail.filterPageBytes;
     let page = this.#cache.find(this.#owner, offset);
@@ -124,7 +132,7 @@ export class Run {
     }
     counters.filterProbes++;
     const line = pageStart(page) + lineOf(hash, tail.filterLines);
-    if (lineMayHold(this.#cache.slabOf(page).bytes, line, hash))
+    if (lineMayHold(this.#cache.slabOf(page).view, line, hash))
       return this.#search(key, out, missing);
     counters.filterNegatives++;
     return ABSENT;

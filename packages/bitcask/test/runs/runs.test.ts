@@ -88,6 +88,20 @@ describe("compaction", () => {
     assertHolds(rig.set, rig.model);
   });
 
+  it("continues a tree that was written with more tiered levels", async () => {
+    const rig = await Rig.open({ memtableEntries: 256 });
+    for (let round = 0; round < 36; round++) {
+      if (round === 32) {
+        expect(rig.layout[2]).toHaveLength(2);
+        rig.memtableEntries = 4;
+        await rig.reopen();
+      }
+      await rig.flush(numbered(2, round, 50));
+      await rig.tree.compact();
+    }
+    assertHolds(rig.set, rig.model);
+  });
+
   it("re-encrypts every run with the current key", async () => {
     const rig = await Rig.open();
     await rig.flush(numbered(20));
