@@ -58,6 +58,7 @@ const ports: CliPorts = {
   sizeOf,
   createFile,
   runProcess,
+  lookupHost: async (name) => (await import("node:dns/promises")).lookup(name),
   openClient,
   ...createSignals(process, [0, 1, 2].some(isatty)),
 };

@@ -83,6 +83,8 @@ export interface CliPorts {
     args: readonly string[],
     env: Environment,
   ) => RunningProcess;
+  /** Rejects with the code `ENOTFOUND` if the name does not exist. */
+  readonly lookupHost: (name: string) => Promise<unknown>;
   /** The client connects on its first call. @throws UsageError for a malformed endpoint */
   readonly openClient: (settings: ClientSettings) => Promise<ByteClient>;
   /** Calls `listener` on each Ctrl-C. @returns a function that removes it */

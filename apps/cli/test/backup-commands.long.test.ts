@@ -92,6 +92,18 @@ test("encrypted streams are restored with a key file that Windows saved again", 
   await expectRestored();
 });
 
+test("--keep replaces an encrypted backup only with a complete one", async () => {
+  writeFileSync(join(directory, "series.key"), "a secret of enough length\n");
+  const key = "--encryption-key-file series.key";
+  const take = `titan backup series --keep 1 ${key}`;
+  expect(await shell(take)).toMatch(/^0: .*60 keys.*path +series.titan-\d/s);
+  expect(await shell(`ulimit -f 700; ${take}`)).toMatch(/^1: /);
+  expect(await shell(`${take} --stale`)).toMatch(/^2: /);
+  expect(await shell(take)).toMatch(/^0: .*removed +series.titan-\d/s);
+  expect(await shell("ls series")).toMatch(/^0: titan-\w+\n$/);
+  expect(await shell(`titan backup verify series/* ${key}`)).toMatch(/^0: /);
+});
+
 test("a backup fails if its reader goes away", async () => {
   expect(await shell("titan backup - | head -c 100 >/dev/null")).toMatch(/^1: .*cannot write/);
 });

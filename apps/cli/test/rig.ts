@@ -77,6 +77,7 @@ function world(): Omit<CliPorts, keyof Played> {
     runProcess: () => {
       throw new Error("a test that runs commands brings its own");
     },
+    lookupHost: () => Promise.reject(new Error("tests have no DNS")),
     onInterrupt: () => () => {},
     onSignal: () => () => {},
   };

@@ -1,11 +1,10 @@
 /** `scale-down` removes the highest of a set of numbered nodes, before their processes go away. */
 
-import { lookup } from "node:dns/promises";
 import type { ClusterStatus } from "@titan/client";
 import { posixCode } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
-import { isClientError } from "../failure.js";
+import { failureOf } from "../failure.js";
 import { counted } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS, parseCount } from "../quantities.js";
@@ -61,16 +60,21 @@ async function scaleDown(
   const removed = new Set<string>();
   let reported = "";
   for (;;) {
-    let { cluster, problem } = await currentCluster(context);
+    let { cluster, problem, rejection } = await currentCluster(context);
     if (cluster !== undefined) {
       const surplus = surplusNodes(cluster, name, count, flags);
       if (surplus.length === 0) break;
       problem = `waiting for ${surplus.map(({ nodeId }) => nodeId).join(", ")} to leave`;
       for (const { nodeId, state } of surplus) {
         removed.add(nodeId);
-        if (state === "active") await client.admin.leave(nodeId, call).catch(ignoreUnknownOutcome);
+        if (state === "active") await client.admin.leave(nodeId, call).catch(ignoreOutage);
       }
-    } else if (removed.size === 0 && (await hasNoSurplusHost(name, count, flags))) break;
+    } else if (removed.size === 0 && (await hasNoSurplusHost(context, name, count, flags))) {
+      break;
+    } else if (rejection !== undefined) {
+      await print.failure(rejection);
+      return rejection.exitCode;
+    }
     if (ports.clock.monotonicMs() >= endMs) {
       await print.warn(`timed out: ${problem}; \`titan doctor\` shows why`);
       return EXIT.problemFound;
@@ -85,8 +89,9 @@ async function scaleDown(
 }
 
 /** The next poll shows what happened. */
-function ignoreUnknownOutcome(error: unknown): void {
-  if (!isClientError(error) || error.outcome !== "unknown") throw error;
+function ignoreOutage(error: unknown): void {
+  const { exitCode } = failureOf(error, []);
+  if (exitCode !== EXIT.unknown && exitCode !== EXIT.unavailable) throw error;
 }
 
 /** The newest view among the endpoints that are in contact with a majority. */
@@ -96,9 +101,10 @@ async function currentCluster(context: CommandContext) {
     .flatMap((answer) => (answer.kind === "status" && answer.status.cluster) || [])
     .filter(({ metaLeader }) => metaLeader !== undefined)
     .sort((a, b) => b.epoch - a.epoch);
-  const [failure] = answers.flatMap((answer) => (answer.kind === "status" ? [] : answer.failure));
-  const cause = failure === undefined ? "" : ` (${failure.message})`;
-  return { cluster, problem: `no endpoint is in a cluster with a majority${cause}` };
+  const failures = answers.flatMap((answer) => (answer.kind === "status" ? [] : answer.failure));
+  const rejection = failures.find(({ reason }) => reason === "UNAUTHENTICATED");
+  const cause = failures[0] === undefined ? "" : ` (${failures[0].message})`;
+  return { cluster, rejection, problem: `no endpoint is in a cluster with a majority${cause}` };
 }
 
 /** @throws UsageError if it is not safe to start their removal */
@@ -131,13 +137,14 @@ function surplusNodes(
 
 /** Only a definite answer counts: a DNS failure says nothing about the hosts. */
 async function hasNoSurplusHost(
+  { ports }: CommandContext,
   name: string,
   count: number,
   { domain }: ScaleDownFlags,
 ): Promise<boolean> {
   if (domain === undefined) return false;
   for (let ordinal = count; ordinal < count + NAMES_TO_RESOLVE; ordinal++) {
-    const answer = await lookup(`${name}-${ordinal}.${domain}`).catch(posixCode);
+    const answer = await ports.lookupHost(`${name}-${ordinal}.${domain}`).catch(posixCode);
     if (answer !== "ENOTFOUND") return false;
   }
   return true;
