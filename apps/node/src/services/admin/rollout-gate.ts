@@ -27,6 +27,8 @@ export class RolloutGate {
   readonly #currentShards = new Set<number>();
   readonly #peersWithoutHints = new Set<number>();
   #connectedAtMs: number | undefined;
+  #fewestHints = { count: Infinity, atMs: 0 };
+  #mostReports = 0;
 
   constructor(cluster: ClusterParts) {
     this.#cluster = cluster;
@@ -63,7 +65,7 @@ export class RolloutGate {
     const problems = await Promise.all(
       shards.map((shard) => this.#checkShard(shard, wanted, isOverdue)),
     );
-    return problems.find((problem) => problem !== undefined) ?? this.#checkHints(isOverdue);
+    return problems.find((problem) => problem !== undefined) ?? this.#checkHints();
   }
 
   async #checkShard(
@@ -89,13 +91,23 @@ export class RolloutGate {
     return undefined;
   }
 
-  /** Peers report only their total of hints, which stays above zero while another node is down. */
-  async #checkHints(isOverdue: boolean): Promise<string | undefined> {
-    const { self, map, reports, quorum } = this.#cluster;
+  /**
+   * Peers report only their total of hints, which stays above zero while another node is down or
+   * full. So the wait also ends when the total stops falling.
+   */
+  async #checkHints(): Promise<string | undefined> {
+    const { self, map, reports, quorum, clock } = this.#cluster;
     if (!hasQuorumKeyspaces(map.current)) return undefined;
     if (!quorum.store.isOpen) return "the store of quorum keyspaces is being opened";
     const all = await reports.all();
-    if (isOverdue && all.size < presentNodes(map.current).length) return undefined;
+    const count = [...all.values()].reduce((sum, report) => sum + (report.quorum?.hints ?? 0), 0);
+    const nowMs = clock.monotonicMs();
+    // A peer that responds late adds its hints, which is no sign of a stall.
+    if (count < this.#fewestHints.count || all.size > this.#mostReports) {
+      this.#fewestHints = { count, atMs: nowMs };
+    }
+    this.#mostReports = Math.max(this.#mostReports, all.size);
+    if (nowMs - this.#fewestHints.atMs >= MAX_BLOCKED_MS) return undefined;
     for (const [node, report] of all) if (!report.quorum?.hints) this.#peersWithoutHints.add(node);
     const peer = presentNodes(map.current).find(
       ({ number }) => number !== self && !this.#peersWithoutHints.has(number),
