@@ -44,6 +44,15 @@ async function openClient({
   }
 }
 
+/** In a container, the user may have neither `HOME` nor an entry in the user database. */
+function homeDirectory(): string {
+  try {
+    return homedir();
+  } catch {
+    return "";
+  }
+}
+
 const ports: CliPorts = {
   stdin: process.stdin,
   stdout: process.stdout,
@@ -52,7 +61,7 @@ const ports: CliPorts = {
   clock: systemClock,
   // Only `bench` draws numbers, and none of them is a secret.
   random: { nextInt: (bound) => Math.floor(Math.random() * bound) },
-  homeDirectory: homedir(),
+  homeDirectory: homeDirectory(),
   version: manifest.version,
   openFile: (path) => createReadStream(path),
   sizeOf,

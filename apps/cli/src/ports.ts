@@ -69,7 +69,7 @@ export interface CliPorts {
   readonly env: Environment;
   readonly clock: Clock;
   readonly random: Random;
-  /** The user's home directory, for the shell's history. */
+  /** The user's home directory, for the shell's history. Empty if there is none. */
   readonly homeDirectory: string;
   readonly version: string;
   readonly openFile: (path: string) => Readable;

@@ -20,7 +20,7 @@ export function historyPath(env: Environment, homeDirectory: string): string | u
   if (named !== undefined) return named === "" ? undefined : named;
   const state = env["XDG_STATE_HOME"] ?? "";
   const directory = isAbsolute(state) ? state : join(homeDirectory, ".local", "state");
-  return join(directory, "titan", "history");
+  return isAbsolute(directory) ? join(directory, "titan", "history") : undefined;
 }
 
 export class History {
