@@ -16,6 +16,7 @@ const SERVICES = [
   "access",
   "backup",
   "monitoring",
+  "console",
 ];
 const SERVER = "^apps/node/src/";
 

@@ -410,6 +410,9 @@ importers:
       '@opentelemetry/sdk-trace-base':
         specifier: 'catalog:'
         version: 2.12.2(@opentelemetry/api@1.10.0)
+      '@titan/console':
+        specifier: workspace:^
+        version: link:../console
       '@titan/platform':
         specifier: workspace:^
         version: link:../../packages/platform

@@ -4,6 +4,7 @@ export default defineConfig({
   entry: [
     "src/index.ts",
     "src/backup/index.ts",
+    "src/doctor/index.ts",
     "src/keyv/index.ts",
     "src/unstorage/index.ts",
     "src/opentelemetry/index.ts",

@@ -2,7 +2,7 @@
 import { type NodeStatus, TitanClient } from "@titan/client";
 import { TestCluster } from "@titan/node/testing";
 import { expect, test } from "vitest";
-import { checkAccess } from "../src/doctor/access-checks.js";
+import { checkAccess } from "../../../packages/client/src/doctor/access-checks.js";
 import { titan } from "./rig.js";
 
 test("from an open cluster to a user with one prefix, and back", async () => {

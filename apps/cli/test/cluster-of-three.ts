@@ -1,6 +1,7 @@
 /** A cluster of three nodes that is well, as a node of it answers; tests break what they are about. */
 import type { ClusterNodeStatus, ClusterStatus, NodeStatus, ShardStatus } from "@titan/client";
-import type { StatusAnswer } from "../src/doctor/finding.js";
+import type { StatusAnswer } from "@titan/client/doctor";
+import type { Failure } from "../src/failure.js";
 
 const NODE_IDS = ["n1", "n2", "n3"] as const;
 
@@ -70,7 +71,9 @@ export function answerOf(
   };
 }
 
-export function noAnswerOf(endpoint: string): Extract<StatusAnswer, { kind: "no-status" }> {
+export function noAnswerOf(
+  endpoint: string,
+): Extract<StatusAnswer<Failure>, { kind: "no-status" }> {
   return {
     kind: "no-status",
     endpoint,

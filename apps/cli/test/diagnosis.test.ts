@@ -1,9 +1,8 @@
 /** What `titan doctor` makes of what servers answer, case by case. */
 import type { ClusterStatus } from "@titan/client";
+import { diagnose, type StatusAnswer } from "@titan/client/doctor";
 import { describe, expect, test } from "vitest";
-import { diagnose } from "../src/doctor/diagnose.js";
-import type { StatusAnswer } from "../src/doctor/finding.js";
-import { listed } from "../src/doctor/finding.js";
+import { listed } from "../../../packages/client/src/doctor/finding.js";
 import { answerOf, noAnswerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
 
 const GIB = 1024 ** 3;

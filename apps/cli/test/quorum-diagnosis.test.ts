@@ -1,5 +1,5 @@
+import { diagnose, judgedForRestart } from "@titan/client/doctor";
 import { expect, test } from "vitest";
-import { diagnose, judgedForRestart } from "../src/doctor/diagnose.js";
 import { answerOf, withNodes } from "./cluster-of-three.js";
 
 const HEALTHY = {

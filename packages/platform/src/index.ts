@@ -12,6 +12,7 @@ export {
 } from "./conditions.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
+export { counted, formatCount, formatDuration, formatSize } from "./format.js";
 export { HoldIndex } from "./hold-index.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { isRecord } from "./json-values.js";

@@ -1,6 +1,6 @@
-/** `doctor` asks every endpoint, and prints the findings of `doctor/diagnose.ts`. */
+/** `doctor` asks every endpoint, and prints the findings of `@titan/client/doctor`. */
 
-import { type Diagnosis, diagnose, judgedForRestart } from "../doctor/diagnose.js";
+import type { Diagnosis } from "@titan/client/doctor";
 import { EXIT } from "../exit-codes.js";
 import { counted } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
@@ -32,6 +32,7 @@ export function registerDoctor(program: CliCommand): void {
 
 async function doctor(context: CommandContext, { wait = 0 }: { wait?: number }): Ending {
   const { ports, call, print } = context;
+  const { diagnose, judgedForRestart } = await import("@titan/client/doctor");
   const endMs = ports.clock.monotonicMs() + wait;
   for (;;) {
     const found = diagnose(await askAll(context));

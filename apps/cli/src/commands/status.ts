@@ -1,10 +1,10 @@
 /** `status` asks every endpoint about itself, once or again and again. */
 
 import type { CallActivity, ClusterStatus, NodeStatus } from "@titan/client";
-import type { StatusAnswer } from "../doctor/finding.js";
+import type { StatusAnswer as Answer } from "@titan/client/doctor";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { failureOf } from "../failure.js";
+import { type Failure, failureOf } from "../failure.js";
 import {
   counted,
   formatCount,
@@ -20,6 +20,8 @@ import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;
+
+type StatusAnswer = Answer<Failure>;
 
 export function registerStatus(program: CliCommand): void {
   const intervalHelp = "refresh interval of --watch (default: 1s)";

@@ -1,7 +1,8 @@
 /** The gRPC side of a node: the server, and the handlers of all its services. */
 
 import { hostname } from "node:os";
-import type { GetStatusResponse, HelloRequest } from "@titan/proto";
+import { GetStatusResponse, type HelloRequest } from "@titan/proto";
+import { encodeJson } from "../model/json.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
 import { type Logger, loggerOf } from "../model/logger.js";
@@ -23,6 +24,7 @@ import { LocalPins } from "../services/backup/local-pins.js";
 import { readQuorumPage } from "../services/backup/quorum-entries.js";
 import { serveTransfers } from "../services/balancer/replica-change.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { WebConsole } from "../services/console/web-console.js";
 import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { NodeIdentity } from "../services/join/node-identity.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
@@ -62,12 +64,15 @@ const MAX_HEALTH_WATCHERS = 1024;
 /** Administrative calls are admitted apart from those on keys, so neither starves the other. */
 const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
 const INCIDENT_DIGITS = 16;
+/** The latencies in the console's charts cover the last 5 to 10 s. */
+const CHART_SLOTS = 2;
 
 /** It listens from the start, and refuses calls on keys until {@link GrpcFrontEnd.open}. */
 export class GrpcFrontEnd {
   readonly health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
   /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
   isFounding: boolean;
+  webConsole: WebConsole | undefined;
   readonly #settings: PlacedSettings;
   readonly #deps: GrpcFrontEndDeps;
   readonly #admission: Admission;
@@ -75,7 +80,7 @@ export class GrpcFrontEnd {
   readonly #stopping = sharedController();
   readonly #startedMs: number;
   readonly #recent: Record<"read" | "write", RecentCalls>;
-  #listening: { readonly server: GrpcServer; readonly self: Self } | undefined;
+  #listening: { server: GrpcServer; self: Self; handlers: ContractHandlers } | undefined;
   #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
   #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
 
@@ -107,15 +112,28 @@ export class GrpcFrontEnd {
   async listen(): Promise<void> {
     const settings = this.#settings;
     const { identity, raftPort, tls } = this.#deps;
-    const server = await listenGrpc(
-      settings.grpcAddr,
-      this.#handlers(),
-      this.health,
-      settings,
-      tls,
-    );
+    const handlers = this.#handlers();
+    const server = await listenGrpc(settings.grpcAddr, handlers, this.health, settings, tls);
     const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
-    this.#listening = { server, self };
+    this.#listening = { server, self, handlers };
+  }
+
+  /** Does nothing without `--console-addr`. @throws NodeError */
+  async openConsole(): Promise<void> {
+    const settings = this.#settings;
+    if (settings.consoleAddr === undefined) return;
+    const { self, handlers } = started(this.#listening);
+    const { WebConsole } = await import("../services/console/web-console.js");
+    this.webConsole = await WebConsole.open(settings.consoleAddr, {
+      ...this.#deps,
+      settings,
+      handlers,
+      clock: this.#deps.ports.clock,
+      nodeId: self.id,
+      grpcAddr: self.grpcAddr,
+      cluster: () => started(this.#open),
+      status: () => this.status(),
+    });
   }
 
   /** Serves the calls of peers. It must be called once, before their transport starts. */
@@ -138,6 +156,7 @@ export class GrpcFrontEnd {
       once: true,
     });
     access.servePeers(parts);
+    parts.calls.serve("activity", () => this.#activity());
     serveTransfers(parts);
     servePeers(parts.calls, view);
     const router = new Router(
@@ -155,10 +174,13 @@ export class GrpcFrontEnd {
 
   open(cluster: Cluster): void {
     const { access, raftPort } = this.#deps;
-    access.open(cluster, [this.server.address, raftPort.address]);
+    const listeners = [this.server, raftPort, this.webConsole];
+    const addresses = listeners.flatMap((listener) => listener?.address ?? []);
+    access.open(cluster, addresses);
     this.#admission.quotas = cluster.quotas;
     this.#admission.memory = cluster.memory;
     this.#open = { ...cluster, ...started(this.#routing) };
+    this.webConsole?.start();
   }
 
   /** Takes no new calls. */
@@ -171,6 +193,22 @@ export class GrpcFrontEnd {
   }
 
   async status(): Promise<GetStatusResponse> {
+    const cluster = this.#open;
+    return { ...(await this.#ownStatus()), cluster: cluster && (await toClusterStatus(cluster)) };
+  }
+
+  /** What the console of any node shows about this one. */
+  async #activity(): Promise<Uint8Array> {
+    const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
+    return encodeJson({
+      status: Buffer.from(status).toString("base64"),
+      reads: this.#recent.read.summary(CHART_SLOTS),
+      writes: this.#recent.write.summary(CHART_SLOTS),
+      slowCalls: this.#deps.monitor?.deps.slowLog?.recent ?? [],
+    });
+  }
+
+  async #ownStatus(): Promise<GetStatusResponse> {
     const { identity, access, ports } = this.#deps;
     const settings = this.#settings;
     const cluster = this.#open;
@@ -199,7 +237,7 @@ export class GrpcFrontEnd {
         ...toCacheActivity(cluster),
         residentBytes: ports.residentBytes?.() ?? 0,
       },
-      cluster: cluster && (await toClusterStatus(cluster)),
+      cluster: undefined,
     };
   }
 

@@ -138,7 +138,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       await sync.close();
       await data.close();
     } finally {
-      await monitoring?.close();
+      await Promise.all([monitoring?.close(), front.webConsole?.close()]);
     }
   };
   const node = new RunningNode({ ...local, logger, cluster, gate, left, closeLog });
@@ -181,6 +181,8 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
   await front.listen();
   opened.add(() => front.server.close(0));
+  await front.openConsole();
+  opened.add(async () => front.webConsole?.close());
   const { self } = front;
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);

@@ -50,6 +50,8 @@ export class RunningNode {
   readonly raftAddress: string;
   /** `HOST:PORT` of /metrics, /livez and /readyz; undefined without `httpAddr`. */
   readonly httpAddress: string | undefined;
+  /** `HOST:PORT` of the web console; undefined without `consoleAddr`. */
+  readonly consoleAddress: string | undefined;
   readonly nodeId: string;
   /**
    * Resolves when the disk has failed. The node then refuses every call, and should be closed and
@@ -67,6 +69,7 @@ export class RunningNode {
     this.address = front.server.address;
     this.raftAddress = parts.raftPort.address;
     this.httpAddress = parts.monitoring?.httpAddress;
+    this.consoleAddress = front.webConsole?.address;
     this.nodeId = front.self.id;
     this.storeFailed = failure.happened;
     this.left = parts.left;

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
+import { CONSOLE_SETTINGS } from "./console-settings.js";
 import { nextPort, overlap } from "./host-port.js";
 import { MEMORY_SETTINGS } from "./memory-settings.js";
 import { TIMING_SETTINGS, timingConflict } from "./timing-settings.js";
@@ -306,10 +307,11 @@ const MONITORING_SETTINGS = {
     "HOST:PORT",
     "Address to serve /metrics, /livez, /readyz and /rolloutz on. If unset, no HTTP port is opened.",
   ),
+  ...CONSOLE_SETTINGS,
   slowCallThreshold: setting(
     duration(0, 3_600_000).optional(),
     "TIME",
-    "Log requests that take at least this long, with a timing breakdown. 0s disables the log. [default: 500ms with --http-addr, otherwise disabled]",
+    "Log requests that take at least this long, with a timing breakdown. 0s disables the log. [default: 500ms with --http-addr or --console-addr, otherwise disabled]",
   ),
   tracing: setting(
     yesOrNo().default(false),
@@ -426,7 +428,8 @@ function autoJoinConflict({ bootstrap, nodeId, peers, join }: Settings): string 
 }
 
 /** Without this check, the failed bind would suggest that another program has the port. */
-function portConflict({ grpcAddr, raftAddr, httpAddr, peers, join }: Settings): string | undefined {
+function portConflict(settings: Settings): string | undefined {
+  const { grpcAddr, raftAddr, httpAddr, consoleAddr, peers, join } = settings;
   const grpc = grpcAddr ?? (peers.length + join.length === 0 ? DEFAULT_GRPC_ADDR : undefined);
   const listeners = [
     ["--grpc-addr", grpc],
@@ -434,6 +437,7 @@ function portConflict({ grpcAddr, raftAddr, httpAddr, peers, join }: Settings): 
       ? ["--raft-addr (by default the port after --grpc-addr)", grpc && nextPort(grpc)]
       : ["--raft-addr", raftAddr],
     ["--http-addr", httpAddr],
+    ["--console-addr", consoleAddr],
   ] as const;
   for (const [at, [flag, address]] of listeners.entries()) {
     if (address === undefined) continue;

@@ -21,6 +21,7 @@ export const PEER_METHODS = {
   audit: 11,
   logLevels: 12,
   gossip: 13,
+  activity: 19,
   usage: 30,
   syncMap: 20,
   pinShard: 40,

@@ -10,6 +10,7 @@ import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
 import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
+import type { Identity } from "./policy.js";
 import { readTokenFile } from "./token-file.js";
 
 interface AccessControlDeps extends AuthorizerDeps {
@@ -51,6 +52,10 @@ export class AccessControl {
 
   readonly callerOf = (context: RequestContext): Caller =>
     new CheckedCaller(this.#authorizer, context);
+
+  identityOf(context: RequestContext): Identity | undefined {
+    return new CheckedCaller(this.#authorizer, context).authenticate();
+  }
 
   service(calls: Calls): AccessServiceImplementation {
     return createAccessService(this.#authorizer, this.#admin, calls);

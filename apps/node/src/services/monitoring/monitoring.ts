@@ -32,12 +32,12 @@ interface MonitoringDeps {
  * @throws NodeError `NODE_ADDRESS`
  */
 export async function openMonitoring(
-  { httpAddr, slowCallThreshold, tracing, minFreeBytes }: Settings,
+  { httpAddr, consoleAddr, slowCallThreshold, tracing, minFreeBytes }: Settings,
   deps: MonitoringDeps,
 ): Promise<Monitoring | undefined> {
   const { clock, logger } = deps;
   const hasHttp = httpAddr !== undefined;
-  const slowMs = slowCallThreshold ?? (hasHttp ? DEFAULT_SLOW_MS : 0);
+  const slowMs = slowCallThreshold ?? (hasHttp || consoleAddr !== undefined ? DEFAULT_SLOW_MS : 0);
   if (!hasHttp && slowMs === 0 && !tracing) return undefined;
   const slowLog = slowMs === 0 ? undefined : new SlowLog(slowMs, clock, loggerOf(logger, "slow"));
   const spans = tracing ? await loadSpans(deps) : undefined;

@@ -202,10 +202,13 @@ export function traceOf(context: CallContext): CallTrace | undefined {
 
 const WINDOW_MS = 1_000;
 const LINES_PER_WINDOW = 10;
+const MAX_RECENT = 50;
 
 /** Logs slow calls. Under overload every call is slow, so the number of lines is bounded. */
 export class SlowLog {
   readonly thresholdMs: number;
+  /** The calls that were logged last, for the console. */
+  readonly recent: object[] = [];
   readonly #clock: Clock;
   readonly #logger: Logger;
   #inWindow = 0;
@@ -226,7 +229,10 @@ export class SlowLog {
     this.#total += 1;
     this.#inWindow += 1;
     if (this.#inWindow === 1) this.#clock.schedule(WINDOW_MS, () => this.#endWindow());
-    if (this.#inWindow <= LINES_PER_WINDOW) this.#logger.warn(fields, "slow call");
+    if (this.#inWindow > LINES_PER_WINDOW) return;
+    this.#logger.warn(fields, "slow call");
+    this.recent.push({ ...fields, atMs: this.#clock.wallMs() });
+    if (this.recent.length > MAX_RECENT) this.recent.shift();
   }
 
   #endWindow(): void {

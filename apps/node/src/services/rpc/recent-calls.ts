@@ -48,11 +48,13 @@ export class RecentCalls {
     this.#total += 1;
   }
 
-  summary(): CallActivity {
+  /** @param slots how many periods of 5 s to cover, including the current one */
+  summary(slots = SLOTS): CallActivity {
     const nowMs = this.nowMs();
-    const firstSlot = Math.max(0, this.#slotAt(nowMs).number - SLOTS + 1);
+    const firstSlot = Math.max(0, this.#slotAt(nowMs).number - slots + 1);
+    const covered = this.#slots.filter(({ number }) => number >= firstSlot);
     const sum = (read: (slot: Slot) => number): number =>
-      this.#slots.reduce((total, slot) => total + read(slot), 0);
+      covered.reduce((total, slot) => total + read(slot), 0);
     let calls = 0;
     const cumulative = Array.from({ length: BUCKETS }, (_, bucket) => {
       calls += sum(({ buckets }) => buckets[bucket] ?? 0);

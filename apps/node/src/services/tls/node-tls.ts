@@ -75,7 +75,7 @@ export async function openTls(
 
 export class NodeTls {
   readonly mode: "allow" | "prefer" | "require";
-  /** The open connections of the gRPC port, by what gRPC calls their peer. */
+  /** The open connections of the gRPC port and the console, by the `peer` of their calls. */
   readonly grpcConnections = new Map<string, ConnectionVerdict>();
   readonly #settings: TlsSettings;
   readonly #deps: Required<NodeTlsDeps>;
@@ -164,12 +164,12 @@ export class NodeTls {
   }
 
   /** Makes a server of `node:http` speak TLS. Its handler must ask {@link NodeTls.refusalOf}. */
-  secureHttp(server: Server): void {
+  secureHttp(server: Server, onConnection?: Parameters<NodeTls["gate"]>[1]): void {
     const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
-    const gate = this.gate("http/1.1", (socket) => {
+    const gate = this.gate("http/1.1", (socket, verdict) => {
       for (const listener of listeners) listener.call(server, socket);
       socket.resume();
-      return undefined;
+      return onConnection?.(socket, verdict);
     });
     server.removeAllListeners("connection").on("connection", gate.accept);
     // The server would wait for silent connections, which it does not know of.

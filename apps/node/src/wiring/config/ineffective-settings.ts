@@ -21,6 +21,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
     settings.tlsEnabled === false ? "with --tls-enabled=false" : "without --tls-cert-file";
   const rules: readonly Rule[] = [
     ["syncInterval", sync !== "interval", `with --sync ${sync}; it requires --sync interval`],
+    ["consoleOrigins", settings.consoleAddr === undefined, "without --console-addr"],
     ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [
       "joinTokenFile",
@@ -39,7 +40,9 @@ export function ineffectiveSettings(settings: Settings): string[] {
     ],
     [
       "slowCallThreshold",
-      settings.slowCallThreshold !== 0 && (slowLevel === "error" || slowLevel === "silent"),
+      settings.slowCallThreshold !== 0 &&
+        settings.consoleAddr === undefined &&
+        (slowLevel === "error" || slowLevel === "silent"),
       `at log level ${slowLevel}; add --log-levels slow=warn`,
     ],
     ...(Object.keys(TLS_SETTINGS) as SettingName[])

@@ -19,6 +19,8 @@ interface DevOptions {
   readonly grpcAddr: string | undefined;
   /** The HTTP address of the first node. */
   readonly httpAddr: string | undefined;
+  /** The console of the first node. */
+  readonly consoleAddr: string | undefined;
   /** Settings that all nodes get, as flags. */
   readonly forAll: readonly string[];
   /** Only say how each node would be started. */
@@ -42,7 +44,9 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     }
     if (word.startsWith("--plan=")) throw new ConfigError("--plan takes no value");
     if (flag === "--plan") isPlanOnly = true;
-    else if (["--nodes", "--data-dir", "--grpc-addr", "--http-addr"].includes(flag)) {
+    else if (
+      ["--nodes", "--data-dir", "--grpc-addr", "--http-addr", "--console-addr"].includes(flag)
+    ) {
       const value = cut < 0 ? args[(at += 1)] : word.slice(cut + 1);
       if (value === undefined || value === "" || value.startsWith("--"))
         throw new ConfigError(`${flag} needs a value`);
@@ -59,6 +63,7 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     dataDir: own.get("--data-dir") ?? DEFAULT_DATA_DIR,
     grpcAddr: addressIn(own, "--grpc-addr"),
     httpAddr: addressIn(own, "--http-addr"),
+    consoleAddr: addressIn(own, "--console-addr"),
     forAll,
     isPlanOnly,
   };
@@ -86,6 +91,8 @@ Usage: titan-node dev [--nodes COUNT] [--data-dir DIR] [--grpc-addr HOST:PORT] [
       saved in DIR. [default: 127.0.0.1:7420]
   --http-addr HOST:PORT
       Metrics address of the first node. The other nodes use the next ports.
+  --console-addr HOST:PORT
+      Web console of the first node. The other nodes use the next ports.
   --plan
       Print the arguments of each node as JSON, and exit.
 
@@ -116,7 +123,7 @@ const recordSchema = z.strictObject({
 });
 type DevRecord = z.infer<typeof recordSchema>;
 
-interface DevPlan {
+export interface DevPlan {
   readonly nodes: readonly (DevNode & { readonly settings: Settings })[];
   /** Saves the addresses for later runs. @throws ConfigError */
   save(): void;
@@ -136,10 +143,11 @@ export async function planDevCluster(
     const args = [...node.args];
     const { settings, sources } = loadNodeConfig(args, environment);
     if (!sources.has("logFormat")) args.push("--log-format", "pretty");
-    const firstHttp = options.httpAddr ?? settings.httpAddr;
-    if (firstHttp !== undefined) {
-      const { host, port } = splitAddress(firstHttp);
-      args.push("--http-addr", `${host}:${port === 0 ? 0 : port + at}`);
+    for (const name of ["httpAddr", "consoleAddr"] as const) {
+      const first = options[name] ?? settings[name];
+      if (first === undefined) continue;
+      const { host, port } = splitAddress(first);
+      args.push(flagOf(name), `${host}:${port === 0 ? 0 : port + at}`);
     }
     for (const name of ["advertiseGrpcAddr", "advertiseRaftAddr"] as const) {
       if (at === 0 || splitAddress(settings[name] ?? ":0").port === 0) continue;

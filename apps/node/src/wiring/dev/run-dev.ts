@@ -7,13 +7,20 @@ import { SystemClock } from "@titan/bitcask";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
 import { silentLogger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
+import { consoleUrl } from "../../model/settings/console-settings.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { DEFAULT_GRPC_ADDR } from "../../model/settings/settings.js";
 import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
 import { ConfigError } from "../config/sources.js";
 import { DevCluster } from "./dev-cluster.js";
-import { DEV_HELP, type DevNode, parseDevOptions, planDevCluster } from "./dev-plan.js";
+import {
+  DEV_HELP,
+  type DevNode,
+  type DevPlan,
+  parseDevOptions,
+  planDevCluster,
+} from "./dev-plan.js";
 import { DevScreen, type Terminal } from "./dev-screen.js";
 import { ignoredVariableWarnings } from "./dev-settings.js";
 import { watchStatus } from "./dev-status.js";
@@ -63,7 +70,7 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     const tls = settings && (await openTls(settings, deps));
     try {
       plan.save();
-      return await run(nodes, options.dataDir, io, tls);
+      return await run(plan.nodes, options.dataDir, io, tls);
     } finally {
       tls?.close();
     }
@@ -79,7 +86,7 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
 }
 
 async function run(
-  nodes: readonly DevNode[],
+  nodes: DevPlan["nodes"],
   dataDir: string,
   io: DevIo,
   tls?: NodeTls,
@@ -108,12 +115,24 @@ async function run(
   void cluster.start().then(() => {
     screen.say(welcome(nodes, cluster.pids(), dataDir));
     if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");
+    screen.say(consoleNotice(nodes, tls !== undefined));
     if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
   });
   const code = await cluster.ended;
   endStatus();
   screen.endStatus();
   return isForced ? EXIT_SIGNAL_BASE + SIGINT : code;
+}
+
+function consoleNotice(nodes: DevPlan["nodes"], usesTls: boolean): string {
+  // With port 0, each node logs the port that it was given.
+  const [first, ...others] = nodes
+    .flatMap(({ settings }) => settings.consoleAddr ?? [])
+    .filter((address) => splitAddress(address).port !== 0)
+    .map((address) => consoleUrl(address, usesTls));
+  if (first === undefined) return "";
+  const rest = others.length === 0 ? "" : `  (other nodes: ${others.join(" ")})`;
+  return `Web console: ${first}${rest}\n\n`;
 }
 
 function welcome(

@@ -1,7 +1,7 @@
 /** Whether endpoints answer, and what those that do say of themselves. */
 
-import type { ClusterStatus, NodeStatus } from "@titan/client";
-import { formatCount, formatDuration, formatSize } from "../output/format.js";
+import { formatCount, formatDuration, formatSize } from "@titan/platform";
+import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
 import {
   type Finding,
   listed,
@@ -91,7 +91,7 @@ export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] 
 
 /** Names the nodes that are up but were not asked. */
 export function checkCoverage(
-  views: readonly View[],
+  views: readonly NodeStatus[],
   { nodes }: ClusterStatus,
 ): readonly Finding[] {
   const asked = new Set(views.map(({ nodeId }) => nodeId));

@@ -1,5 +1,5 @@
 /** Checks that shards have leaders and enough replicas, and that those hold the same data. */
-import type { ClusterStatus, ShardStatus } from "@titan/client";
+import type { ClusterStatus, ShardStatus } from "../admin/cluster-status.js";
 import {
   type Finding,
   listed,

@@ -1,6 +1,5 @@
 /** What `titan doctor` finds, and the words for it. */
-import type { ClusterStatus, NodeStatus } from "@titan/client";
-import type { Failure } from "../failure.js";
+import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
 
 /** A problem means that something fails or is about to. A warning means that reserves are low. */
 export type Severity = "ok" | "warning" | "problem";
@@ -40,8 +39,15 @@ export interface Finding {
   readonly delaysRestart?: boolean;
 }
 
+/** Why an endpoint gave no status. */
+export interface EndpointFailure {
+  readonly message: string;
+  readonly reason?: string | undefined;
+  readonly advice?: string | undefined;
+}
+
 /** What came of asking one endpoint. */
-export type StatusAnswer =
+export type StatusAnswer<Failure extends EndpointFailure = EndpointFailure> =
   | { readonly kind: "status"; readonly status: NodeStatus }
   | { readonly kind: "no-status"; readonly endpoint: string; readonly failure: Failure };
 

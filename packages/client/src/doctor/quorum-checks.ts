@@ -1,7 +1,7 @@
 /** Checks the hints, anti-entropy and tombstone collection of quorum keyspaces. */
 
-import type { ClusterNodeStatus, ClusterStatus } from "@titan/client";
-import { counted, formatDuration, formatSize } from "../output/format.js";
+import { counted, formatDuration, formatSize } from "@titan/platform";
+import type { ClusterNodeStatus, ClusterStatus } from "../admin/cluster-status.js";
 import { type Finding, listed, ok, orFine, problem, warning } from "./finding.js";
 
 const NEARLY_FULL = 0.8;

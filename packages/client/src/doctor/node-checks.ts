@@ -1,5 +1,5 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
-import type { ClusterStatus } from "@titan/client";
+import type { ClusterStatus } from "../admin/cluster-status.js";
 import { type Finding, listed, ok, orFine, problem, type View, warning } from "./finding.js";
 
 type Node = ClusterStatus["nodes"][number];

@@ -7,6 +7,7 @@
  * speak for the rest.
  */
 
+import type { NodeStatus } from "../admin/cluster-status.js";
 import { checkAccess } from "./access-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
 import {
@@ -62,20 +63,27 @@ export function judgedForRestart({ findings }: Diagnosis): Diagnosis {
 
 const ORDER: readonly Severity[] = ["problem", "warning", "ok"];
 
-/** @param answers of all endpoints that were named */
-export function diagnose(answers: readonly StatusAnswer[]): Diagnosis {
+/**
+ * @param answers of all endpoints that were named
+ * @param others the local state of further nodes, without their view of the cluster
+ */
+export function diagnose(
+  answers: readonly StatusAnswer[],
+  others: readonly NodeStatus[] = [],
+): Diagnosis {
   const views = answers.flatMap((answer): View[] => {
     if (answer.kind === "no-status" || answer.status.cluster === undefined) return [];
     return [{ ...answer.status, cluster: answer.status.cluster }];
   });
   const nodes = answers.flatMap((answer) => (answer.kind === "status" ? [answer.status] : []));
+  const known = [...nodes, ...others];
   return inOrder([
     ...checkEndpoints(answers, views),
     ...checkClusters(nodes),
-    ...checkDisks(nodes),
-    ...checkLoad(nodes),
-    ...checkAccess(nodes),
-    ...checkCluster(views),
+    ...checkDisks(known),
+    ...checkLoad(known),
+    ...checkAccess(known),
+    ...checkCluster(views, others),
   ]);
 }
 
@@ -87,13 +95,13 @@ function inOrder(found: readonly Finding[]): Diagnosis {
   return { findings, counts };
 }
 
-function checkCluster(all: readonly View[]): readonly Finding[] {
+function checkCluster(all: readonly View[], others: readonly NodeStatus[]): readonly Finding[] {
   const best = bestOf(all);
   if (best === undefined) return [];
   const { cluster } = best;
   const views = all.filter((view) => view.cluster.clusterId === cluster.clusterId);
   return [
-    ...checkCoverage(views, cluster),
+    ...checkCoverage([...views, ...others], cluster),
     ...checkNodes(views, cluster),
     ...checkTroubles(cluster),
     ...checkMaps(views),

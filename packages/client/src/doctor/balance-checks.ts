@@ -1,5 +1,5 @@
 /** Checks that the balancer runs and that leaders are placed as configured. */
-import type { ClusterStatus } from "@titan/client";
+import type { ClusterStatus } from "../admin/cluster-status.js";
 import { type Finding, listed, ok, warning } from "./finding.js";
 
 /**

@@ -1,0 +1,114 @@
+/**
+ * The console's only way to data: it calls the gRPC handlers in this process, with the browser's
+ * credentials. So access rules, limits, metrics and the audit log apply as they do to any client.
+ */
+
+import { type Methods, SERVICES } from "@titan/proto";
+import { Metadata } from "nice-grpc";
+import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
+import { ALL_KEYSPACES } from "../../model/map/access-state.js";
+import type { AccessControl } from "../access/access-control.js";
+import type { Identity } from "../access/policy.js";
+import type { ClusterParts } from "../admin/cluster.js";
+import type { MethodName, RequestContext, ResponseOf } from "../rpc/calls.js";
+import type { ContractHandlers } from "../rpc/grpc-server.js";
+
+export interface GatewayDeps {
+  readonly handlers: ContractHandlers;
+  readonly access: AccessControl;
+  /** @throws KvError `NOT_SERVING` until the node belongs to a cluster */
+  readonly cluster: () => ClusterParts;
+}
+
+export interface Browser {
+  readonly peer: string;
+  readonly authorization: string | undefined;
+  /** Aborts when the response has ended or the browser is gone. */
+  readonly signal: AbortSignal;
+}
+
+type StreamName = "scan" | "watch";
+export type UnaryName = Exclude<MethodName, StreamName>;
+export type Fields<Name extends MethodName> = Parameters<
+  Methods[Name]["requestType"]["fromPartial"]
+>[0];
+
+const METHODS: Methods = Object.assign({}, ...Object.values(SERVICES).map((one) => one.methods));
+
+export class Gateway {
+  readonly #deps: GatewayDeps;
+  readonly #context: RequestContext;
+  readonly signal: AbortSignal;
+
+  constructor(deps: GatewayDeps, { peer, authorization, signal }: Browser) {
+    this.#deps = deps;
+    this.signal = signal;
+    const get = (name: string) => (name === "authorization" ? authorization : undefined);
+    this.#context = { peer, metadata: { get }, trailer: Metadata() };
+  }
+
+  call<Name extends UnaryName>(method: Name, fields: Fields<Name>): Promise<ResponseOf<Name>> {
+    return this.#invoke(method, fields, this.signal) as Promise<ResponseOf<Name>>;
+  }
+
+  stream<Name extends StreamName>(
+    method: Name,
+    fields: Fields<Name>,
+    signal: AbortSignal = this.signal,
+  ): AsyncIterable<ResponseOf<Name>> {
+    return this.#invoke(method, fields, signal) as AsyncIterable<ResponseOf<Name>>;
+  }
+
+  get accessMode(): string {
+    return this.#deps.access.status().accessMode;
+  }
+
+  get identity(): Identity | undefined {
+    return this.#deps.access.identityOf(this.#context);
+  }
+
+  get isAdmin(): boolean {
+    return this.accessMode !== "on" || this.identity?.rights().isAdmin === true;
+  }
+
+  isQuorum(keyspace: string): boolean {
+    const { keyspaces } = this.#deps.cluster().map.current;
+    return keyspaces.some(({ name, quorum }) => name === keyspace && quorum !== undefined);
+  }
+
+  /** The disjoint prefixes that the caller may read, in order. The handlers enforce them. */
+  readable(keyspace: string): Buffer[] {
+    if (this.isAdmin) return [Buffer.alloc(0)];
+    const names = [keyspace || DEFAULT_KEYSPACE, ALL_KEYSPACES];
+    const granted = (this.identity?.rights().roles ?? [])
+      .flatMap(({ grants }) => grants)
+      .filter((grant) => grant.permission !== "write" && names.includes(grant.keyspace))
+      .map(({ prefix }) => prefix);
+    const outermost: string[] = [];
+    for (const hex of granted.sort()) {
+      const last = outermost.at(-1);
+      if (last === undefined || !hex.startsWith(last)) outermost.push(hex);
+    }
+    return outermost.map((hex) => Buffer.from(hex, "hex"));
+  }
+
+  /** The caller's grants below `prefix`, or else `prefix` itself, which a handler may deny. */
+  narrow(keyspace: string, prefix: Uint8Array): Uint8Array[] {
+    const below = this.readable(keyspace).filter((granted) =>
+      granted.subarray(0, prefix.length).equals(prefix),
+    );
+    return below.length > 0 ? below : [prefix];
+  }
+
+  #invoke(method: MethodName, fields: unknown, signal: AbortSignal): unknown {
+    // Encoding guarantees that a handler sees only what could have arrived by gRPC.
+    const { requestType } = METHODS[method];
+    const request = requestType.decode(requestType.encode(fields as never).finish());
+    const context = { ...this.#context, method, signal };
+    return this.#deps.handlers[method](request as never, context as never);
+  }
+}
+
+export function toBase64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+}

@@ -1,0 +1,93 @@
+/** The console's calls on keys. No edit overwrites a value that the user has not seen. */
+
+import type { KeyValue } from "@titan/proto";
+import { z } from "zod";
+import type { Entry, WriteResult } from "./api.js";
+import { type Gateway, toBase64 } from "./gateway.js";
+import { KeyListing, readOptions } from "./list-keys.js";
+import { bytes, count, OF_PREFIX, type Routes, route } from "./route.js";
+
+const PREVIEW_COUNT = 10_000;
+const PREVIEW_KEYS = 20;
+
+const OF_KEY = { keyspace: z.string(), key: bytes };
+const SEEN = { ...OF_KEY, revision: count.optional(), context: bytes.optional() };
+const stale = z.boolean().optional();
+
+/** Without `value` it is a delete. */
+interface Edit extends z.output<z.ZodObject<typeof SEEN>> {
+  readonly value?: Uint8Array;
+  readonly ttlMs?: number | undefined;
+}
+
+export const KEY_ROUTES = {
+  list: route(
+    {
+      ...OF_PREFIX,
+      stale,
+      delimiter: bytes.optional(),
+      start: bytes.optional(),
+      limit: z.int().min(1).max(1000).default(100),
+    },
+    (request, gateway) => new KeyListing(gateway, request).page(),
+  ),
+  get: route({ ...OF_KEY, stale }, async ({ keyspace, key, stale }, gateway) => {
+    const quorum = gateway.isQuorum(keyspace) ? { siblings: true } : undefined;
+    const answer = await gateway.call("get", { keyspace, key, quorum, read: readOptions(stale) });
+    const context = answer.versions?.context;
+    const entry = answer.found ? toEntry(answer) : undefined;
+    return { entry, shard: answer.shard, context: context && toBase64(context) };
+  }),
+  put: route({ ...SEEN, value: bytes, ttlMs: count.optional() }, write),
+  delete: route(SEEN, write),
+  previewDelete: route(OF_PREFIX, async ({ keyspace, prefix }, gateway) => {
+    const request = { keyspace, range: { prefix }, keysOnly: true, limit: PREVIEW_COUNT + 1 };
+    const keys: string[] = [];
+    let found = 0;
+    for await (const { entries } of gateway.stream("scan", request)) {
+      keys.push(...entries.slice(0, PREVIEW_KEYS - keys.length).map(({ key }) => toBase64(key)));
+      found += entries.length;
+    }
+    return { count: Math.min(found, PREVIEW_COUNT), isExact: found <= PREVIEW_COUNT, keys };
+  }),
+  deletePrefix: route(
+    { ...OF_PREFIX, cursor: bytes.prefault("") },
+    async ({ prefix, ...rest }, gateway) => {
+      const { deleted, cursor } = await gateway.call("deleteRange", { ...rest, range: { prefix } });
+      return { deleted, cursor: toBase64(cursor) || undefined };
+    },
+  ),
+} satisfies Partial<Routes>;
+
+async function write(edit: Edit, gateway: Gateway): Promise<WriteResult> {
+  if (gateway.isQuorum(edit.keyspace)) return writeVersion(edit, gateway);
+  const { keyspace, key, value, ttlMs = 0, revision: seen = 0 } = edit;
+  const { applied, revision, current } = await gateway.call("compareAndSet", {
+    keyspace,
+    key,
+    ttlMs,
+    keepTtl: seen > 0 && value !== undefined && edit.ttlMs === undefined,
+    expected: seen === 0 ? { $case: "absent", value: true } : { $case: "revision", value: seen },
+    update: value === undefined ? { $case: "remove", value: true } : { $case: "newValue", value },
+  });
+  return { applied, revision, current: current && toEntry(current) };
+}
+
+async function writeVersion(edit: Edit, gateway: Gateway): Promise<WriteResult> {
+  const { keyspace, key, value } = edit;
+  const current = await gateway.call("get", { keyspace, key, quorum: { siblings: true } });
+  if (edit.context === undefined && current.found) {
+    return { applied: false, revision: 0, current: toEntry(current) };
+  }
+  const request = { keyspace, key, quorum: { context: edit.context ?? current.versions?.context } };
+  // A TTL of 0 would remove the expiry of a key that is about to expire.
+  const ttlMs = edit.ttlMs ?? (current.ttlMs === undefined ? 0 : Math.max(1, current.ttlMs));
+  if (value === undefined) await gateway.call("delete", request);
+  else await gateway.call("put", { ...request, value, ttlMs });
+  return { applied: true, revision: 0 };
+}
+
+function toEntry({ value, revision, ttlMs, versions }: Omit<KeyValue, "key">): Entry {
+  const siblings = versions?.siblings.map((one) => ({ ...one, value: toBase64(one.value) }));
+  return { value: siblings?.[0]?.value ?? toBase64(value), revision, ttlMs, siblings };
+}

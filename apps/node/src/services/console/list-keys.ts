@@ -1,0 +1,119 @@
+/** Lists keys and folders. A folder costs one seek, however many keys it has. */
+
+import { spanOf } from "@titan/platform";
+import { Consistency, type KeyValue, type ScanResponse } from "@titan/proto";
+import type { ConsoleApi, ListItem } from "./api.js";
+import { toApiError } from "./api-error.js";
+import { type Gateway, toBase64 } from "./gateway.js";
+
+/** A page ends early after this much work. */
+const MAX_SEEKS = 100;
+const MAX_VALUE_BYTES = 8 * 1024 * 1024;
+/** The keys read at a seek. The number doubles while they turn out not to share folders. */
+const MIN_BATCH = 8;
+const NOTHING = new Uint8Array(0);
+
+interface ListRequest {
+  readonly keyspace: string;
+  readonly prefix: Uint8Array;
+  readonly delimiter?: Uint8Array | undefined;
+  readonly start?: Uint8Array | undefined;
+  readonly limit: number;
+  readonly stale?: boolean | undefined;
+}
+
+export function readOptions(stale: boolean | undefined): { consistency: Consistency } {
+  return { consistency: stale === true ? Consistency.STALE : Consistency.UNSPECIFIED };
+}
+
+export class KeyListing {
+  readonly #gateway: Gateway;
+  readonly #request: ListRequest;
+  readonly #items: ListItem[] = [];
+  /** The least key that is not listed yet; undefined if there can be none. */
+  #next: Uint8Array | undefined;
+  #batch = MIN_BATCH;
+  #valueBytes = 0;
+
+  constructor(gateway: Gateway, request: ListRequest) {
+    this.#gateway = gateway;
+    this.#request = request;
+    this.#next = request.start ?? NOTHING;
+  }
+
+  async page(): Promise<ConsoleApi["list"]["response"]> {
+    const { keyspace, limit } = this.#request;
+    const items = this.#items;
+    let seeks = 0;
+    for (const prefix of this.#gateway.narrow(keyspace, this.#request.prefix)) {
+      let hasMore = true;
+      while (hasMore && this.#next !== undefined) {
+        const start = spanOf({ prefix, start: this.#next, end: NOTHING })?.from;
+        if (start === undefined) break;
+        const shortPage = { items, next: toBase64(start) };
+        if (items.length >= limit || seeks >= MAX_SEEKS || this.#valueBytes >= MAX_VALUE_BYTES) {
+          return shortPage;
+        }
+        seeks += 1;
+        try {
+          hasMore = await this.#seek(prefix, start);
+        } catch (error) {
+          // Otherwise a page that needs more calls than the rate limit allows could never load.
+          if (items.length > 0 && toApiError(error)?.code === "RATE_LIMITED") return shortPage;
+          throw error;
+        }
+      }
+    }
+    return { items };
+  }
+
+  /** @returns whether `prefix` may have more keys */
+  async #seek(prefix: Uint8Array, start: Uint8Array): Promise<boolean> {
+    const before = this.#items.length;
+    const room = this.#request.limit - before;
+    const hasFolders = (this.#request.delimiter?.length ?? 0) > 0;
+    const limit = hasFolders ? Math.min(room, this.#batch) : room;
+    let page = await this.#scan({ prefix, start }, limit, hasFolders);
+    // Sizes require the values, which are not read for folders alone.
+    if (hasFolders && page.entries.some(({ key }) => this.#folderOf(key) === undefined)) {
+      page = await this.#scan({ prefix, start }, limit, false);
+    }
+    for (const entry of page.entries) this.#add(entry);
+    this.#batch = Math.max(MIN_BATCH, 2 * (this.#items.length - before));
+    return page.cursor.length > 0;
+  }
+
+  async #scan(
+    range: { prefix: Uint8Array; start: Uint8Array },
+    limit: number,
+    keysOnly: boolean,
+  ): Promise<ScanResponse> {
+    const { keyspace, stale } = this.#request;
+    const request = { keyspace, range, limit, keysOnly, read: readOptions(stale) };
+    for await (const page of this.#gateway.stream("scan", request)) {
+      if (page.entries.length > 0) return page;
+    }
+    return { entries: [], cursor: NOTHING };
+  }
+
+  #add({ key, value, revision, ttlMs, versions }: KeyValue): void {
+    this.#valueBytes += value.length;
+    if (this.#next === undefined || Buffer.compare(key, this.#next) < 0) return;
+    const folder = this.#folderOf(key);
+    if (folder === undefined) {
+      const details = { size: value.length, revision, ttlMs, siblings: versions?.count };
+      this.#items.push({ kind: "key", key: toBase64(key), ...details });
+      this.#next = Buffer.concat([key, Buffer.of(0)]);
+      return;
+    }
+    this.#items.push({ kind: "folder", key: toBase64(folder) });
+    const end = spanOf({ prefix: folder, start: NOTHING, end: NOTHING })?.to;
+    this.#next = end?.length === 0 ? undefined : end;
+  }
+
+  #folderOf(key: Uint8Array): Uint8Array | undefined {
+    const { prefix, delimiter = NOTHING } = this.#request;
+    const at = delimiter.length === 0 ? -1 : Buffer.from(key).indexOf(delimiter, prefix.length);
+    return at < 0 ? undefined : key.subarray(0, at + delimiter.length);
+  }
+}
