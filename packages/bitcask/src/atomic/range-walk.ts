@@ -3,8 +3,10 @@
 import { AFTER_ALL_KEYS, checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
 import { toBytes } from "../bytes.js";
 import { toSyncMode } from "../call-arguments.js";
+import type { DiskCursor } from "../disk-index/disk-cursor.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
+import type { IndexCursor } from "../keydir/key-index.js";
 import { BOUND_NAMES, toRange } from "../read/scan.js";
 import { WorkSlices } from "../work-slices.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
@@ -21,6 +23,7 @@ import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
 
 /** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
 const BATCH_BYTES = 32 * 1024;
+const MAX_HIDDEN_KEYS = 4000;
 
 export interface BoundedRange extends TextSpan {
   /** All keys of the range begin with it. */
@@ -75,12 +78,15 @@ export function* freeVersions(
   for (const _ of keys) yield version as Version;
 }
 
-/** The keys of the index and those of queued puts, each once. */
-function* keysIn(state: LatestState, { from, to }: TextSpan, reverse: boolean): Generator<string> {
-  const { keydir, time } = state.store;
+function openCursor({ store }: LatestState, { from, to }: TextSpan, reverse: boolean): IndexCursor {
   const lt = to === AFTER_ALL_KEYS ? undefined : fromKeyText(to);
   const range = toRange({ gte: fromKeyText(from), lt, reverse });
-  const cursor = keydir.cursor({ ...range, time });
+  return store.keydir.cursor({ ...range, time: store.time });
+}
+
+/** The keys of the index and those of queued puts, each once. */
+function* keysIn(state: LatestState, { from, to }: TextSpan, reverse: boolean): Generator<string> {
+  const cursor = openCursor(state, { from, to }, reverse);
   try {
     const puts = state.queued.sortedPuts().within(from, to, reverse);
     let queued = puts.next().value;
@@ -127,8 +133,12 @@ export async function deleteRange(
   let deleted = 0;
   try {
     for (;;) {
-      const versions = freeVersions(state, range, holds);
-      const batch = await state.change(0, sync, () => nextBatch(versions, maxBytes));
+      const rest = range;
+      const batch = await state.change(0, sync, () => {
+        const end = endOfStep(state, rest);
+        const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
+        return nextBatch(versions, maxBytes, end);
+      });
       deleted += batch.count;
       if (batch.next === undefined) return deleted;
       range = { ...range, from: batch.next };
@@ -142,10 +152,29 @@ export async function deleteRange(
   }
 }
 
+/** Where a batch has to end, if it would otherwise pass too many tombstones of a disk index. */
+function endOfStep(state: LatestState, range: BoundedRange): string | undefined {
+  if (state.store.parts.diskIndex === undefined || range.from >= range.to) return undefined;
+  const cursor = openCursor(state, range, false) as DiskCursor;
+  try {
+    for (let keys = 0; keys * RECORD_HEADER_BYTES <= BATCH_BYTES; ) {
+      if (!cursor.skip()) {
+        if (!cursor.next()) break;
+        keys += 1;
+      }
+      if (cursor.hiddenKeys >= MAX_HIDDEN_KEYS) return toKeyText(cursor.key());
+    }
+    return undefined;
+  } finally {
+    cursor.close();
+  }
+}
+
 function nextBatch(
   versions: Iterable<Version>,
   maxBytes: number,
-): Decision<{ count: number; next?: string }> {
+  next: string | undefined,
+): Decision<{ count: number; next: string | undefined }> {
   const records: QueuedRecord[] = [];
   let bytes = 0;
   for (const { key } of versions) {
@@ -155,5 +184,5 @@ function nextBatch(
     }
     records.push(deletionOf(key));
   }
-  return { records, result: { count: records.length } };
+  return { records, result: { count: records.length, next } };
 }

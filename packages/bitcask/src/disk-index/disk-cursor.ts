@@ -1,4 +1,4 @@
-/** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
+/** Walks the live keys of a snapshot of a disk index. */
 import { type RangeEnd, toKeyRange } from "../keydir/key-cursor.js";
 import {
   type CursorOptions,
@@ -7,22 +7,17 @@ import {
   type Location,
 } from "../keydir/key-index.js";
 import { RunKey } from "../runs/run-key.js";
-import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
+import type { KeyWords } from "../tables/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
-import type { DiskSnapshot, Layers } from "./disk-snapshot.js";
-import { copyLocation, MemtableCursor } from "./memtable-cursor.js";
+import type { DiskSnapshot } from "./disk-snapshot.js";
+import { type LayerCursor, LayerMerge } from "./layer-merge.js";
+import { copyLocation } from "./memtable-cursor.js";
+import type { Layers } from "./pinned-layers.js";
 
 /** Passing this many tombstones costs about as much as a seek. */
 const TOMBSTONES_PER_SEEK = 32;
-
-interface LayerCursor {
-  readonly key: KeyWords;
-  readonly isTombstone: boolean;
-  seek(key: KeyWords | undefined, inclusive?: boolean): boolean;
-  next(): boolean;
-  location(out: Location): void;
-  close?(): void;
-}
+/** Passing this many deleted or expired keys takes about a millisecond. */
+const HIDDEN_PER_STEP = 4096;
 
 export class DiskCursor implements IndexCursor {
   readonly #index: DiskIndex;
@@ -30,15 +25,22 @@ export class DiskCursor implements IndexCursor {
   readonly #ownsSnapshot: boolean;
   readonly #first: RangeEnd | undefined;
   readonly #last: RangeEnd | undefined;
-  readonly #step: 1 | -1;
+  readonly #reverse: boolean;
   readonly #time: CursorOptions["time"];
   readonly #location = createLocation();
+  /** Weak, so that an idle cursor keeps no memtables that its snapshot has dropped. */
+  readonly #merges = new WeakMap<Layers, LayerMerge>();
   #remaining: number;
-  #layers: LayerCursor[] = [];
-  /** The layers that have entries left, newest first. */
-  #open: LayerCursor[] = [];
-  #current: LayerCursor | undefined;
+  /** The key that was visited last, live or not. */
+  #key: KeyWords | undefined;
+  /** Whether that is a live key which `next` has yet to report. */
+  #isAhead = false;
+  /** The number of adjacent tombstones up to that key, and an early one of them. */
+  #tombstones = 0;
+  #spanStart: RunKey | undefined;
   #isDone = false;
+  /** The number of deleted or expired keys passed so far. */
+  hiddenKeys = 0;
 
   constructor(index: DiskIndex, options: CursorOptions) {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
@@ -48,28 +50,35 @@ export class DiskCursor implements IndexCursor {
     this.#ownsSnapshot = options.snapshot === undefined;
     this.#first = reverse ? upper : lower;
     this.#last = reverse ? lower : upper;
-    this.#step = reverse ? -1 : 1;
+    this.#reverse = reverse;
     this.#time = options.time;
     this.#remaining = limit;
   }
 
   next(): boolean {
-    if (this.#isDone) return false;
+    while (this.skip());
+    this.#isAhead = false;
+    this.#remaining -= 1;
+    return !this.#isDone;
+  }
+
+  skip(): boolean {
+    if (this.#isDone || this.#isAhead) return false;
     const layers = this.#snapshot.layers();
     this.#snapshot.touch();
     try {
-      if (this.#remaining-- >= 1 && this.#findLive(layers)) return true;
+      this.#key = this.#remaining >= 1 ? this.#advance(layers)?.key : undefined;
     } catch (error) {
       this.close();
       throw this.#index.noteFailure(error);
     }
-    this.close();
-    return false;
+    if (this.#key === undefined) this.close();
+    return !this.#isDone && !this.#isAhead;
   }
 
   key(): Uint8Array {
-    if (this.#current === undefined) throw new RangeError("the cursor is not positioned on a key");
-    const { words, length } = this.#current.key;
+    if (this.#key === undefined) throw new RangeError("the cursor is not positioned on a key");
+    const { words, length } = this.#key;
     const bytes = new Uint8Array(length);
     for (let at = 0; at < length; at++)
       bytes[at] = (words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
@@ -84,21 +93,28 @@ export class DiskCursor implements IndexCursor {
 
   close(): void {
     this.#isDone = true;
-    this.#current = undefined;
-    this.#open = [];
-    for (const layer of this.#layers.splice(0)) layer.close?.();
+    this.#key = undefined;
+    if (this.#snapshot.isOpen) this.#merges.get(this.#snapshot.layers())?.close();
     if (this.#ownsSnapshot) this.#snapshot.release();
   }
 
-  #findLive(layers: Layers): boolean {
-    let layer = this.#current === undefined ? this.#start(layers) : this.#advance(this.#current);
-    while (layer !== undefined) {
-      if (layer.isTombstone) layer = this.#skipTombstones(layer, layers.changes);
-      else if (this.#hasExpired(layer)) layer = this.#advance(layer);
-      else break;
+  /** Goes to the next live key, or stops at a hidden one after a step's work. */
+  #advance(layers: Layers): LayerCursor | undefined {
+    let merge = this.#merges.get(layers);
+    let layer = merge?.next();
+    if (merge === undefined) {
+      merge = new LayerMerge(layers, this.#reverse, this.#last);
+      this.#merges.set(layers, merge);
+      layer = merge.seek(this.#key ? { key: this.#key, inclusive: false } : this.#first);
     }
-    this.#current = layer;
-    return layer !== undefined;
+    while (layer !== undefined) {
+      if (!layer.isTombstone) this.#tombstones = 0;
+      this.#isAhead = !layer.isTombstone && !this.#hasExpired(layer);
+      if (this.#isAhead || ++this.hiddenKeys % HIDDEN_PER_STEP === 0) break;
+      const end = layer.isTombstone ? this.#noteTombstone(layer.key, layers.changes) : undefined;
+      layer = end === undefined ? merge.next() : merge.seek({ key: end, inclusive: true });
+    }
+    return layer;
   }
 
   #hasExpired(layer: LayerCursor): boolean {
@@ -112,58 +128,17 @@ export class DiskCursor implements IndexCursor {
     return true;
   }
 
-  #skipTombstones(from: LayerCursor, changes: number): LayerCursor | undefined {
+  /** @returns the end of a span without keys that the cursor can jump to */
+  #noteTombstone(key: KeyWords, changes: number): KeyWords | undefined {
+    const count = ++this.#tombstones;
+    if (count === TOMBSTONES_PER_SEEK / 2) this.#spanStart = new RunKey().copy(key);
+    if (count % TOMBSTONES_PER_SEEK !== 0) return undefined;
     const { emptySpans } = this.#index;
-    let layer: LayerCursor | undefined = from;
-    let first: RunKey | undefined;
-    let last: RunKey | undefined;
-    for (let count = 1; layer?.isTombstone === true; count++) {
-      let end: KeyWords | undefined;
-      if (count === TOMBSTONES_PER_SEEK / 2) first = new RunKey().copy(layer.key);
-      if (count % TOMBSTONES_PER_SEEK === 0) {
-        end = emptySpans.endOf(layer.key, this.#step < 0, changes);
-        last = (last ?? new RunKey()).copy(end ?? layer.key);
-      }
-      layer = end === undefined ? this.#advance(layer) : this.#seek({ key: end, inclusive: true });
-    }
+    const end = emptySpans.endOf(key, this.#reverse, changes);
     // An older snapshot does not see the keys written since.
-    if (first && last && changes === this.#index.changes) emptySpans.add(first, last, changes);
-    return layer;
-  }
-
-  #start({ active, epoch, frozen, runs }: Layers): LayerCursor | undefined {
-    const reverse = this.#step < 0;
-    if (active.count > 0) this.#layers.push(new MemtableCursor(active, epoch, reverse));
-    if (frozen !== undefined) this.#layers.push(new MemtableCursor(frozen, undefined, reverse));
-    this.#layers.push(runs.cursor({ reverse }));
-    return this.#seek(this.#first);
-  }
-
-  #seek(to: RangeEnd | undefined): LayerCursor | undefined {
-    this.#open = this.#layers.filter((layer) => layer.seek(to?.key, to?.inclusive));
-    return this.#select();
-  }
-
-  /** Moves all layers past the key of `current`. */
-  #advance(current: LayerCursor): LayerCursor | undefined {
-    const open = this.#open;
-    for (let index = open.length - 1; ; index--) {
-      const layer = open[index] as LayerCursor;
-      const hasKey = layer === current || compareKeyWords(layer.key, current.key) === 0;
-      if (hasKey && !layer.next()) open.splice(index, 1);
-      if (layer === current) return this.#select();
+    if (changes === this.#index.changes) {
+      emptySpans.add(this.#spanStart as RunKey, end ?? new RunKey().copy(key), changes);
     }
-  }
-
-  /** The newest layer with the next key, if that is within the range. */
-  #select(): LayerCursor | undefined {
-    let best: LayerCursor | undefined;
-    for (const layer of this.#open) {
-      if (best === undefined || compareKeyWords(layer.key, best.key) * this.#step < 0) best = layer;
-    }
-    const last = this.#last;
-    if (best === undefined || last === undefined) return best;
-    const order = compareKeyWords(best.key, last.key) * this.#step;
-    return order < 0 || (order === 0 && last.inclusive) ? best : undefined;
+    return end;
   }
 }

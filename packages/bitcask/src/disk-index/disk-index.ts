@@ -35,6 +35,7 @@ import { DiskSnapshot } from "./disk-snapshot.js";
 import { EmptySpans } from "./empty-spans.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
+import { PinnedLayers } from "./pinned-layers.js";
 
 const MAX_SNAPSHOTS = 4096;
 /** The oldest snapshots are ended when flushed memtables take more than this and half the budget. */
@@ -56,6 +57,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
   readonly runFiles: RunFiles;
   readonly tree: RunTree;
   readonly pool: MemoryPool;
+  readonly pinned: PinnedLayers;
   active = new Memtable();
   frozen: Memtable | undefined;
   size: number;
@@ -80,6 +82,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     this.probe = new KeyProbe({ k0: seed(), k1: seed() });
     this.expiries = new DiskExpiries(this, manifest.expiryCorrections);
     this.runFiles = runFiles;
+    this.pinned = new PinnedLayers(runFiles, this.#onUnpinned);
     this.size = state.keys;
     this.highestSequence = state.highestSequence;
     this.tree = new RunTree(runFiles, state.layout, {
@@ -224,7 +227,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     const registered = this.#snapshots.open(this.highestSequence);
     const { active, frozen, changes } = this;
     const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
-    return new DiskSnapshot(registered, layers, this.#onUnpinned);
+    return new DiskSnapshot(registered, layers, this.pinned);
   }
 
   assertOrdered(): void {
@@ -251,7 +254,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     if (pins > 0) this.#addPinned(bytes);
     // One snapshot always fits, even if a large batch has enlarged its memtables.
     const limit = Math.max(MAX_PINNED_BYTES, this.#options.indexMemory.maxBytes / 2);
-    while (this.#pinnedBytes > limit && this.#snapshots.size > 1) this.#snapshots.giveUpOldest();
+    while (this.#pinnedBytes > limit && this.#snapshots.giveUpOldestInMemory());
   }
 
   /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
@@ -297,9 +300,13 @@ export class DiskIndex implements KeyIndex, PoolMember {
     };
   }
 
+  endSnapshots(): void {
+    while (this.#snapshots.giveUpOldest());
+  }
+
   /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
   close(): Promise<void> {
-    while (this.#snapshots.giveUpOldest());
+    this.endSnapshots();
     this.pool.leave(this);
     this.#closing ??= this.tree.close();
     return this.#closing;

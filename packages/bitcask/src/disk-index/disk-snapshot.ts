@@ -1,37 +1,25 @@
 import type { IndexSnapshot } from "../keydir/key-index.js";
 import { snapshotGone } from "../keydir/snapshot-registry.js";
-import type { RunSet } from "../runs/run-set.js";
-import type { Memtable } from "./memtable.js";
-
-/** The layers of a disk index at one moment, newest first. */
-export interface Layers {
-  readonly active: Memtable;
-  /** The last visible epoch of `active`. */
-  readonly epoch: number;
-  readonly frozen: Memtable | undefined;
-  readonly runs: RunSet;
-  /** The index's count of changes at that moment. */
-  readonly changes: number;
-}
+import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 
 /** What a snapshot holds. It must not refer to the snapshot, or that would never be collected. */
 class Pins {
-  layers: Layers | undefined;
+  view: View | undefined;
   companion: { release(): void } | undefined;
-  readonly #onUnpinned: (table: Memtable) => void;
+  readonly #pinned: PinnedLayers;
 
-  constructor(layers: Layers, onUnpinned: (table: Memtable) => void) {
-    this.layers = layers;
-    this.#onUnpinned = onUnpinned;
-    layers.runs.retain();
-    for (const table of [layers.active, layers.frozen]) if (table) table.pins += 1;
+  constructor(layers: Layers, pinned: PinnedLayers) {
+    this.view = pinned.retain(layers);
+    this.#pinned = pinned;
+  }
+
+  get isSpilled(): boolean {
+    return this.view?.isSpilled === true;
   }
 
   release(): void {
-    const { active, frozen, runs } = this.layers as Layers;
-    this.layers = undefined;
-    runs.release();
-    for (const table of [active, frozen]) if (table && --table.pins === 0) this.#onUnpinned(table);
+    this.#pinned.release(this.view as View);
+    this.view = undefined;
     this.companion?.release();
   }
 }
@@ -40,16 +28,17 @@ export class DiskSnapshot implements IndexSnapshot {
   readonly #registered: IndexSnapshot;
   readonly #pins: Pins;
 
-  constructor(registered: IndexSnapshot, layers: Layers, onUnpinned: (table: Memtable) => void) {
+  constructor(registered: IndexSnapshot, layers: Layers, pinned: PinnedLayers) {
     this.#registered = registered;
-    this.#pins = new Pins(layers, onUnpinned);
+    this.#pins = new Pins(layers, pinned);
     registered.releaseWith(this.#pins);
   }
 
   /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
   layers(): Layers {
-    if (this.#pins.layers === undefined) throw snapshotGone();
-    return this.#pins.layers;
+    const layers = this.#pins.view?.layers;
+    if (layers === undefined) throw snapshotGone();
+    return layers;
   }
 
   get sequence(): number {

@@ -133,6 +133,7 @@ export class IndexFlusher implements IndexListener {
   async close(): Promise<void> {
     const index = this.#index;
     index.onFlushWanted = undefined;
+    index.endSnapshots();
     await this.#requested;
     if (this.#fill >= MIN_CLOSING_FILL && !index.isDamaged) {
       await this.#flushInTurn().catch(() => undefined);
@@ -222,6 +223,7 @@ export class IndexFlusher implements IndexListener {
     try {
       await this.#awaitCompaction();
       this.#parts.health.assertSound();
+      if (!this.#isUrgent) await this.#spillSnapshots();
       const tier = await this.#writeRuns(index.frozen as Memtable);
       await synced;
       await index.tree.add(tier, (layout) => this.#publish({ ...state, layout }));
@@ -233,6 +235,15 @@ export class IndexFlusher implements IndexListener {
     } finally {
       this.#writing = undefined;
     }
+  }
+
+  /** Without space or descriptors, the snapshots stay in memory. */
+  async #spillSnapshots(): Promise<void> {
+    const { pinned, active, frozen } = this.#index;
+    await pinned
+      .spill([active, frozen], (table, epoch) => this.#writeRuns(table, epoch))
+      .catch((error: unknown) => this.#failure(error));
+    this.#parts.health.assertSound();
   }
 
   async #awaitCompaction(): Promise<void> {
@@ -247,10 +258,10 @@ export class IndexFlusher implements IndexListener {
     }
   }
 
-  async #writeRuns(table: Memtable): Promise<RunInfo[]> {
+  async #writeRuns(table: Memtable, epoch?: number): Promise<RunInfo[]> {
     const writer = new RunWriter(this.#index.runFiles);
     const slices = new WorkSlices(this.#parts.options.clock);
-    const cursor = new MemtableCursor(table);
+    const cursor = new MemtableCursor(table, epoch);
     const { key, entry } = cursor;
     let skipped = 0;
     try {

@@ -157,6 +157,11 @@ export interface IndexCursor {
    * @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
    */
   next(): boolean;
+  /**
+   * Passes some of the deleted and expired keys that `next` would pass in one go.
+   * @returns whether more may follow; `key` is then the last one passed
+   */
+  skip?(): boolean;
   /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
   key(): Uint8Array;
   /** Where that key's record lay when the snapshot was taken, or where a merge has put it since. */

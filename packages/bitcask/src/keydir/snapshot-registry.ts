@@ -2,6 +2,8 @@ import { BitcaskError } from "../errors.js";
 import type { IndexSnapshot } from "./key-index.js";
 
 interface Releasable {
+  /** True once the snapshot holds only disk space. */
+  readonly isSpilled?: boolean;
   release(): void;
 }
 
@@ -71,6 +73,13 @@ export class SnapshotRegistry {
     const [entry] = this.#entries;
     if (entry !== undefined) this.#close(entry);
     return entry !== undefined;
+  }
+
+  /** As `giveUpOldest`, among those that hold memory, and never the last of them. */
+  giveUpOldestInMemory(): boolean {
+    const [oldest, second] = this.#entries.filter(({ companion }) => !companion?.isSpilled);
+    if (oldest && second) this.#close(oldest);
+    return second !== undefined;
   }
 
   #giveUpIdlest(): boolean {

@@ -10,8 +10,11 @@ import type { MergeParts } from "./merge-step.js";
 const MIN_PAUSE_MS = 1000;
 /** The pause after a sweep is at least this multiple of its duration. */
 const PAUSE_FACTOR = 200;
-/** A disk index visits only due keys, so the sweeps that find some must keep up with writes. */
-const DISK_PAUSE_FACTOR = 2;
+/**
+ * Sweeps of a disk index must keep up with writes, so this much time for each removed key causes no
+ * pause. The rest was spent on keys that are not due.
+ */
+const DISK_MS_PER_KEY = 0.1;
 /** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */
 const HURRY_FACTOR = 50;
 /**
@@ -96,8 +99,9 @@ export class ExpirySweep {
       steps.return(0);
       this.#earliest = Math.min(this.#earliest, earliest);
       this.#sweptAtMs = this.#clock.monotonicMs();
-      const factor = diskIndex !== undefined && count > 0 ? DISK_PAUSE_FACTOR : PAUSE_FACTOR;
-      this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt) * factor);
+      const usefulMs = diskIndex === undefined ? 0 : count * DISK_MS_PER_KEY;
+      const factor = usefulMs > 0 ? PAUSE_FACTOR / 10 : PAUSE_FACTOR;
+      this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt - usefulMs) * factor);
       if (count > 0 && !this.#isStopped) this.#onSwept();
     }
   }

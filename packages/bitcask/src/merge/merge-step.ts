@@ -18,7 +18,7 @@
 import { turnOfEventLoop } from "@titan/platform";
 import type { IndexFlusher } from "../disk-index/index-flusher.js";
 import { indexedFileOf, withIndexState } from "../disk-index/index-state.js";
-import { corruption } from "../errors.js";
+import { corruption, storeClosed } from "../errors.js";
 import { notify } from "../events.js";
 import type { DataFile } from "../files/data-file.js";
 import { withFiles, withProgress } from "../files/manifest-store.js";
@@ -73,6 +73,8 @@ export class MergeStep implements ScanPauses {
    * record counts as dead, there or in its input, until that input is retired.
    */
   doubledBytes = 0;
+  /** With a disk index, the step fails once this is true, as safely as in a crash. */
+  isAborted: () => boolean = () => false;
 
   constructor(
     parts: MergeParts,
@@ -162,6 +164,7 @@ export class MergeStep implements ScanPauses {
     let unpaced = 0;
     let limit = pace?.sliceBytes ?? 0;
     const pause = async (bytes: number): Promise<void> => {
+      if (this.isAborted()) throw storeClosed();
       if (flusher.isFull()) await this.#throttle.whileWaiting(() => flusher.flush());
       unpaced += bytes;
       if (pace === undefined || unpaced < limit) return slices.pause();

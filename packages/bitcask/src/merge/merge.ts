@@ -37,6 +37,8 @@ const MIN_HINTED_BYTES = 4 * 1024 * 1024;
 const RETRY_MS = 10_000;
 /** Closing merges due files up to this size, which takes some hundredths of a second. */
 const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
+/** With a disk index a step may take minutes, so closing waits only this long for it. */
+const CLOSING_MS = 2000;
 const PASSING: ReadonlySet<string> = new Set(["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES"]);
 
 export interface MergeResult {
@@ -62,6 +64,7 @@ export class Merger {
   /** The latest merge that a caller waits for. While there is one, the rate is not limited. */
   #asked: AskedMerge | undefined;
   #isStopping = false;
+  #abortAtMs: number | undefined;
   #isAutoQueued = false;
   #step: MergeStep | undefined;
   readonly #pace: MergePace;
@@ -191,6 +194,10 @@ export class Merger {
     this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
+    // Programs that run only briefly must still keep the garbage within its bound.
+    if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
+      this.#abortAtMs = this.#options.clock.monotonicMs() + CLOSING_MS;
+    }
     const due = this.#options.autoMerge ? this.#dueFiles() : [];
     const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
     const isLittle = due.length > 0 && dueBytes <= MERGED_ON_CLOSING_BYTES;
@@ -348,6 +355,8 @@ export class Merger {
     const observer = this.#options.onEvent;
     const step = new MergeStep(this.#parts, inputs, this.#pace, this.#throttle);
     this.#step = step;
+    step.isAborted = () =>
+      this.#abortAtMs !== undefined && this.#options.clock.monotonicMs() > this.#abortAtMs;
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
     notify(observer, { type: "merge-begun", fileIds, totalBytes });

@@ -11,7 +11,7 @@
 
 import type { FileHandle, FileSystem } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
-import { type BitcaskError, corruption, isBitcaskError } from "../errors.js";
+import { BitcaskError, corruption, isBitcaskError } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import { readHintFile } from "../files/hint-file.js";
@@ -97,7 +97,8 @@ export class Recovery {
     const [active, second] = files.filter(({ isSealed }) => !isSealed);
     if (second !== undefined) throw unusable(second.path, "the manifest names two active files");
     const disk = await this.#loadDiskIndex();
-    const loaded: Loaded = disk ?? (await this.#loadImage(files)) ?? (await this.#loadFiles(files));
+    const loaded: Loaded =
+      disk ?? (await this.#loadImage(files)) ?? (await this.#loadBounded(files));
     const { scan } = loaded;
     const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
     return {
@@ -126,7 +127,7 @@ export class Recovery {
     const options = this.#options;
     const { index, indexState } = this.#manifest;
     const isOnDisk = options.readOnly
-      ? indexState !== undefined
+      ? indexState !== undefined && options.index !== "memory"
       : (options.index ?? index) === "disk";
     const target = { directory: this.#directory, options, files: this.#files, keys: this.#keys };
     return isOnDisk ? loadDiskIndex(target, this.#manifest) : undefined;
@@ -241,8 +242,21 @@ export class Recovery {
     return scan;
   }
 
-  async #loadFiles(files: readonly DataFile[]): Promise<Loaded> {
-    const keydir = createKeyIndex(this.#options);
+  /** A read-only store that lacks its disk index keeps to that index's budget. */
+  async #loadBounded(files: readonly DataFile[]): Promise<Loaded> {
+    const { index = this.#manifest.index, indexMemory, maxKeydirBytes } = this.#options;
+    if (index !== "disk") return this.#loadFiles(files, maxKeydirBytes);
+    return this.#loadFiles(files, indexMemory.maxBytes).catch((error: unknown) => {
+      if (!isBitcaskError(error) || error.code !== "BITCASK_INDEX_FULL") throw error;
+      const message =
+        `${this.#directory} has no usable disk index, and its keys exceed indexMemoryBytes; ` +
+        'open it for writing with index: "disk" once, or read it with index: "memory"';
+      throw new BitcaskError({ code: error.code, message, file: this.#directory });
+    });
+  }
+
+  async #loadFiles(files: readonly DataFile[], maxKeydirBytes: number): Promise<Loaded> {
+    const keydir = createKeyIndex({ ...this.#options, maxKeydirBytes });
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
     const totalBytes = files.reduce((sum, { size }) => sum + size, 0);

@@ -1,6 +1,6 @@
 /** Ordered walks over a frozen view of the store. */
 
-import { checkOptions } from "@titan/platform";
+import { checkOptions, turnOfEventLoop } from "@titan/platform";
 import { toBytes } from "../bytes.js";
 import { SCAN_OPTIONS } from "../call-arguments.js";
 import type { KeyedEntry } from "../entries.js";
@@ -17,14 +17,17 @@ import { checkOnDamage, type ScanOptions } from "../options.js";
 import type { StoreParts } from "../store-parts.js";
 import { MAX_KEY_BYTES } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
+import { WorkSlices } from "../work-slices.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
 
 const NO_KEY = new Uint8Array(0);
+const ROWS_PER_STEP = 32;
 const END = Symbol("end of the scan");
 export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
 interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
+  readonly parts: Pick<StoreParts, "diskIndex" | "options">;
   readonly reader: RecordReader;
   assertReadable(): void;
 }
@@ -86,6 +89,8 @@ function walkAsync<T>(
 ): AsyncIterableIterator<T> {
   const takeRow = (): Promise<IteratorResult<T>> => {
     try {
+      const pause = walk.isOnDisk ? walk.pause() : undefined;
+      if (pause !== undefined) return pause.then(takeRow);
       const value = walk.step(toResult);
       if (value === END) return Promise.resolve({ done: true, value: undefined });
       if (!(value instanceof Promise)) {
@@ -155,12 +160,18 @@ class Walk {
   readonly #ownsView: boolean;
   readonly #onDamage: ScanOptions["onDamage"];
   #hasEnded = false;
+  #slices: WorkSlices | undefined;
+  #steps = 0;
+  /** Concurrent calls all wait for this, so their rows stay in order. */
+  #pause: Promise<void> | undefined;
+  readonly isOnDisk: boolean;
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
 
   constructor(store: ScannedStore, options: ScanOptions, hasValues: boolean, view?: FrozenView) {
     this.#store = store;
     this.#hasValues = hasValues;
+    this.isOnDisk = store.parts.diskIndex !== undefined;
     this.#view = view;
     this.#ownsView = view === undefined;
     checkOptions(options, SCAN_OPTIONS, "a scan");
@@ -189,14 +200,32 @@ class Walk {
     return END;
   }
 
+  /** Approaches the next row of a disk index. @returns a promise if the event loop is due a turn */
+  pause(): Promise<void> | undefined {
+    if (this.#pause !== undefined) return this.#pause;
+    if (++this.#steps % ROWS_PER_STEP === 0) {
+      this.#slices ??= new WorkSlices(this.#store.parts.options.clock);
+      this.#pause = this.#slices.pause();
+    }
+    this.#pause ??= this.#cursorIfUnfinished()?.skip?.() ? turnOfEventLoop() : undefined;
+    void this.#pause?.then(() => {
+      this.#pause = undefined;
+    });
+    return this.#pause;
+  }
+
+  #cursorIfUnfinished(): IndexCursor | undefined {
+    if (this.#hasEnded) return undefined;
+    this.#store.assertReadable();
+    if (this.#remaining === 0 || this.#range === undefined) return undefined;
+    this.#view ??= this.#freeze();
+    return this.#cursor ?? this.#open(this.#range, this.#view);
+  }
+
   /** Goes to the next row. @returns false at the end; the walk is then released */
   #next(): boolean {
-    if (this.#hasEnded) return false;
-    this.#store.assertReadable();
-    if (this.#remaining === 0 || this.#range === undefined) return this.end();
-    this.#view ??= this.#freeze();
-    const cursor = this.#cursor ?? this.#open(this.#range, this.#view);
-    if (!cursor.next()) return this.end();
+    const cursor = this.#cursorIfUnfinished();
+    if (!cursor?.next()) return this.end();
     cursor.location(this.location);
     this.key = cursor.key();
     this.#remaining -= 1;

@@ -17,6 +17,8 @@ import { WritePace } from "./write-pace.js";
 
 /** Larger writes go through the thread pool. Smaller ones block, even if their sync does not. */
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
+/** With a disk index, a larger group would overfill the memtable and take too long to apply. */
+const MAX_GATED_RECORDS = 4096;
 
 /** What a disk index does before records are appended. A rejection refuses the group. */
 export interface WriteGate {
@@ -196,7 +198,8 @@ export class GroupCommitter {
     const { cohorts, taken } = segment;
     const limit = (cohorts[taken] as WriteCohort).start + this.#log.room;
     let end = taken + 1;
-    while (end < cohorts.length && (cohorts[end] as WriteCohort).end <= limit) end++;
+    const most = this.gate === undefined ? cohorts.length : gatedEnd(segment);
+    while (end < most && (cohorts[end] as WriteCohort).end <= limit) end++;
     segment.taken = end;
     const isAll = taken === 0 && end === cohorts.length;
     return groupOf(segment, isAll ? cohorts : cohorts.slice(taken, end));
@@ -361,6 +364,15 @@ export class GroupCommitter {
     }
     if (!this.#health.isPoisoned) this.onRefused?.(error);
   }
+}
+
+function gatedEnd({ cohorts, taken }: WriteSegment): number {
+  let end = taken;
+  for (let records = 0; end < cohorts.length && records < MAX_GATED_RECORDS; end++) {
+    const { keys, calls } = cohorts[end] as WriteCohort;
+    records += Math.max(keys, calls);
+  }
+  return end;
 }
 
 function groupOf(segment: WriteSegment, cohorts: readonly WriteCohort[]): Group {

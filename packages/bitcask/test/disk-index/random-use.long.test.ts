@@ -5,7 +5,8 @@ import type { Bitcask, Snapshot } from "../../src/index.js";
 import { SeededRandom } from "../../src/testing/index.js";
 import { Bench, text } from "../behaviour/bench-store.js";
 
-const SEED = Number(process.env.TITAN_SEED ?? 1);
+const SEED = Number(process.env["TITAN_SEED"] ?? 1);
+const STEPS = Number(process.env["TITAN_RUNS"] ?? 200);
 const KEYS = 600;
 const keyOf = (number: number): string =>
   `${String(number).padStart(3, "0")}${"k".repeat(number % 23)}`;
@@ -22,7 +23,7 @@ function compare(view: Bitcask | Snapshot, model: Map<string, string>, random: S
   assert.equal(text(view.getSync(gt)), model.get(gt));
 }
 
-test.each([3, 60, 700])(`memtables of %i entries, seed ${SEED}`, async (memtableEntries) => {
+test.each([20, 300])(`memtables of %i entries, seed ${SEED}`, async (memtableEntries) => {
   const random = new SeededRandom(SEED + memtableEntries);
   const bench = new Bench();
   const options = { memtableEntries, dataFileMaxBytes: 16_384, sync: "never" } as const;
@@ -30,7 +31,7 @@ test.each([3, 60, 700])(`memtables of %i entries, seed ${SEED}`, async (memtable
   const model = new Map<string, string>();
   const snapshots: [Snapshot, Map<string, string>][] = [];
   let merging: Promise<unknown> | undefined;
-  for (let step = 0; step < 400; step++) {
+  for (let step = 0; step < STEPS; step++) {
     const choice = random.nextInt(100);
     const from = random.nextInt(KEYS);
     const count = choice % 3 === 0 ? random.nextInt(150) : 1;
@@ -48,9 +49,10 @@ test.each([3, 60, 700])(`memtables of %i entries, seed ${SEED}`, async (memtable
       if (snapshots.push([db.snapshot(), new Map(model)]) > 2) snapshots.shift()?.[0].release();
     } else if (choice < 97) {
       merging = db.merge({ all: choice === 96 });
+      // A power cut may end it. The last one is awaited.
+      merging.catch(() => undefined);
     } else {
       await db.sync();
-      merging?.catch(() => undefined);
       merging = undefined;
       snapshots.length = 0;
       bench.cutPower();

@@ -1,0 +1,65 @@
+/** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
+import type { RangeEnd } from "../keydir/key-cursor.js";
+import type { Location } from "../keydir/key-index.js";
+import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
+import { MemtableCursor } from "./memtable-cursor.js";
+import type { Layers } from "./pinned-layers.js";
+
+export interface LayerCursor {
+  readonly key: KeyWords;
+  readonly isTombstone: boolean;
+  seek(key: KeyWords | undefined, inclusive?: boolean): boolean;
+  next(): boolean;
+  location(out: Location): void;
+  close?(): void;
+}
+
+/** Each move returns the layer that has the entry, or `undefined` after `last`. */
+export class LayerMerge {
+  readonly #layers: LayerCursor[] = [];
+  readonly #last: RangeEnd | undefined;
+  readonly #step: 1 | -1;
+  /** The layers that have entries left, newest first. */
+  #open: LayerCursor[] = [];
+  #current: LayerCursor | undefined;
+
+  constructor({ active, epoch, frozen, runs }: Layers, reverse: boolean, last?: RangeEnd) {
+    if (active.count > 0) this.#layers.push(new MemtableCursor(active, epoch, reverse));
+    if (frozen !== undefined) this.#layers.push(new MemtableCursor(frozen, undefined, reverse));
+    this.#layers.push(runs.cursor({ reverse }));
+    this.#last = last;
+    this.#step = reverse ? -1 : 1;
+  }
+
+  seek(to: RangeEnd | undefined): LayerCursor | undefined {
+    this.#open = this.#layers.filter((layer) => layer.seek(to?.key, to?.inclusive));
+    return this.#select();
+  }
+
+  next(): LayerCursor | undefined {
+    const open = this.#open;
+    const current = this.#current as LayerCursor;
+    for (let index = open.length - 1; ; index--) {
+      const layer = open[index] as LayerCursor;
+      const hasKey = layer === current || compareKeyWords(layer.key, current.key) === 0;
+      if (hasKey && !layer.next()) open.splice(index, 1);
+      if (layer === current) return this.#select();
+    }
+  }
+
+  close(): void {
+    for (const layer of this.#layers.splice(0)) layer.close?.();
+  }
+
+  #select(): LayerCursor | undefined {
+    let best: LayerCursor | undefined;
+    for (const layer of this.#open) {
+      if (best === undefined || compareKeyWords(layer.key, best.key) * this.#step < 0) best = layer;
+    }
+    this.#current = best;
+    const last = this.#last;
+    if (best === undefined || last === undefined) return best;
+    const order = compareKeyWords(best.key, last.key) * this.#step;
+    return order < 0 || (order === 0 && last.inclusive) ? best : undefined;
+  }
+}

@@ -1,0 +1,119 @@
+/** The memory, disk space and blocking time of a disk index. */
+import { turnOfEventLoop } from "@titan/platform";
+import { expect, test } from "vitest";
+import { IndexMemory } from "../../src/index.js";
+import { Bench, collect, text } from "../behaviour/bench-store.js";
+import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
+
+test("stores share one budget, which can shrink while they are idle", async () => {
+  const indexMemory = new IndexMemory(64 * MIB);
+  const benches = [new Bench(), new Bench(), new Bench()];
+  const stores = await Promise.all(
+    benches.map((bench) => bench.open({ index: "disk", sync: "never", indexMemory })),
+  );
+  const longKey = (key: number) => `${key}`.padEnd(500);
+  const write = async (key: number) => Promise.all(stores.map((db) => db.put(longKey(key), "")));
+  for (let key = 0; key < 4000; key++) await write(key);
+  expect(indexMemory.usedBytes).toBeGreaterThan(6 * MIB);
+  indexMemory.resize(4 * MIB);
+  for (const bench of benches) await idle(bench);
+  let peak = 0;
+  for (let key = 0; key < 4000; key++) {
+    peak = Math.max(peak, indexMemory.usedBytes);
+    await write(key);
+  }
+  expect(peak).toBeLessThan(1.1 * 4 * MIB);
+  expect(stores.map((db) => db.stats().keys)).toEqual([4000, 4000, 4000]);
+  for (const db of stores) await db.close();
+});
+
+test("a burst of writes waits for flushes instead of overfilling the memtable", async () => {
+  const bench = new Bench();
+  await using db = await bench.open({ index: "disk", sync: "never", indexMemoryBytes: 4 * MIB });
+  let peak = 0;
+  bench.fileSystem.onOperation = () => {
+    peak = Math.max(peak, indexOf(db).memtableBytes);
+  };
+  await Promise.all(Array.from({ length: 50_000 }, (_, key) => db.put(keyOf(key), "")));
+  bench.fileSystem.onOperation = undefined;
+  expect(peak).toBeLessThan(2.2 * MIB);
+});
+
+test("old snapshots and scans move to temporary runs", async () => {
+  const bench = new Bench();
+  await using db = await bench.open(DISK);
+  const held = [];
+  for (let round = 0; round < 10; round++) {
+    await fill(db, 1000, `${round}`);
+    await db.delete(keyOf(500 + round));
+    const scan = db.entriesSync({ reverse: round % 2 === 1 });
+    held.push({ round, scan, first: scan.next().value, snapshot: db.snapshot() });
+  }
+  await fill(db, 1000, "last");
+  await db.merge();
+  expect(indexOf(db).memtableBytes).toBe(0);
+  for (const { round, scan, first, snapshot } of held) {
+    const rows = [first, ...scan].map(({ key, value }) => `${text(key)}=${text(value)}`);
+    const all = Array.from({ length: 1000 }, (_, key) => `${keyOf(key)}=${round}`);
+    expect(round % 2 === 1 ? rows.reverse() : rows).toEqual(all.toSpliced(500 + round, 1));
+    const values = await snapshot.getMany([keyOf(500 + round), keyOf(81)]);
+    expect(values.map(text)).toEqual([undefined, `${round}`]);
+    snapshot.release();
+  }
+  await idle(bench);
+  expect(runsOf(bench)).toHaveLength(indexOf(db).levels.reduce((sum, { runs }) => sum + runs, 0));
+});
+
+test("scans yield among tombstones, and range deletes continue after them", async () => {
+  await using db = await new Bench().open({ index: "disk", sync: "never" });
+  await fill(db, 20_000);
+  await Promise.all(Array.from({ length: 19_996 }, (_, key) => db.delete(keyOf(key + 2))));
+  const scan = db.keys({ lt: keyOf(10_000), reverse: true });
+  const rows = Promise.all([scan.next(), scan.next(), scan.next()]);
+  expect(await Promise.race([rows, turnOfEventLoop()])).toBeUndefined();
+  expect((await rows).map(({ value }) => text(value))).toEqual([keyOf(1), keyOf(0), undefined]);
+  await db.put(keyOf(5000), "");
+  const results = [db.put(keyOf(15_000), ""), db.deleteRange({ prefix: "" })];
+  expect(await Promise.all(results)).toEqual([undefined, 6]);
+});
+
+test.each(["deleted", "expired"])("%s keys give back the space of the index", async (how) => {
+  const bench = new Bench();
+  await using db = await bench.open(DISK);
+  await fill(db, 5000, "v", { ttlMs: 1000 });
+  if (how === "deleted") await db.deleteRange({ prefix: "" });
+  else bench.clock.advance(1000);
+  await db.merge();
+  await idle(bench);
+  expect(db.stats()).toMatchObject({ keys: 0, liveBytes: 0, index: { diskBytes: 0 } });
+});
+
+test("prefetching on a slow disk spares the lookups their reads", async () => {
+  const bench = new Bench();
+  await using db = await bench.open(DISK);
+  await fill(db, 10_000);
+  await db.merge({ all: true });
+  let nowMs = 0;
+  bench.clock.monotonicMs = () => nowMs++;
+  for (let key = 0; key < 7000; key += 100) db.has(keyOf(key));
+  const keys = [keyOf(8500), keyOf(9900)];
+  await db.prefetch([...keys, "\ud800"]);
+  const before = bench.fileSystem.operationCount;
+  expect(keys.map((key) => db.has(key))).toEqual([true, true]);
+  expect(bench.fileSystem.operationCount).toBe(before);
+});
+
+test("closing abandons a slow background merge", async () => {
+  const bench = new Bench();
+  const before = await bench.open({ ...DISK, autoMerge: false, dataFileMaxBytes: 100_000 });
+  for (const count of [4000, 3000]) await fill(before, count);
+  await before.close();
+  const events: string[] = [];
+  const db = await bench.open({ onEvent: ({ type }) => void events.push(type) });
+  let nowMs = 0;
+  bench.clock.monotonicMs = () => (nowMs += 100);
+  await db.close();
+  expect(new Set(events)).toEqual(new Set(["merge-begun", "merge-failed"]));
+  await using again = await bench.open();
+  expect(await collect(again.values())).toHaveLength(4000);
+});
