@@ -58,7 +58,7 @@ export class HintCursor {
   ): Promise<HintCursor | string | undefined> {
     const file = await openIfPresent(fileSystem, path);
     if (file === undefined) return undefined;
-    let cursor: HintCursor | undefined;
+    let isKeptOpen = false;
     try {
       const handle = await openContents(file, about.cipher);
       if (typeof handle === "string") return handle;
@@ -73,11 +73,12 @@ export class HintCursor {
       if (coveredBytes > dataFileBytes) return COVERS_MORE;
       if ((await entriesCrc(handle, size)) !== header.entriesCrc)
         return "entries checksum mismatch";
-      cursor = new HintCursor(handle, header, size);
+      const cursor = new HintCursor(handle, header, size);
       cursor.next();
+      isKeptOpen = true;
       return cursor;
     } finally {
-      if (cursor === undefined) await file.close();
+      if (!isKeptOpen) await file.close();
     }
   }
 

@@ -95,7 +95,7 @@ export class IndexCheck {
   }
 
   observerOf({ id, header }: MemberFile): RecordObserver {
-    const { replayFileId, replayPosition } = this.#state;
+    const { replayFileId, replayPosition, highestSequence } = this.#state;
     const isCovered = header?.isMerged === true || id < replayFileId;
     const end = isCovered ? Number.POSITIVE_INFINITY : id === replayFileId ? replayPosition : 0;
     const key = new RunKey();
@@ -103,6 +103,8 @@ export class IndexCheck {
     return {
       visit: (record, buffer, at, position) => {
         if (position >= end || record.flags & CONTROL || this.damage !== undefined) return;
+        // A merge may have copied records that are still to be replayed from its inputs.
+        if (header?.isMerged && record.sequence > highestSequence) return;
         location.position = position;
         location.size = record.flags & TOMBSTONE ? 0 : record.recordSize;
         location.sequence = record.sequence;
