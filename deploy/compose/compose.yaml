@@ -3,16 +3,16 @@
 #   docker compose -f deploy/compose/compose.yaml up --build
 #   npx @titan/cli put greeting "hello, world"        (from the host; 127.0.0.1:7420 is node1)
 #
-# The three found a cluster once all of them run with empty volumes. None does so alone: one that comes back without its
-# volume is refused by the others, and says how to replace it. Starting again with the same volumes goes on where it
-# stopped, in any order.
+# The console is at http://localhost:7440. Add --profile proxy for nginx, and --profile monitoring
+# for Prometheus and Grafana. See docs/operate/containers.md.
+#
+# The cluster is created once all three nodes run with empty volumes. After that they can start in any
+# order. A node that returns without its volume is refused, and logs how to replace it.
 name: titan
 
 x-node: &node
   image: titan
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
+  pull_policy: never
   restart: unless-stopped
   # The first process of a container ignores signals until it has asked for them; under an init a stop always counts.
   init: true
@@ -20,27 +20,74 @@ x-node: &node
   stop_grace_period: 30s
   environment:
     TITAN_PEERS: node1@node1:7420@node1:7421,node2@node2:7420@node2:7421,node3@node3:7420@node3:7421
+    TITAN_CONSOLE_ADDR: 0.0.0.0:7440
+    TITAN_HTTP_ADDR: 0.0.0.0:7480
 
 services:
   node1:
     <<: *node
+    # Only one service builds the image, because parallel builds of one tag can fail.
+    build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
     hostname: node1
-    ports: ["127.0.0.1:7420:7420"]
+    ports: ["127.0.0.1:7420:7420", "127.0.0.1:7440:7440"]
     volumes: ["node1:/data"]
 
   node2:
     <<: *node
     hostname: node2
-    ports: ["127.0.0.1:7422:7420"]
+    ports: ["127.0.0.1:7422:7420", "127.0.0.1:7441:7440"]
     volumes: ["node2:/data"]
 
   node3:
     <<: *node
     hostname: node3
-    ports: ["127.0.0.1:7424:7420"]
+    ports: ["127.0.0.1:7424:7420", "127.0.0.1:7442:7440"]
     volumes: ["node3:/data"]
+
+  nginx:
+    profiles: [proxy]
+    image: nginx:1.28-alpine
+    command: [nginx, -e, stderr, -g, "daemon off;"]
+    restart: unless-stopped
+    user: "101:101"
+    read_only: true
+    tmpfs: [/tmp]
+    # nginx resolves the names when it starts, so it restarts with a node that is recreated.
+    depends_on:
+      node1: &upstream { condition: service_started, restart: true }
+      node2: *upstream
+      node3: *upstream
+    ports: ["127.0.0.1:8090:8090", "127.0.0.1:8091:8091"]
+    volumes: ["../nginx/nginx.conf:/etc/nginx/nginx.conf:ro"]
+
+  prometheus:
+    profiles: [monitoring]
+    image: prom/prometheus:v3.5.0
+    command: [--config.file=/etc/prometheus/prometheus.yml, --storage.tsdb.path=/prometheus]
+    restart: unless-stopped
+    ports: ["127.0.0.1:9090:9090"]
+    volumes:
+      - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ../prometheus/alerts.yml:/etc/prometheus/alerts.yml:ro
+      - prometheus:/prometheus
+
+  grafana:
+    profiles: [monitoring]
+    image: grafana/grafana:12.1.0
+    restart: unless-stopped
+    environment:
+      GF_ANALYTICS_REPORTING_ENABLED: "false"
+      GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/titan/overview.json
+    ports: ["127.0.0.1:3000:3000"]
+    volumes:
+      - ./grafana/datasource.yml:/etc/grafana/provisioning/datasources/titan.yml:ro
+      - ./grafana/dashboards.yml:/etc/grafana/provisioning/dashboards/titan.yml:ro
+      - ../grafana:/etc/grafana/titan:ro
+      - grafana:/var/lib/grafana
 
 volumes:
   node1:
   node2:
   node3:
+  prometheus:
+  grafana:

@@ -23,8 +23,33 @@ case "${1:-}" in
   *) exec "$@" ;;
 esac
 
+# Hooks are sourced, so that they can export settings. The function protects this script's arguments.
+run_hook() {
+  trap 'echo "titan-node was not started: $hook exited with status $?" >&2' EXIT
+  set +u
+  . "$hook"
+  set -eu
+  trap - EXIT
+}
+for hook in /docker-entrypoint.d/*.sh; do
+  if [ -f "$hook" ]; then run_hook; fi
+done
+
 TITAN_CONTAINER_HOSTNAME=$(hostname)
 export TITAN_CONTAINER_HOSTNAME
+
+# The image's OpenTelemetry SDK is loaded when traces have a destination, unless another is preloaded.
+exports_traces() {
+  case " ${NODE_OPTIONS:-}" in *" --import"* | *" --require"* | *" -r "*) return 1 ;; esac
+  case "${OTEL_SDK_DISABLED:-}" in [Tt][Rr][Uu][Ee]) return 1 ;; esac
+  [ "${OTEL_TRACES_EXPORTER:-}" != none ] &&
+    [ -n "${OTEL_TRACES_EXPORTER:-}${OTEL_EXPORTER_OTLP_ENDPOINT:-}${OTEL_EXPORTER_OTLP_TRACES_ENDPOINT:-}" ]
+}
+if exports_traces && [ -f "${0%/*}/tracing.mjs" ]; then
+  export NODE_OPTIONS="${NODE_OPTIONS:-} --import=${0%/*}/tracing.mjs"
+  export OTEL_EXPORTER_OTLP_PROTOCOL="${OTEL_EXPORTER_OTLP_PROTOCOL:-http/protobuf}"
+  export TITAN_TRACING="${TITAN_TRACING:-true}"
+fi
 
 while :; do
   started=$signals

@@ -1,0 +1,6 @@
+import { defineConfig } from "vitest/config";
+
+export default defineConfig({
+  cacheDir: "../../node_modules/.vite",
+  test: { root: import.meta.dirname, testTimeout: 300_000, hookTimeout: 300_000 },
+});
