@@ -32,11 +32,11 @@ async function importFunction<F>(name: string): Promise<F> {
   return ((await import(file)) as Record<string, unknown>)[name] as F;
 }
 
-function page(title: string, ...parts: string[]): string {
+export function page(title: string, ...parts: string[]): string {
   return `${[NOTICE, `# ${title}`, ...parts].join("\n\n")}\n`;
 }
 
-function table(header: string[], rows: string[][]): string {
+export function table(header: string[], rows: string[][]): string {
   const cell = (text: string) => text.replaceAll(/\s+/g, " ").replaceAll("|", "\\|").trim();
   return [header, header.map(() => "---"), ...rows]
     .map((row) => `| ${row.map(cell).join(" | ")} |`)

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { chartPage, chartSchema } from "./chart-values.js";
 import { cliPage, errorsPage, metricsPage, settingsPage } from "./reference-pages.js";
 
 test.each([
+  ["chart", chartPage, "| `storage.size` |"],
   ["cli", cliPage, "### titan put"],
   ["errors", errorsPage, "| `CLIENT_TIMEOUT` |"],
   ["metrics", metricsPage, "| `titan_calls_total` | counter | method, code |"],
@@ -10,4 +12,8 @@ test.each([
   const page = await generate();
   expect(page).toContain(entry);
   await expect(page).toMatchFileSnapshot(`../docs/reference/${name}.md`);
+});
+
+test("the chart's values.schema.json is current (`npm run docs` updates it)", async () => {
+  await expect(chartSchema()).toMatchFileSnapshot("../deploy/helm/titan/values.schema.json");
 });

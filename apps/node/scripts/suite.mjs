@@ -9,9 +9,11 @@ import { join } from "node:path";
 const SUITES = [
   "backup-restore",
   "chaos",
+  "chart",
   "demos",
   "elastic",
   "histories",
+  "kubernetes",
   "lifecycle",
   "quorum-chaos",
 ];

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TitanClient } from "@titan/client";
@@ -11,14 +11,16 @@ import { partsOf } from "../src/wiring/running-node.js";
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 120_000 });
 
 /** Nodes n0 to n2 with fixed addresses, of which `--peers` lists the first few. */
-async function nodeSet(listed: number) {
+async function nodeSet(listed: number, token?: string) {
   const root = mkdtempSync(join(tmpdir(), "titan-auto-join-"));
+  const rootTokenFile = token && join(root, "token");
+  if (rootTokenFile) writeFileSync(rootTokenFile, token);
   const addresses = await freeAddresses(6);
   const grpc = addresses.slice(0, 3);
   const peers = grpc.slice(0, listed).map((one, n) => `n${n}@${one}@${addresses[3 + n]}`);
   const starts: Promise<RunningNode | undefined>[] = [];
   const end = new AbortController();
-  const client = new TitanClient({ endpoints: grpc, timeoutMs: 60_000 });
+  const client = new TitanClient({ endpoints: grpc, timeoutMs: 60_000, token });
   onTestFinished(async () => {
     end.abort();
     await client.close();
@@ -34,6 +36,7 @@ async function nodeSet(listed: number) {
       raftAddr: addresses[3 + n],
       httpAddr: "127.0.0.1:0",
       dataDir: join(root, `n${n}`),
+      rootTokenFile,
       shards: 2,
       sync: "never",
       signal: end.signal,
@@ -106,6 +109,17 @@ test("the only listed node finds its cluster by a seed, and a departed one joins
   await caughtUp(again);
   expect(partsOf(again).cluster.self).toBe(5);
   expect(existsSync(foreign)).toBe(true);
+  expect(await client.get("k")).toBe("v");
+});
+
+test("with access control but no TLS, replacing a member requires the token", async () => {
+  const { client, nodes, start, wipe } = await nodeSet(3, "0123456789abcdef".repeat(4));
+  await client.put("k", "v");
+  await wipe(nodes[1]);
+  await expect(start(1, { rootTokenFile: undefined })).rejects.toThrow("token");
+  expect(mapOf(nodes[0]).nodes.map(({ state }) => state)).toEqual(["active", "active", "active"]);
+  await caughtUp(await start(1));
+  await nodes[0].close();
   expect(await client.get("k")).toBe("v");
 });
 

@@ -1,0 +1,96 @@
+/** Checks what the Helm chart renders. With `--update`, it rewrites the plain manifests. */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { runSuite } from "../support/process-suite.js";
+import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/programs.js";
+
+const { values: flags } = parseArgs({ options: { update: { type: "boolean", default: false } } });
+
+const UPDATE = "node apps/node/scripts/suite.mjs chart --update";
+const EVERYTHING = {
+  tls: { certManager: { issuerRef: { name: "ca" } } },
+  access: { existingSecret: "root" },
+  autoscaling: { enabled: true },
+  console: { enabled: true },
+  networkPolicy: { enabled: true },
+  monitoring: { serviceMonitor: true, alerts: true, dashboards: true },
+  backup: { enabled: true, volume: { persistentVolumeClaim: { claimName: "backups" } } },
+};
+const MISTAKES: readonly (readonly [object, RegExp])[] = [
+  [{ replicaCount: 5 }, /replicaCount/],
+  [{ replicas: 0 }, /replicas/],
+  [{ replicas: 11, autoscaling: { enabled: true } }, /maxReplicas is below/],
+  [{ userId: 0 }, /userId/],
+  [{ maxMemory: "2Gi" }, /maxMemory/],
+  [{ settings: { shard: 4 } }, /shard/],
+  [{ settings: { dataDir: "/tmp" } }, /settings.dataDir is set by the chart/],
+  [{ settings: { tlsClientAuth: "RequireAndVerifyClientCert" } }, /tls.clientSecret/],
+  [{ fullnameOverride: "a".repeat(46) }, /at most 45/],
+  [{ backup: { enabled: true } }, /requires backup.volume/],
+  [{ tls: { ...EVERYTHING.tls, existingSecret: "tls" } }, /mutually exclusive/],
+  [{ tls: { clientSecret: "client" } }, /TLS requires/],
+  [{ patches: { statefulset: {} } }, /expected one of .*statefulSet/],
+];
+
+function render(values: object | string, ...more: string[]): Promise<string> {
+  const command = ["helm", "template", "titan", CHART, "--namespace=titan", "--values=-", ...more];
+  return run(command, { input: typeof values === "string" ? values : JSON.stringify(values) });
+}
+
+function resource(manifests: string, kind: string): string {
+  const found = manifests.split(/^---$/m).find((one) => one.includes(`\nkind: ${kind}\n`));
+  return found ?? assert.fail(`no ${kind} was rendered`);
+}
+
+async function checkPlainManifests(): Promise<void> {
+  const rendered = (await render({}, "--no-hooks")).replaceAll(/^(# Source: .*)?\n/gm, "");
+  const text = `# Generated from the Helm chart by \`${UPDATE}\`.\n${rendered}`;
+  if (flags.update) writeFileSync(MANIFESTS, text);
+  assert.equal(readFileSync(MANIFESTS, "utf8"), text, `${MANIFESTS} is stale: run ${UPDATE}`);
+}
+
+async function checkOptions(): Promise<void> {
+  const manual = readFileSync(join(REPOSITORY, "docs/operate/kubernetes.md"), "utf8");
+  const examples = Array.from(manual.matchAll(/^```yaml\n(.*?)^```/gms), ([, yaml]) => yaml);
+  assert.match(await render(examples.join("")), /"index": "disk".*priorityClassName: database/s);
+  const all = await render(EVERYTHING);
+  assert.equal(await render(EVERYTHING), all, "two renderings differ");
+  assert.doesNotMatch(all, /subPath|preStop|kind: Secret/);
+  assert.match(resource(all, "Certificate"), /'\*\.titan-peers\.titan\.svc\.cluster\.local'/);
+  assert.match(resource(all, "ServiceMonitor"), /scheme: https/);
+  assert.match(resource(all, "PrometheusRule"), /titan_shard_has_leader/);
+  assert.match(resource(all, "HorizontalPodAutoscaler"), /scaleDown:\s+selectPolicy: Disabled/);
+  assert.match(all, /titan-overview\.json/);
+  assert.doesNotMatch(resource(all, "CronJob"), /component: node|tls\.key/);
+  assert.doesNotMatch(await render({ ...EVERYTHING, userId: false }), /runAsUser|fsGroup:/);
+  assert.doesNotMatch(await render({ ...EVERYTHING, clusterDomain: "corp" }), /cluster\.local/);
+  const large = await render({ userId: 1_000_680_000, settings: { cacheBytes: 268_435_456 } });
+  assert.match(large, /"cacheBytes": 268435456,.*runAsUser: 1000680000\n/s);
+  const closed = await render({ networkPolicy: { enabled: true, clients: [], monitors: [] } });
+  assert.doesNotMatch(resource(closed, "NetworkPolicy"), /7440|7480/);
+}
+
+async function checkPatches(): Promise<void> {
+  const env = [
+    { name: "TITAN_ZONE", $patch: "delete" },
+    { name: "EXTRA", value: "1" },
+  ];
+  const containers = [{ name: "titan", env, livenessProbe: { periodSeconds: 77 } }];
+  const spec = { containers, affinity: { $patch: "delete" }, priorityClassName: "high" };
+  const patches = { statefulSet: { spec: { template: { spec } } } };
+  const patched = resource(await render({ patches }), "StatefulSet");
+  assert.match(patched, /TITAN_NODE_ID.*EXTRA.*\/livez.*periodSeconds: 77.*ClassName: high/s);
+  assert.doesNotMatch(patched, /TITAN_ZONE|affinity|\$patch/);
+}
+
+await runSuite({ success: "The chart renders as expected." }, async () => {
+  requirePrograms("helm");
+  await run(["helm", "lint", "--strict", CHART]);
+  await checkPlainManifests();
+  await checkOptions();
+  await checkPatches();
+  for (const [values, message] of MISTAKES) await assert.rejects(render(values), message);
+  return [];
+});

@@ -1,0 +1,102 @@
+{{/* The spec of a pod that runs the CLI. Takes root, args and optionally backup. */}}
+{{- define "titan.cliPod" -}}
+{{- $values := .root.Values }}
+{{- $secrets := dict "ca" (include "titan.tlsSecret" .root) "client" $values.tls.clientSecret "access" $values.access.existingSecret "backup-key" (.backup).encryptionSecret }}
+{{- if and (hasPrefix "Require" ($values.settings.tlsClientAuth | default "")) (not $secrets.client) }}
+  {{- fail "settings.tlsClientAuth requires client certificates, so the jobs need tls.clientSecret" }}
+{{- end }}
+{{- $endpoints := list }}
+{{- range until (int $values.replicas) }}
+  {{- $endpoints = append $endpoints (printf "%s-%d.%s:7420" (include "titan.name" $.root) . (include "titan.peerDomain" $.root)) }}
+{{- end }}
+{{ include "titan.commonPod" .root }}
+restartPolicy: Never
+containers:
+  - name: titan
+    {{- include "titan.commonContainer" .root | nindent 4 }}
+    resources: {{ toJson $values.jobResources }}
+    command: [titan]
+    args: {{ toStrings .args | toJson }}
+    env:
+      - {name: TITAN_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
+      {{- if $secrets.ca }}
+      - {name: TITAN_TLS_CA_FILE, value: /etc/titan/ca/ca.crt}
+      {{- end }}
+      {{- with $values.settings.tlsServerName }}
+      - {name: TITAN_TLS_SERVER_NAME, value: {{ quote . }}}
+      {{- end }}
+      {{- if $secrets.client }}
+      - {name: TITAN_TLS_CERT_FILE, value: /etc/titan/client/tls.crt}
+      - {name: TITAN_TLS_KEY_FILE, value: /etc/titan/client/tls.key}
+      {{- end }}
+      {{- if $secrets.access }}
+      - {name: TITAN_TOKEN_FILE, value: /etc/titan/access/token}
+      {{- end }}
+    volumeMounts:
+      - {name: tmp, mountPath: /tmp}
+      {{- if .backup }}
+      - {name: backups, mountPath: /backups}
+      {{- end }}
+      {{- include "titan.secretMounts" $secrets | nindent 6 }}
+volumes:
+  - {name: tmp, emptyDir: {}}
+  {{- with .backup }}
+  - {{ merge (dict "name" "backups") .volume | toJson }}
+  {{- end }}
+  {{- include "titan.secretVolumes" $secrets | nindent 2 }}
+{{- end }}
+
+{{- define "titan.scaleDownJob" -}}
+{{- $args := list "scale-down" (include "titan.name" .) (include "titan.replicas" .) "--wait" .Values.scaleDown.timeout "--domain" (include "titan.peerDomain" .) }}
+{{- if .Values.scaleDown.allowFewerReplicas }}{{ $args = append $args "--allow-fewer-replicas" }}{{ end }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "titan.name" . }}-scale-down
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    argocd.argoproj.io/hook: Sync
+    argocd.argoproj.io/sync-wave: "-1"
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels: {{- include "titan.releaseLabels" . | nindent 8 }}
+    spec: {{- include "titan.cliPod" (dict "root" . "args" $args) | nindent 6 }}
+{{- end }}
+
+{{- define "titan.backupCronJob" -}}
+{{- $backup := .Values.backup }}
+{{- if not $backup.volume }}{{ fail "backup.enabled requires backup.volume" }}{{ end }}
+{{- $args := list "backup" (printf "/backups/%s.%s" (include "titan.name" .) .Release.Namespace) "--keep" (int $backup.keep) }}
+{{- if $backup.encryptionSecret }}{{ $args = append $args "--encryption-key-file=/etc/titan/backup-key/key" }}{{ end }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "titan.name" . }}-backup
+spec:
+  schedule: {{ quote $backup.schedule }}
+  timeZone: {{ quote $backup.timeZone }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
+      template:
+        metadata:
+          labels: {{- include "titan.releaseLabels" . | nindent 12 }}
+        spec: {{- include "titan.cliPod" (dict "root" . "args" $args "backup" $backup) | nindent 10 }}
+{{- end }}
+
+{{- define "titan.testPod" -}}
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ include "titan.name" . }}-test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec: {{- include "titan.cliPod" (dict "root" . "args" (list "doctor" "--wait" "2m")) | nindent 2 }}
+{{- end }}

@@ -1,0 +1,35 @@
+{{- /* Each resource is the template "titan.NAME", with patches.NAME applied. */}}
+{{- $values := .Values }}
+{{- $enabled := dict
+  "serviceAccount" true
+  "configMap" true
+  "service" true
+  "peerService" true
+  "statefulSet" true
+  "testPod" true
+  "consoleService" $values.console.enabled
+  "disruptionBudget" $values.disruptionBudget.enabled
+  "autoscaler" $values.autoscaling.enabled
+  "scaleDownJob" $values.scaleDown.enabled
+  "backupCronJob" $values.backup.enabled
+  "certificate" $values.tls.certManager.issuerRef
+  "networkPolicy" $values.networkPolicy.enabled
+  "serviceMonitor" $values.monitoring.serviceMonitor
+  "alerts" $values.monitoring.alerts
+  "dashboards" $values.monitoring.dashboards
+}}
+{{- range $name, $_ := $values.patches }}
+  {{- if not (hasKey $enabled $name) }}
+    {{- fail (printf "patches.%s: expected one of %s" $name (keys $enabled | sortAlpha | join ", ")) }}
+  {{- end }}
+{{- end }}
+{{- range $name, $isEnabled := $enabled }}
+  {{- if $isEnabled }}
+    {{- $resource := include (print "titan." $name) $ | fromYaml }}
+    {{- with $resource.Error }}{{ fail (printf "%s: %s" $name .) }}{{ end }}
+    {{- include "titan.patch" (list $resource.metadata (include "titan.metadata" $ | fromYaml)) }}
+    {{- include "titan.patch" (list $resource (get ($values.patches | default dict) $name | default dict)) }}
+---
+{{ toYaml $resource }}
+  {{- end }}
+{{- end }}
