@@ -1,0 +1,32 @@
+/** The loaded part of a folder, in key order. */
+import type { ListItem, ResponseOf } from "./api.js";
+import type { Bytes } from "./bytes.js";
+
+export type Row = ListItem & { readonly path: Bytes; readonly readAtMs: number };
+
+export interface Listing {
+  readonly rows: readonly Row[];
+  /** Where the part that is not loaded begins. */
+  readonly next: Bytes | undefined;
+}
+
+/** Replaces the range that a page covers, which either extends the listing or refreshes a part. */
+export function mergePage(
+  listing: Listing | undefined,
+  start: Bytes,
+  page: ResponseOf<"list">,
+  readAtMs: number,
+): Listing {
+  const { rows = [], next } = listing ?? {};
+  const end = page.next === undefined ? undefined : atob(page.next);
+  const before = rows.filter(({ path }) => path < start);
+  const fresh = page.items.map((item) => ({ ...item, path: atob(item.key), readAtMs }));
+  const after = end === undefined ? [] : rows.filter(({ path }) => path >= end);
+  return { rows: [...before, ...fresh, ...after], next: after.length > 0 ? next : end };
+}
+
+/** The path up to and including its last delimiter. */
+export function folderOf(path: Bytes, delimiter: Bytes): Bytes {
+  const at = delimiter === "" ? -1 : path.lastIndexOf(delimiter);
+  return at < 0 ? "" : path.slice(0, at + delimiter.length);
+}

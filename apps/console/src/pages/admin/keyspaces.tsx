@@ -1,0 +1,237 @@
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { KeyspaceInfo, ResponseOf } from "../../model/api.js";
+import {
+  COUNT,
+  DURATION,
+  exactQuantity,
+  formatCount,
+  formatSize,
+  parseQuantity,
+  SIZE,
+} from "../../model/quantities.js";
+import { call } from "../../state/http.js";
+import { overview } from "../../state/live.js";
+import { useQuery } from "../../state/query.js";
+import { isAdmin, keyspaces, may } from "../../state/session.js";
+import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
+import { DialogButton } from "../../ui/dialog.js";
+import { Checkboxes, required, Select, TextField } from "../../ui/fields.js";
+import { Icon } from "../../ui/icon.js";
+import { type Column, PageHeader, Table } from "../../ui/layout.js";
+import { Badge, Failure, Meter } from "../../ui/status.js";
+
+type Quota = ResponseOf<"listQuotas">["quotas"][number];
+
+export function KeyspacesPage(): VNode {
+  const query = useQuery(
+    async (signal) => (isAdmin.value ? (await call("listQuotas", {}, signal)).quotas : undefined),
+    [isAdmin.value],
+    () => overview.value,
+  );
+  return (
+    <>
+      <PageHeader
+        title="Keyspaces"
+        note="Separate sets of keys, each with its own replication, expiry and quota."
+      >
+        {isAdmin.value && (
+          <DialogButton class="primary" opens={<CreateKeyspace />}>
+            <Icon name="plus" />
+            New keyspace
+          </DialogButton>
+        )}
+      </PageHeader>
+      {query.error.value && (
+        <Failure error={query.error.value}>The quotas could not be updated.</Failure>
+      )}
+      <div class="card">
+        <Table
+          label="Keyspaces"
+          columns={columnsOf(query.data.value)}
+          rows={keyspaces.value}
+          idOf={({ name }) => name}
+        />
+      </div>
+      {isAdmin.value && <small>Usage is measured only for keyspaces that have a quota.</small>}
+    </>
+  );
+}
+
+function columnsOf(quotas: readonly Quota[] | undefined): Column<KeyspaceInfo>[] {
+  const quotaOf = (name: string) => quotas?.find(({ keyspace }) => keyspace === name);
+  const usage: Column<KeyspaceInfo>[] = [
+    { title: "Size", cell: ({ name }) => usageOf(quotaOf(name), "Bytes") },
+    { title: "Keys", cell: ({ name }) => usageOf(quotaOf(name), "Keys") },
+    { title: "Calls/s", cell: ({ name }) => usageOf(quotaOf(name), "Rate") },
+  ];
+  return [
+    {
+      title: "Name",
+      cell: ({ name }) => (
+        <a href={`#/keys?keyspace=${name}`}>
+          <strong>{name}</strong>
+        </a>
+      ),
+    },
+    { title: "Replication", cell: replicationOf },
+    {
+      title: "Default TTL",
+      cell: ({ defaultTtlMs }) => exactQuantity(defaultTtlMs, DURATION) || undefined,
+    },
+    ...(isAdmin.value ? usage : []),
+    {
+      title: "Actions",
+      kind: "actions",
+      cell: ({ name }) => (
+        <>
+          {name !== "default" && may("admin", name, "") && (
+            <DialogButton class="quiet problem" opens={<DropKeyspace name={name} />}>
+              Drop
+            </DialogButton>
+          )}
+          {quotas && (
+            <DialogButton class="quiet" opens={<SetQuota keyspace={name} quota={quotaOf(name)} />}>
+              Set quota
+            </DialogButton>
+          )}
+        </>
+      ),
+    },
+  ];
+}
+
+function replicationOf({ quorum }: KeyspaceInfo): VNode {
+  if (quorum === undefined) return <Badge>Raft</Badge>;
+  const { r, w, sloppy, savedRules } = quorum;
+  const settings = [r && `R=${r}`, w && `W=${w}`, sloppy && "sloppy", savedRules && "saved rules"];
+  return (
+    <>
+      <Badge tone="info">Quorum</Badge> <small>{settings.filter(Boolean).join(", ")}</small>
+    </>
+  );
+}
+
+function usageOf(quota: Quota | undefined, measure: "Bytes" | "Keys" | "Rate"): ComponentChildren {
+  if (quota === undefined) return undefined;
+  const format = measure === "Bytes" ? formatSize : formatCount;
+  const used = quota[`used${measure}`];
+  const max = quota[`max${measure}`];
+  const text = `${quota.isCounted || measure === "Rate" ? "" : "≥ "}${format(used)}`;
+  if (max === 0) return text;
+  const tone = used >= max ? "problem" : used >= 0.8 * max ? "warning" : "info";
+  return (
+    <Meter fraction={used / max} tone={tone}>
+      {text} of {format(max)}
+    </Meter>
+  );
+}
+
+const KINDS = {
+  raft: "Raft: linearizable, with transactions and watches",
+  quorum: "Quorum: leaderless, with siblings after conflicts",
+};
+const SLOPPY = "Other nodes stand in for unreachable replicas";
+const SAVED_RULES = "An isolated node uses its saved access rules";
+
+function CreateKeyspace(): VNode {
+  const [kind, setKind] = useState("raft");
+  const name = useSignal("");
+  const ttl = useSignal("");
+  const r = useSignal("");
+  const w = useSignal("");
+  const options = useSignal<string[]>([]);
+  const plan = (): Action => {
+    const request = {
+      name: required(name.value.trim(), "a name"),
+      defaultTtlMs: parseQuantity(ttl.value, DURATION, "The default TTL"),
+      ...(kind === "quorum" && {
+        quorum: {
+          r: parseQuantity(r.value, COUNT, "R"),
+          w: parseQuantity(w.value, COUNT, "W"),
+          sloppy: options.value.includes(SLOPPY),
+          savedRules: options.value.includes(SAVED_RULES),
+        },
+      }),
+    };
+    return action("createKeyspace", request, `Created keyspace ${request.name}`);
+  };
+  return (
+    <ActionDialog title="New keyspace" verb="Create" plan={plan}>
+      <TextField
+        label="Name"
+        value={name}
+        hint="Up to 64 of a-z, 0-9, - and _, beginning with a letter."
+      />
+      <TextField
+        label="Default TTL"
+        value={ttl}
+        placeholder="No expiry"
+        hint="For values written without one, such as 30m or 7d."
+      />
+      <Select
+        label="Replication"
+        options={Object.keys(KINDS)}
+        names={KINDS}
+        value={kind}
+        onChange={setKind}
+      />
+      {kind === "quorum" && (
+        <>
+          <div class="pair">
+            <TextField label="Replicas per read (R)" value={r} placeholder="Majority" />
+            <TextField label="Replicas per write (W)" value={w} placeholder="Majority" />
+          </div>
+          <Checkboxes label="During failures" options={[SLOPPY, SAVED_RULES]} value={options} />
+        </>
+      )}
+    </ActionDialog>
+  );
+}
+
+function DropKeyspace({ name }: { name: string }): VNode {
+  return (
+    <ActionDialog
+      title={`Drop keyspace ${name}`}
+      verb="Drop"
+      isDestructive
+      confirmWith={name}
+      plan={() => action("dropKeyspace", { name }, `Dropped keyspace ${name}`)}
+    >
+      <p>This permanently deletes the keyspace, all its keys and the grants on it.</p>
+    </ActionDialog>
+  );
+}
+
+function SetQuota({ keyspace, quota }: { keyspace: string; quota: Quota | undefined }): VNode {
+  const bytes = useSignal(exactQuantity(quota?.maxBytes ?? 0, SIZE));
+  const keys = useSignal(exactQuantity(quota?.maxKeys ?? 0, COUNT));
+  const rate = useSignal(exactQuantity(quota?.maxRate ?? 0, COUNT));
+  const plan = (): Action => {
+    const limits = [
+      ["maxBytes", parseQuantity(bytes.value, SIZE, "The maximum size")],
+      ["maxKeys", parseQuantity(keys.value, COUNT, "The maximum number of keys")],
+      ["maxRate", parseQuantity(rate.value, COUNT, "The maximum rate")],
+    ] as const;
+    const changed = limits.filter(([name, limit]) => limit !== (quota?.[name] ?? 0));
+    if (changed.length === 0) throw new RangeError("Change at least one limit.");
+    return action(
+      "setQuota",
+      { keyspace, ...Object.fromEntries(changed) },
+      `Set the quota of ${keyspace}`,
+    );
+  };
+  return (
+    <ActionDialog title={`Quota of ${keyspace}`} verb="Save" plan={plan}>
+      <TextField
+        label="Maximum size"
+        value={bytes}
+        placeholder="No limit"
+        hint="Keys and values before replication, such as 10GiB."
+      />
+      <TextField label="Maximum keys" value={keys} placeholder="No limit" />
+      <TextField label="Maximum calls per second" value={rate} placeholder="No limit" />
+    </ActionDialog>
+  );
+}

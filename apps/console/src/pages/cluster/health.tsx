@@ -1,0 +1,63 @@
+/** The findings of `titan doctor`. */
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Overview } from "../../model/api.js";
+import { counted } from "../../model/quantities.js";
+import { isDisconnected } from "../../state/live.js";
+import { Icon } from "../../ui/icon.js";
+
+const HEADLINES = {
+  ok: "The cluster is healthy",
+  warning: "The cluster needs attention",
+  problem: "The cluster has problems",
+};
+
+export function Health({ findings }: Pick<Overview, "findings">): VNode {
+  const [showsAll, setShowsAll] = useState(false);
+  const count = (severity: string): number =>
+    findings.filter((one) => one.severity === severity).length;
+  const found = (["problem", "warning"] as const).filter((severity) => count(severity) > 0);
+  const tone = isDisconnected.value ? "warning" : (found[0] ?? "ok");
+  const summary = [
+    ...found.map((severity) => counted(count(severity), severity)),
+    `${counted(count("ok"), "check")} passed`,
+  ];
+  const shown = findings.filter(({ severity }) => showsAll || severity !== "ok");
+  return (
+    <section class={`card health ${tone}`} aria-label="Health">
+      <header>
+        <div class="row">
+          <Icon name={tone} />
+          <h2 aria-live="polite">{isDisconnected.value ? "Last known health" : HEADLINES[tone]}</h2>
+          <span class="muted">{summary.join(", ")}</span>
+        </div>
+        <button
+          type="button"
+          class="quiet"
+          aria-expanded={showsAll}
+          onClick={() => setShowsAll(!showsAll)}
+        >
+          {showsAll ? "Hide passed checks" : "Show all checks"}
+        </button>
+      </header>
+      {shown.length > 0 && (
+        <ul>
+          {shown.map(({ severity, meaning, advice }) => (
+            <li class={severity}>
+              <Icon name={severity} />
+              <div>
+                <span class="visually-hidden">{severity}: </span>
+                {withCode(meaning)}
+                {advice && <p class="muted">{withCode(advice)}</p>}
+              </div>
+            </li>
+          ))}
+        </ul>
+      )}
+    </section>
+  );
+}
+
+function withCode(text: string): ComponentChildren {
+  return text.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part));
+}

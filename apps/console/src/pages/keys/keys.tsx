@@ -1,0 +1,198 @@
+import type { VNode } from "preact";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { escapeKey, parseEscaped } from "../../model/bytes.js";
+import { folderOf } from "../../model/listing.js";
+import { changeCount, changes, isWatching, lacksMajority, watched } from "../../state/live.js";
+import { keyspaces, may } from "../../state/session.js";
+import { DialogButton } from "../../ui/dialog.js";
+import { Select, VERBATIM } from "../../ui/fields.js";
+import { Icon } from "../../ui/icon.js";
+import { PageHeader } from "../../ui/layout.js";
+import { Empty, Notice } from "../../ui/status.js";
+import { Changes } from "./changes.js";
+import { DeletePrefix } from "./delete.js";
+import { EditKey } from "./edit-key.js";
+import { KeyDetails } from "./key-details.js";
+import { KeyList } from "./key-list.js";
+import {
+  currentPlace,
+  delimiter,
+  goTo,
+  isLive,
+  keyspaceNamed,
+  linkTo,
+  type Place,
+  readablePrefixes,
+} from "./place.js";
+
+const DELIMITERS = { "/": "Slash /", ":": "Colon :", ".": "Dot .", "-": "Dash -", "": "None" };
+const MAX_CRUMBS = 8;
+
+export function KeysPage(): VNode {
+  const place = currentPlace();
+  const { keyspace, prefix, start, key } = place;
+  const info = keyspaceNamed(keyspace);
+  const granted = readablePrefixes(keyspace);
+  const isReadable = granted.some((one) => prefix.startsWith(one));
+  const noWatch =
+    (!isLive.value && "Live updates are off.") ||
+    (info?.quorum && "Quorum keyspaces have no watches. The list is refreshed periodically.") ||
+    (!isReadable && "Open a prefix that you may read to follow its changes.") ||
+    (lacksMajority.value && "Watching requires a majority of the nodes.");
+  useWatch(place, !noWatch);
+  return (
+    <>
+      <PageHeader title="Keys" note="Browse, watch and edit the stored data.">
+        {prefix !== "" && isReadable && may("write", keyspace, prefix) && (
+          <DialogButton opens={<DeletePrefix place={place} />}>Delete by prefix</DialogButton>
+        )}
+        {info && may("write", keyspace) && (
+          <DialogButton class="primary" opens={<EditKey place={place} />}>
+            <Icon name="plus" />
+            New key
+          </DialogButton>
+        )}
+      </PageHeader>
+      <Toolbar place={place} />
+      {granted.length > 0 && !granted.includes("") && <Granted keyspace={keyspace} />}
+      {granted.length === 0 ? (
+        <div class="card">
+          <Empty
+            icon="layers"
+            title={info ? `You cannot read ${keyspace}` : `There is no keyspace ${keyspace}`}
+          >
+            Select another keyspace.
+          </Empty>
+        </div>
+      ) : (
+        <div class={`browser ${key === "" ? "" : "has-key"}`}>
+          <section class="card" aria-label="Key list">
+            <header>
+              <Breadcrumbs place={place} />
+              <label class="switch">
+                <input
+                  type="checkbox"
+                  checked={isLive.value}
+                  onChange={() => (isLive.value = !isLive.value)}
+                />
+                Live
+              </label>
+            </header>
+            <KeyList key={linkTo({ keyspace, prefix, start }) + delimiter.value} place={place} />
+          </section>
+          {key === "" ? (
+            <Changes
+              key={linkTo(place)}
+              place={place}
+              reason={noWatch || (!isWatching.value && "Connecting…")}
+            />
+          ) : (
+            <KeyDetails key={linkTo(place)} place={place} />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+function useWatch({ keyspace, prefix }: Place, isOn: boolean): void {
+  useLayoutEffect(() => {
+    changes.value = [];
+    changeCount.value = 0;
+  }, [keyspace, prefix]);
+  useLayoutEffect(() => {
+    watched.value = isOn ? { keyspace, prefix: btoa(prefix) } : undefined;
+  }, [keyspace, prefix, isOn]);
+  useLayoutEffect(() => () => void (watched.value = undefined), []);
+}
+
+function Granted({ keyspace }: { keyspace: string }): VNode {
+  return (
+    <Notice tone="info" title="You can read these prefixes:">
+      {readablePrefixes(keyspace).map((prefix) => (
+        <>
+          <a href={linkTo({ keyspace, prefix })}>
+            <code>{escapeKey(prefix)}</code>
+          </a>{" "}
+        </>
+      ))}
+    </Notice>
+  );
+}
+
+function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    if (input.current) input.current.value = escapeKey(prefix);
+  }, [keyspace, prefix]);
+  useEffect(() => {
+    const focusOnSlash = (event: KeyboardEvent): void => {
+      if (
+        event.key !== "/" ||
+        (event.target as Element).closest("input[type=text], select, dialog")
+      )
+        return;
+      event.preventDefault();
+      input.current?.focus();
+      input.current?.select();
+    };
+    addEventListener("keydown", focusOnSlash);
+    return () => removeEventListener("keydown", focusOnSlash);
+  }, []);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    goTo({ keyspace, prefix: parseEscaped(input.current?.value ?? "") });
+  };
+  return (
+    <form class="toolbar" role="search" onSubmit={submit}>
+      <Select
+        label="Keyspace"
+        options={keyspaces.value.map(({ name }) => name)}
+        value={keyspace}
+        onChange={(name) => goTo({ keyspace: name })}
+      />
+      <Select
+        label="Folder separator"
+        options={Object.keys(DELIMITERS)}
+        names={DELIMITERS}
+        value={delimiter.value}
+        onChange={(chosen) => (delimiter.value = chosen)}
+      />
+      <div class="field prefix">
+        <label for="prefix">Prefix</label>
+        <div>
+          <input
+            {...VERBATIM}
+            ref={input}
+            id="prefix"
+            type="text"
+            placeholder="All keys"
+            aria-keyshortcuts="/"
+          />
+          <button type="submit">
+            <Icon name="search" />
+            Find
+          </button>
+        </div>
+      </div>
+    </form>
+  );
+}
+
+function Breadcrumbs({ place: { keyspace, prefix, start } }: { place: Place }): VNode {
+  const crumbs: VNode[] = [];
+  for (let path = prefix; path !== ""; ) {
+    const parent = crumbs.length === MAX_CRUMBS ? "" : folderOf(path.slice(0, -1), delimiter.value);
+    crumbs.unshift(
+      <a href={linkTo({ keyspace, prefix: path })}>{escapeKey(path.slice(parent.length))}</a>,
+    );
+    path = parent;
+  }
+  return (
+    <nav class="crumbs" aria-label="Folders" translate={false}>
+      <a href={linkTo({ keyspace, prefix: "" })}>{keyspace}</a>
+      {crumbs}
+      {start !== "" && <small>from {escapeKey(start)}</small>}
+    </nav>
+  );
+}

@@ -1,0 +1,101 @@
+/** Dialogs are rendered outside the page, so live updates cannot reset or retarget a form. */
+import { signal } from "@preact/signals";
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { Icon } from "./icon.js";
+
+const TOAST_MS = { ok: 5000, problem: 20_000 };
+
+const dialog = signal<VNode | undefined>(undefined);
+const toast = signal<VNode | undefined>(undefined);
+let toastTimer: number | undefined;
+
+export function openDialog(content: VNode): void {
+  dialog.value = content;
+}
+
+export function closeDialog(): void {
+  dialog.value = undefined;
+}
+
+export function notify(message: string, tone: "ok" | "problem" = "ok"): void {
+  toast.value = (
+    <div class="toast">
+      <Icon name={tone} />
+      {message}
+    </div>
+  );
+  clearTimeout(toastTimer);
+  toastTimer = window.setTimeout(() => (toast.value = undefined), TOAST_MS[tone]);
+}
+
+export function Overlays(): VNode {
+  useEffect(() => closeDialog, []);
+  return (
+    <>
+      {dialog.value}
+      <div role="status">{toast.value}</div>
+    </>
+  );
+}
+
+export function DialogButton({
+  opens,
+  ...button
+}: {
+  opens: VNode;
+  class?: string;
+  "aria-label"?: string;
+  children: ComponentChildren;
+}): VNode {
+  return (
+    <button type="button" aria-haspopup="dialog" {...button} onClick={() => openDialog(opens)} />
+  );
+}
+
+export interface DialogProps {
+  title: string;
+  isWide?: boolean;
+  /** Whether Escape and leaving the page need a confirmation. */
+  isDirty?: boolean;
+  children: ComponentChildren;
+}
+
+export function Dialog({ title, isWide, isDirty, children }: DialogProps): VNode {
+  const element = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const { current } = element;
+    current?.showModal();
+    current
+      ?.querySelector<HTMLElement>("input[type=text], textarea, select, footer button")
+      ?.focus();
+    // Closing returns the focus to the button that opened the dialog.
+    return () => current?.close();
+  }, []);
+  useLayoutEffect(() => {
+    const warn = (event: Event): void => event.preventDefault();
+    if (isDirty) addEventListener("beforeunload", warn);
+    return () => removeEventListener("beforeunload", warn);
+  }, [isDirty]);
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.isComposing || event.repeat) return;
+    if (event.key === "Escape" && isDirty && !confirm("Discard your changes?"))
+      event.preventDefault();
+    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
+      event.preventDefault();
+      element.current?.querySelector("form")?.requestSubmit();
+    }
+  };
+  return (
+    <dialog
+      ref={element}
+      class={isWide ? "wide" : ""}
+      aria-label={title}
+      onKeyDown={onKeyDown}
+      onClose={({ currentTarget }) => currentTarget.isConnected && closeDialog()}
+    >
+      <h2>{title}</h2>
+      {children}
+    </dialog>
+  );
+}

@@ -1,0 +1,69 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { escapeKey, fromArray, fromText, parseEscaped } from "../src/model/bytes.js";
+import { fromDraft, toDraft } from "../src/model/draft.js";
+import { indentJson } from "../src/model/json.js";
+import { mergePage } from "../src/model/listing.js";
+import { COUNT, DURATION, exactQuantity, parseQuantity, SIZE } from "../src/model/quantities.js";
+
+const seed = process.env["TITAN_SEED"];
+fc.configureGlobal({ numRuns: 300, ...(seed && { seed: Number(seed) }) });
+
+const anyBytes = fc.string({
+  unit: fc.oneof(
+    fc
+      .constantFrom("\r\n", "\n", "\r", "\\", "x41", " ", "\uFEFF", "\u202E", "é", "😀")
+      .map(fromText),
+    fc.uint8Array({ maxLength: 2 }).map(fromArray),
+  ),
+});
+
+test("any key survives being shown and typed again", () => {
+  fc.assert(fc.property(anyBytes, (key) => parseEscaped(escapeKey(key).trim()) === key));
+});
+
+test.each(["Text", "Escaped", "Hex"] as const)(
+  "any value survives a text area as %s",
+  (notation) => {
+    fc.assert(
+      fc.property(anyBytes, (value) => {
+        const draft = toDraft(value, notation);
+        return fromDraft({ ...draft, text: draft.text.replace(/\r\n?/g, "\n") }) === value;
+      }),
+    );
+  },
+);
+
+test("indenting JSON changes only white space", () => {
+  const json = '{"a":-9223372036854775809,"a":[1.0,1E400,-0,{}],"\\u0041":"\\/\u2028"}';
+  expect(indentJson(json).replace(/[ \n]/g, "")).toBe(json);
+  fc.assert(
+    fc.property(
+      fc.json(),
+      (text) => indentJson(text) === JSON.stringify(JSON.parse(text), null, 2),
+    ),
+  );
+});
+
+test("quantities are never rounded or guessed", () => {
+  fc.assert(
+    fc.property(
+      fc.maxSafeNat(),
+      fc.constantFrom(COUNT, DURATION, SIZE),
+      (amount, kind) => parseQuantity(exactQuantity(amount, kind), kind, "It") === amount,
+    ),
+  );
+  for (const text of ["90", "-1s", "1,5h", "0s", "1M", "1constructor"]) {
+    expect(() => parseQuantity(text, DURATION, "The TTL")).toThrow("The TTL must be");
+  }
+});
+
+test("a refreshed page replaces only its own range", () => {
+  const page = (keys: string[], next: string) => ({
+    items: keys.map((key) => ({ kind: "folder" as const, key: btoa(key) })),
+    next: btoa(next),
+  });
+  const loaded = mergePage(undefined, "", page(["a", "b", "d"], "e"), 0);
+  const { rows, next } = mergePage(loaded, "b", page(["c"], "d"), 0);
+  expect([rows.map(({ path }) => path), next]).toEqual([["a", "c", "d"], "e"]);
+});
