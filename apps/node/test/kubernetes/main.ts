@@ -104,8 +104,7 @@ async function recover(platform: Platform): Promise<void> {
   await step("rollback to 3 nodes", release.expectNodes(3));
   await step("3 to 4 nodes, on a retained volume", release.scale(4));
   assert.match(release.pods.at(-1)?.output ?? "", /deleting its old data/);
-  await api.kubectl("wait", "pdb/titan", "--for=jsonpath={.status.disruptionsAllowed}=1");
-  await api.call("POST", "pods/titan-1/eviction", eviction("titan-1"));
+  await until("the budget", () => api.call("POST", "pods/titan-1/eviction", eviction("titan-1")));
   await assert.rejects(api.call("POST", "pods/titan-2/eviction", eviction("titan-2")), /budget/);
   await until("the eviction", () => release.pods.some(({ isReady }) => !isReady));
   await step("one eviction at a time", release.expectNodes(4));
@@ -126,10 +125,12 @@ async function migrate(platform: Platform): Promise<void> {
   const { release, writer, step } = await install(platform, {});
   const [first] = await release.backUp("first-backup");
   const secrets = await release.createSecrets();
+  await release.client.access.setMode("permissive");
   await step("TLS allowed", release.restart({ ...secrets, settings: { tlsMode: "allow" } }));
   release.useTls();
   await step("TLS preferred", release.restart({ settings: { tlsMode: "prefer" } }));
   await step("TLS required", release.restart({ settings: { tlsMode: "require" } }));
+  await release.client.access.setMode("on");
   await release.expectAuthentication();
   await api.kubectl("delete", "statefulset/titan", "--cascade=orphan");
   await step("larger volumes", release.scale(3, "--set=storage.size=20Gi"));
@@ -156,18 +157,16 @@ async function runIsolated(home: string): Promise<string[]> {
   await api.start();
   await checkAdmission(api);
   const runner = new PodRunner(api, home);
-  let tail = 3_000;
-  try {
-    await Promise.race([runner.run(), scenario({ api, runner, authority, home })]);
-    tail = 0;
-    report(`${runner.pods.size} pods were admitted and run`);
-    return [];
-  } finally {
-    if (flags.verbose) tail = Infinity;
-    for (const { name, output } of tail > 0 ? runner.pods.values() : []) {
-      say(`--- ${name}\n${output.slice(-tail)}`);
+  const printLogs = (): void => {
+    for (const { name, output } of runner.pods.values()) {
+      say(`--- ${name}\n${flags.verbose ? output : output.slice(-3_000)}`);
     }
-  }
+  };
+  // This includes a run that is interrupted.
+  process.once("exit", (code) => (code !== 0 || flags.verbose) && printLogs());
+  await Promise.race([runner.run(), scenario({ api, runner, authority, home })]);
+  report(`${runner.pods.size} pods were admitted and run`);
+  return [];
 }
 
 const { home } = flags;
@@ -179,7 +178,8 @@ process.exitCode = await withTemporaryDirectory("titan-kubernetes", async (direc
   const namespaces = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const args = [...namespaces, ...process.argv, "--home", directory];
   const child = spawn("unshare", args, { stdio: "inherit" });
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => child.kill("SIGKILL"));
+  for (const signal of ["SIGINT", "SIGTERM"])
+    process.on(signal, () => setTimeout(() => child.kill("SIGKILL"), 2_000).unref());
   const [code] = (await once(child, "exit")) as [number | null];
   return code ?? 1;
 });
