@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
 const ROOT = join(import.meta.dirname, "..");
+const DEPCRUISE = join(ROOT, "node_modules/dependency-cruiser/bin/dependency-cruise.mjs");
 
 /** Each file, and the files from which it imports a type. */
 const IMPORTS = {
@@ -28,8 +29,8 @@ test("the layer check fails for upward type imports and for cycles across folder
     writeFileSync(join(cwd, `${name}.ts`), `${lines.join("")}export type Own = 1;\n`);
   }
   const { status, stdout } = spawnSync(
-    join(ROOT, "node_modules/.bin/depcruise"),
-    ["--config", join(ROOT, ".dependency-cruiser.cjs"), "apps", "packages"],
+    process.execPath,
+    [DEPCRUISE, "--config", join(ROOT, ".dependency-cruiser.cjs"), "apps", "packages"],
     { cwd, encoding: "utf8", env: { ...process.env, FORCE_COLOR: "0", NO_COLOR: "1" } },
   );
   expect(stdout.match(/no-[a-z-]+: \S+/g)?.sort()).toEqual([

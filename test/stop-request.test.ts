@@ -11,24 +11,28 @@ const PROGRAM = `
   console.log("runs");
 `;
 
-test("npm start that gets SIGTERM ends its cluster, though npm tells nobody but its shell", async () => {
-  const shell = spawn(
-    "sh",
-    ["-c", '"$0" --input-type=module --eval "$1"; true', process.execPath, PROGRAM],
-    {
-      env: { ...process.env, npm_lifecycle_event: "start" },
-    },
-  );
-  let said = "";
-  const runs = new Promise<void>((resolve) => {
-    shell.stdout.on("data", (chunk) => {
-      said += String(chunk);
-      resolve();
+// Windows cannot send signals.
+test.skipIf(process.platform === "win32")(
+  "npm start that gets SIGTERM ends its cluster, though npm tells nobody but its shell",
+  async () => {
+    const shell = spawn(
+      "sh",
+      ["-c", '"$0" --input-type=module --eval "$1"; true', process.execPath, PROGRAM],
+      {
+        env: { ...process.env, npm_lifecycle_event: "start" },
+      },
+    );
+    let said = "";
+    const runs = new Promise<void>((resolve) => {
+      shell.stdout.on("data", (chunk) => {
+        said += String(chunk);
+        resolve();
+      });
     });
-  });
-  await runs;
-  shell.kill("SIGTERM");
-  // The program has the other end of it.
-  await once(shell.stdout, "end");
-  expect(said).toBe("runs\nSIGTERM\n");
-});
+    await runs;
+    shell.kill("SIGTERM");
+    // The program has the other end of it.
+    await once(shell.stdout, "end");
+    expect(said).toBe("runs\nSIGTERM\n");
+  },
+);

@@ -115,30 +115,41 @@ describe("export", () => {
     expect(readdirSync(path)).toEqual(["link", "real"]);
   });
 
-  test("is its owner's to read, or as the file that it replaces", async () => {
-    const path = folder();
-    writeFileSync(join(path, "shared"), "before");
-    chmodSync(join(path, "shared"), 0o640);
-    const modes: number[] = [];
-    for (const name of ["new", "shared"]) {
-      await titan(["export", "-o", join(path, name)], { client: await store() });
-      modes.push(statSync(join(path, name)).mode & 0o777);
-    }
-    expect(modes).toEqual([0o600, 0o640]);
-  });
+  // Windows has no file modes.
+  test.skipIf(process.platform === "win32")(
+    "is its owner's to read, or as the file that it replaces",
+    async () => {
+      const path = folder();
+      writeFileSync(join(path, "shared"), "before");
+      chmodSync(join(path, "shared"), 0o640);
+      const modes: number[] = [];
+      for (const name of ["new", "shared"]) {
+        await titan(["export", "-o", join(path, name)], { client: await store() });
+        modes.push(statSync(join(path, name)).mode & 0o777);
+      }
+      expect(modes).toEqual([0o600, 0o640]);
+    },
+  );
 
-  test("writes to a device as it is", async () => {
+  // Windows has no /dev.
+  test.skipIf(process.platform === "win32")("writes to a device as it is", async () => {
     const { code } = await titan(["export", "-o", "/dev/null"], { client: await store() });
     expect(code).toBe(0);
     expect(readFileSync("/dev/null", "utf8")).toBe("");
   });
 
-  test("a disk that is full is a failure with a message", async () => {
-    const { code, stderr } = await titan(["export", "-o", "/dev/full"], { client: await store() });
-    expect(code).toBe(1);
-    expect(stderr).toContain("cannot write the output: ENOSPC");
-    expect(stderr).toContain("/dev/full was not written");
-  });
+  // Only Linux has /dev/full.
+  test.runIf(process.platform === "linux")(
+    "a disk that is full is a failure with a message",
+    async () => {
+      const { code, stderr } = await titan(["export", "-o", "/dev/full"], {
+        client: await store(),
+      });
+      expect(code).toBe(1);
+      expect(stderr).toContain("cannot write the output: ENOSPC");
+      expect(stderr).toContain("/dev/full was not written");
+    },
+  );
 
   test.each([
     [["a", "--prefix", "b"], "give the prefix once"],

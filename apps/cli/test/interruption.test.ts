@@ -39,7 +39,8 @@ test("Ctrl-C ends the wait for standard input, of a value and of a script", asyn
   }
 });
 
-test("the process takes SIGINT as Ctrl-C", async () => {
+// Windows cannot send signals.
+test.skipIf(process.platform === "win32")("the process takes SIGINT as Ctrl-C", async () => {
   const child = spawn(process.execPath, [BINARY], { env: environment() });
   child.stdin.write("HELP\n");
   await once(child.stdout, "data");

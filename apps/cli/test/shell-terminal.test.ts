@@ -116,7 +116,8 @@ describe("the shell at a terminal", () => {
   });
 });
 
-describe("history", () => {
+// Windows has no file modes.
+describe.skipIf(process.platform === "win32")("history", () => {
   test("survives the shell, in a file that only its owner can read", async () => {
     const env = { TITAN_HISTORY: undefined, XDG_STATE_HOME: join(scratch, "state") };
     const first = await openTerminal({ env });

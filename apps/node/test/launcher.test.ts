@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-test.each([
+// Windows cannot send signals.
+test.skipIf(process.platform === "win32").each([
   ["stops a program that has no handler yet", "", 0],
   ["goes to the program's handler", 'process.on("SIGTERM", () => process.exit(7));', 7],
 ])("a signal during loading %s", (_, handler, status) => {

@@ -17,33 +17,41 @@ async function withKv<T>(
   }
 }
 
-test("a node keeps to its data directory when that is moved, and touches nothing at the old path", () =>
-  withDirectory(async (folder) => {
-    const [dataDir, moved] = [join(folder, "data"), join(folder, "moved")];
-    const options = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0", shards: 1 };
-    const entry = { key: bytes("a"), value: bytes("1") };
-    const node = await startNode({ ...options, dataDir: relative(process.cwd(), dataDir) });
-    await rename(dataDir, moved);
-    await mkdir(dataDir);
-    await withKv(node.address, (kv) => kv.put(entry));
-    await node.close();
-    expect(await readdir(dataDir)).toEqual([]);
-    const again = await startNode({ ...options, dataDir: moved });
-    expect(await withKv(again.address, (kv) => kv.get(entry))).toMatchObject({ found: true });
-    await again.close();
-  }));
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "a node keeps to its data directory when that is moved, and touches nothing at the old path",
+  () =>
+    withDirectory(async (folder) => {
+      const [dataDir, moved] = [join(folder, "data"), join(folder, "moved")];
+      const options = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0", shards: 1 };
+      const entry = { key: bytes("a"), value: bytes("1") };
+      const node = await startNode({ ...options, dataDir: relative(process.cwd(), dataDir) });
+      await rename(dataDir, moved);
+      await mkdir(dataDir);
+      await withKv(node.address, (kv) => kv.put(entry));
+      await node.close();
+      expect(await readdir(dataDir)).toEqual([]);
+      const again = await startNode({ ...options, dataDir: moved });
+      expect(await withKv(again.address, (kv) => kv.get(entry))).toMatchObject({ found: true });
+      await again.close();
+    }),
+);
 
-test("only its owner can read a node's log, stores and other files", () =>
-  withDirectory(async (folder) => {
-    const dataDir = join(folder, "data");
-    const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
-    const node = await startNode({ ...addresses, shards: 1, dataDir });
-    await withKv(node.address, (kv) => kv.put({ key: bytes("a"), value: bytes("1") }));
-    await node.close();
-    const names = [".", ...(await readdir(dataDir, { recursive: true }))];
-    expect(names).toContain("node.json");
-    for (const name of names) {
-      const file = await stat(join(dataDir, name));
-      expect((file.mode & 0o777).toString(8), name).toBe(file.isDirectory() ? "700" : "600");
-    }
-  }));
+// Windows has no file modes.
+test.skipIf(process.platform === "win32")(
+  "only its owner can read a node's log, stores and other files",
+  () =>
+    withDirectory(async (folder) => {
+      const dataDir = join(folder, "data");
+      const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+      const node = await startNode({ ...addresses, shards: 1, dataDir });
+      await withKv(node.address, (kv) => kv.put({ key: bytes("a"), value: bytes("1") }));
+      await node.close();
+      const names = [".", ...(await readdir(dataDir, { recursive: true }))];
+      expect(names).toContain("node.json");
+      for (const name of names) {
+        const file = await stat(join(dataDir, name));
+        expect((file.mode & 0o777).toString(8), name).toBe(file.isDirectory() ? "700" : "600");
+      }
+    }),
+);

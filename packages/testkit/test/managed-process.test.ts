@@ -20,19 +20,23 @@ afterEach(async () => {
   await server.kill();
 });
 
-test("a process is started, asked to stop, and started again; its output is kept", async () => {
-  const one = make();
-  expect(one.isRunning).toBe(false);
-  one.start();
-  expect(await ask((await one.listening())["address"])).toBe("1");
-  expect(await one.terminate()).toEqual({ code: 0, signal: null });
-  expect(one.isRunning).toBe(false);
-  one.start();
-  await one.listening();
-  await one.kill();
-  await waitUntil(() => one.output === "up\ndown\nup\n", { what: "all output" });
-  expect(one.unexpectedEnding).toBeUndefined();
-});
+// Windows cannot send signals.
+test.skipIf(process.platform === "win32")(
+  "a process is started, asked to stop, and started again; its output is kept",
+  async () => {
+    const one = make();
+    expect(one.isRunning).toBe(false);
+    one.start();
+    expect(await ask((await one.listening())["address"])).toBe("1");
+    expect(await one.terminate()).toEqual({ code: 0, signal: null });
+    expect(one.isRunning).toBe(false);
+    one.start();
+    await one.listening();
+    await one.kill();
+    await waitUntil(() => one.output === "up\ndown\nup\n", { what: "all output" });
+    expect(one.unexpectedEnding).toBeUndefined();
+  },
+);
 
 test("a killed process is gone when kill resolves", async () => {
   const one = make();
@@ -42,19 +46,23 @@ test("a killed process is gone when kill resolves", async () => {
   expect(one.pid).toBeUndefined();
 });
 
-test("a paused process answers once it is resumed, and can be ended while it is paused", async () => {
-  const one = make();
-  one.start();
-  const { address } = await one.listening();
-  await ask(address);
-  one.pause();
-  expect(one.isStopped).toBe(true);
-  const answer = ask(address);
-  one.resume();
-  expect(await answer).toBe("2");
-  one.pause();
-  expect(await one.terminate()).toEqual({ code: 0, signal: null });
-});
+// Windows cannot send signals.
+test.skipIf(process.platform === "win32")(
+  "a paused process answers once it is resumed, and can be ended while it is paused",
+  async () => {
+    const one = make();
+    one.start();
+    const { address } = await one.listening();
+    await ask(address);
+    one.pause();
+    expect(one.isStopped).toBe(true);
+    const answer = ask(address);
+    one.resume();
+    expect(await answer).toBe("2");
+    one.pause();
+    expect(await one.terminate()).toEqual({ code: 0, signal: null });
+  },
+);
 
 test("a process that ends by itself is told apart, with what it said", async () => {
   const one = make("3");

@@ -165,25 +165,33 @@ describe("on a real disk", () => {
     });
   });
 
-  test("only the owner can read a store, its copies and a backup", async () => {
-    const before = process.umask(0);
-    try {
-      await inFolder(async (folder) => {
-        const [store, copy, backup] = ["store", "copy", "backup"].map((name) => join(folder, name));
-        if (store === undefined || copy === undefined || backup === undefined) return;
-        const db = await Bitcask.open(store);
-        await db.put("a", "1");
-        await db.checkpoint(copy);
-        await writeNewFile(backup, db.backup());
-        const modes = async (...paths: string[]) =>
-          Promise.all(paths.map(async (path) => ((await stat(path)).mode & 0o777).toString(8)));
-        expect(await modes(store, copy)).toEqual(["700", "700"]);
-        const files = ["manifest", "0000000001.data"].map((name) => join(store, name));
-        expect(await modes(...files, join(copy, "manifest"), backup)).toEqual(Array(4).fill("600"));
-        await db.close();
-      });
-    } finally {
-      process.umask(before);
-    }
-  });
+  // Windows has no file modes.
+  test.skipIf(process.platform === "win32")(
+    "only the owner can read a store, its copies and a backup",
+    async () => {
+      const before = process.umask(0);
+      try {
+        await inFolder(async (folder) => {
+          const [store, copy, backup] = ["store", "copy", "backup"].map((name) =>
+            join(folder, name),
+          );
+          if (store === undefined || copy === undefined || backup === undefined) return;
+          const db = await Bitcask.open(store);
+          await db.put("a", "1");
+          await db.checkpoint(copy);
+          await writeNewFile(backup, db.backup());
+          const modes = async (...paths: string[]) =>
+            Promise.all(paths.map(async (path) => ((await stat(path)).mode & 0o777).toString(8)));
+          expect(await modes(store, copy)).toEqual(["700", "700"]);
+          const files = ["manifest", "0000000001.data"].map((name) => join(store, name));
+          expect(await modes(...files, join(copy, "manifest"), backup)).toEqual(
+            Array(4).fill("600"),
+          );
+          await db.close();
+        });
+      } finally {
+        process.umask(before);
+      }
+    },
+  );
 });

@@ -43,43 +43,55 @@ test("one that was opened by a relative path goes on when the working directory 
   expect([await keysIn(directory), await keysIn(join(folder, "copy"))]).toEqual([10, 10]);
 });
 
-test("one whose directory is renamed goes on there, and leaves another at the old path alone", async () => {
-  const moved = join(folder, "moved");
-  const db = await Bitcask.open(directory, SMALL_FILES);
-  await db.put("first", "");
-  await rename(directory, moved);
-  const other = await Bitcask.open(directory);
-  await other.put("other", "");
-  await fill(db);
-  await db.merge({ all: true });
-  await db.checkpoint(join(folder, "copy"));
-  await db.close();
-  await expect(Bitcask.open(directory)).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
-  await other.put("another", "");
-  await other.close();
-  const keys = [moved, join(folder, "copy"), directory].map(keysIn);
-  expect(await Promise.all(keys)).toEqual([11, 11, 2]);
-});
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "one whose directory is renamed goes on there, and leaves another at the old path alone",
+  async () => {
+    const moved = join(folder, "moved");
+    const db = await Bitcask.open(directory, SMALL_FILES);
+    await db.put("first", "");
+    await rename(directory, moved);
+    const other = await Bitcask.open(directory);
+    await other.put("other", "");
+    await fill(db);
+    await db.merge({ all: true });
+    await db.checkpoint(join(folder, "copy"));
+    await db.close();
+    await expect(Bitcask.open(directory)).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
+    await other.put("another", "");
+    await other.close();
+    const keys = [moved, join(folder, "copy"), directory].map(keysIn);
+    expect(await Promise.all(keys)).toEqual([11, 11, 2]);
+  },
+);
 
-test("one whose directory is deleted says so, and leaves a new one at its path alone", async () => {
-  const db = await Bitcask.open(directory);
-  await db.put("old", "");
-  await rm(directory, { recursive: true });
-  const other = await Bitcask.open(directory);
-  await other.put("new", "");
-  const names = await readdir(directory);
-  const reason = `${directory} was deleted while it was open`;
-  await expect(db.put("lost", "")).rejects.toThrow(reason);
-  await expect(db.close()).rejects.toThrow(reason);
-  expect(await readdir(directory)).toEqual(names);
-  await other.close();
-  expect(await keysIn(directory)).toBe(1);
-});
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "one whose directory is deleted says so, and leaves a new one at its path alone",
+  async () => {
+    const db = await Bitcask.open(directory);
+    await db.put("old", "");
+    await rm(directory, { recursive: true });
+    const other = await Bitcask.open(directory);
+    await other.put("new", "");
+    const names = await readdir(directory);
+    const reason = `${directory} was deleted while it was open`;
+    await expect(db.put("lost", "")).rejects.toThrow(reason);
+    await expect(db.close()).rejects.toThrow(reason);
+    expect(await readdir(directory)).toEqual(names);
+    await other.close();
+    expect(await keysIn(directory)).toBe(1);
+  },
+);
 
-test("nothing is made again of a deleted directory", async () => {
-  const db = await Bitcask.open(directory, { sync: "never" });
-  await db.put("old", "");
-  await rm(directory, { recursive: true });
-  await expect(db.close()).rejects.toThrow("was deleted while it was open");
-  expect(await readdir(folder)).toEqual([]);
-});
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "nothing is made again of a deleted directory",
+  async () => {
+    const db = await Bitcask.open(directory, { sync: "never" });
+    await db.put("old", "");
+    await rm(directory, { recursive: true });
+    await expect(db.close()).rejects.toThrow("was deleted while it was open");
+    expect(await readdir(folder)).toEqual([]);
+  },
+);

@@ -18,20 +18,24 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-test("one whose directory is renamed goes on there, and leaves another at the old path alone", async () => {
-  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
-  await rename(directory, join(folder, "moved"));
-  const other = await RaftWal.open(directory, nodePorts(), OPTIONS);
-  const names = await readdir(directory);
-  await log.append(vote(1));
-  await log.close();
-  expect(await readdir(directory)).toEqual(names);
-  await expect(RaftWal.open(directory, nodePorts(), OPTIONS)).rejects.toThrow(/this process/);
-  await other.close();
-  const again = await RaftWal.open(join(folder, "moved"), nodePorts(), OPTIONS);
-  expect(again.groupIds()).toEqual([1]);
-  await again.close();
-});
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "one whose directory is renamed goes on there, and leaves another at the old path alone",
+  async () => {
+    const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+    await rename(directory, join(folder, "moved"));
+    const other = await RaftWal.open(directory, nodePorts(), OPTIONS);
+    const names = await readdir(directory);
+    await log.append(vote(1));
+    await log.close();
+    expect(await readdir(directory)).toEqual(names);
+    await expect(RaftWal.open(directory, nodePorts(), OPTIONS)).rejects.toThrow(/this process/);
+    await other.close();
+    const again = await RaftWal.open(join(folder, "moved"), nodePorts(), OPTIONS);
+    expect(again.groupIds()).toEqual([1]);
+    await again.close();
+  },
+);
 
 test("a copy of an open one opens, and the original goes on", async () => {
   const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
@@ -45,18 +49,22 @@ test("a copy of an open one opens, and the original goes on", async () => {
   await log.close();
 });
 
-test("one whose directory is deleted says so, and leaves a new one at its path alone", async () => {
-  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
-  await rm(directory, { recursive: true });
-  const other = await RaftWal.open(directory, nodePorts(), OPTIONS);
-  const names = await readdir(directory);
-  const reason = `${directory} was deleted while it was open`;
-  await expect(log.append(vote(1))).rejects.toThrow(reason);
-  await log.close();
-  expect(await readdir(directory)).toEqual(names);
-  await other.append(vote(2));
-  await other.close();
-});
+// Windows cannot move or delete a directory that is in use.
+test.skipIf(process.platform === "win32")(
+  "one whose directory is deleted says so, and leaves a new one at its path alone",
+  async () => {
+    const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+    await rm(directory, { recursive: true });
+    const other = await RaftWal.open(directory, nodePorts(), OPTIONS);
+    const names = await readdir(directory);
+    const reason = `${directory} was deleted while it was open`;
+    await expect(log.append(vote(1))).rejects.toThrow(reason);
+    await log.close();
+    expect(await readdir(directory)).toEqual(names);
+    await other.append(vote(2));
+    await other.close();
+  },
+);
 
 test.runIf(process.platform === "linux")(
   "its lock names the holder as releases expect that know the record only",
