@@ -9,9 +9,17 @@
 import { strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
 import { pack } from "./published.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "./toolchain.mjs";
@@ -25,9 +33,13 @@ const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
 const JEST = ["jest@30.2.0", "jest-environment-jsdom@30.2.0"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
+const GIT_DIR = execute("git", ["rev-parse", "--git-common-dir"], { cwd: ROOT, encoding: "utf8" });
 const ENV = {
-  // The clones take their builds from this checkout's cache.
-  TURBO_CACHE_DIR: join(ROOT, ".turbo", "cache"),
+  // The clones take their builds from turbo's cache, which a worktree shares with its main checkout.
+  TURBO_CACHE_DIR:
+    process.env.TURBO_CACHE_DIR ?? resolvePath(ROOT, GIT_DIR.trim(), "../.turbo/cache"),
+  // Package managers and compilers spend less time on garbage with a larger young generation.
+  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --max-semi-space-size=64`,
   npm_config_prefer_offline: "true",
 };
 
@@ -71,10 +83,19 @@ function writeProgram(folder, name, program) {
   return [`${name}.mts`, `${name}.cts`];
 }
 
+/** The installed server's command. On Windows it is a batch file, which passes on no IPC channel. */
+function serverIn(folder) {
+  if (process.platform !== "win32") return [join(folder, "node_modules/.bin/titan-node")];
+  const script = ["@titan/node", "@titan/kv/apps/node"]
+    .map((name) => join(folder, "node_modules", name, "bin/titan-node.js"))
+    .find((file) => existsSync(file));
+  return [process.execPath, script];
+}
+
 async function startNode(folder, [command, ...args]) {
   const server = spawn(
     command,
-    [...args, "--grpc-addr", "127.0.0.1:0", "--data-dir", join(folder, "data")],
+    [...args, "--grpc-addr", "127.0.0.1:0", "--data-dir", mkdtempSync(join(folder, "data-"))],
     { stdio: ["ignore", "ignore", "inherit", "ipc"] },
   );
   const late = setTimeout(() => server.kill("SIGKILL"), START_TIMEOUT_MS);
@@ -103,7 +124,7 @@ async function stopNode(server) {
  */
 async function use(folder, { libraries, cli, pnp, prefix = "@titan/", tsc = TSC }) {
   const node = pnp?.node ?? [process.execPath];
-  const titanNode = pnp ? [...node, pnp.script] : [join(folder, "node_modules/.bin/titan-node")];
+  const titanNode = pnp ? [...node, pnp.script] : serverIn(folder);
   const { server, address } = await startNode(folder, titanNode);
   try {
     const files = libraries.flatMap((library) => {
@@ -187,29 +208,35 @@ const WAYS = {
     return use(folder, { libraries: ["bitcask"] });
   },
   async jest(folder, tarballs) {
-    npmInstall(folder, ...tarballs, ...JEST);
+    npmInstall(folder, ...(existsSync(join(folder, "node_modules")) ? [] : tarballs), ...JEST);
     copyFileSync(join(ROOT, "scripts/in-jest.cjs"), join(folder, "titan.test.js"));
-    const { server, address } = await startNode(folder, [
-      join(folder, "node_modules/.bin/titan-node"),
-    ]);
+    const { server, address } = await startNode(folder, serverIn(folder));
     try {
-      const jest = ["--offline", "jest", "--globals", JSON.stringify({ address })];
+      const jest = ["node_modules/jest/bin/jest.js", "--globals", JSON.stringify({ address })];
       for (const environment of ["node", "jsdom"])
-        run(folder, "npx", ...jest, "--env", environment);
+        run(folder, process.execPath, ...jest, "--env", environment);
     } finally {
       await stopNode(server);
     }
   },
 };
 
+const asked = process.argv.slice(2);
+if (!asked.every((way) => Object.hasOwn(WAYS, way))) {
+  console.error(`choose from: ${Object.keys(WAYS).join(", ")}`);
+  process.exit(2);
+}
 const scratch = mkdtempSync(join(tmpdir(), "titan-install-"));
 try {
   const tarballs = pack(scratch);
-  for (const way of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(WAYS)) {
+  for (const way of Object.keys(WAYS).filter((one) => asked.length === 0 || asked.includes(one))) {
     const startMs = performance.now();
-    const folder = join(scratch, way);
-    mkdirSync(folder);
-    writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+    // Jest runs last and is added to npm's installation, if there is one.
+    const folder = join(scratch, way === "jest" ? "npm-tarballs" : way);
+    if (!existsSync(folder)) {
+      mkdirSync(folder);
+      writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+    }
     await WAYS[way](folder, tarballs);
     console.log(
       `${way}: installs and runs (${Math.round((performance.now() - startMs) / 1000)} s)`,

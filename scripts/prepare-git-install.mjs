@@ -5,7 +5,7 @@
  *
  * It rewrites files, so it does nothing except in the temporary clone that npm or pnpm has made.
  */
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { PUBLISHED, pack, readManifest, withDependencies } from "./published.mjs";
 import { execute, pnpm, ROOT, turbo } from "./toolchain.mjs";
@@ -15,6 +15,9 @@ const CLONES = {
   prepare: /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+$/,
   prepack: /[\\/]tmp[\\/]_tmp_[^\\/]+$/,
 };
+
+/** The dependencies' source maps, and the TypeScript sources that these refer to. */
+const UNUSED = /\.[cm]?[jt]s\.map$|\/src\/.*(?<!\.d)\.ts$/;
 
 function exitOnFailure(code) {
   if (code !== 0) process.exit(code);
@@ -31,6 +34,10 @@ function installIntoDist(names) {
   const flags = ["--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"];
   mkdirSync("dist", { recursive: true });
   execute("npm", ["install", ...place, ...flags, ...tarballs], { stdio: "inherit" });
+  // The installer compresses and unpacks all of this again, which is its slowest step.
+  for (const file of readdirSync("dist/node_modules", { recursive: true })) {
+    if (UNUSED.test(file.replaceAll("\\", "/"))) rmSync(join("dist/node_modules", file));
+  }
 }
 
 /** Writes modules that re-export an entry point. Returns their entry for `exports`. */
