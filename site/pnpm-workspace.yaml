@@ -1,0 +1,4 @@
+# Keeps this folder out of the repository's workspace.
+ignoredBuiltDependencies:
+  - esbuild
+engineStrict: true
