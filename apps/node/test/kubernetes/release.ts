@@ -38,7 +38,7 @@ export class Release {
 
   #connect(credentials: { token?: string; tls?: { ca: string } }): TitanClient {
     const endpoints = [`${this.name}.${DOMAIN}:7420`];
-    return new TitanClient({ endpoints, timeoutMs: 120_000, ...credentials });
+    return new TitanClient({ endpoints, timeoutMs: 120_000, exactlyOnce: true, ...credentials });
   }
 
   get pods(): Pod[] {

@@ -5,7 +5,7 @@ import { until } from "./control-plane.js";
 import type { Release } from "./release.js";
 
 const QUORUM = "carts";
-const PAUSE_MS = 100;
+const PAUSE_MS = 200;
 const MAX_WRITES = 50_000;
 
 export class Writer {
