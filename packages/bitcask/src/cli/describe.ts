@@ -39,7 +39,7 @@ function describeIndex({ index }: BitcaskStats): string[] {
 
 const INDEX_VERDICTS = {
   sound: "matches the data",
-  missing: "will be built when the store is next opened for writing",
+  missing: "is missing; repair or opening for writing builds it",
   damaged: "is damaged; repair rebuilds it",
   unchecked: "could not be compared with the data",
 };
@@ -73,14 +73,14 @@ function describeLost({ key, isDeletion, source }: LostRecord): string {
 export function describeRepair(report: RepairReport): string {
   const { found, isChanged, recordsSalvaged, asideDirectory, movedAside, warnings } = report;
   const lines = [describeVerification(found).trimEnd()];
-  if (isChanged) {
+  if (asideDirectory !== undefined) {
     lines.push(
       `repaired: ${recordsSalvaged} records copied out of damaged files; ` +
         `${movedAside.length} files moved to ${asideDirectory}`,
     );
-  } else {
-    lines.push("nothing was changed");
   }
+  if (report.isIndexRebuilt) lines.push("the disk index was rebuilt");
+  if (!isChanged) lines.push("nothing was changed");
   lines.push(...warnings.map((warning) => `warning: ${warning}`));
   return `${lines.join("\n")}\n`;
 }

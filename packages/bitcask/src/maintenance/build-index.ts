@@ -21,7 +21,7 @@ export async function buildIndex(directory: string, options: ResolvedOptions): P
   } catch (error) {
     if (!isBitcaskError(error)) throw error;
     return [
-      `the disk index will be built when the store is next opened for writing: ${error.message}`,
+      `the disk index will be built by repair or when the store is next opened for writing: ${error.message}`,
     ];
   }
 }

@@ -24,7 +24,7 @@ import { IMAGE_NAME } from "../format/image-format.js";
 import { MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
 import { Health } from "../health.js";
-import { MergeOutput, type MergeOutputIdentity } from "../merge/merge-output.js";
+import { MergeOutput } from "../merge/merge-output.js";
 import { absolutePath, type DirectoryContext, dataFileId } from "../open/directory.js";
 import { lockStore } from "../open/lock-file.js";
 import { type ResolvedOptions, resolveOptions } from "../options.js";
@@ -43,6 +43,8 @@ export interface RepairOptions extends VerifyOptions {
 export interface RepairReport {
   /** False: nothing was damaged, and nothing was done. */
   readonly isChanged: boolean;
+  /** Present if a disk index had to be rebuilt. If that failed, a warning says why. */
+  readonly isIndexRebuilt?: boolean;
   /** What was found before. Its `damages` say what is lost. */
   readonly found: VerifyReport;
   /** Records copied out of damaged files. */
@@ -84,11 +86,12 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
     } finally {
       await lock.release();
     }
-    if (!report.isChanged || report.found.index === undefined) return report;
-    return {
-      ...report,
-      warnings: [...report.warnings, ...(await buildIndex(directory, resolved))],
-    };
+    const { index } = report.found;
+    if (index === undefined || (index !== "missing" && !report.isChanged)) return report;
+    const failures = await buildIndex(directory, resolved);
+    const isIndexRebuilt = failures.length === 0;
+    const isChanged = report.isChanged || isIndexRebuilt;
+    return { ...report, isChanged, isIndexRebuilt, warnings: [...report.warnings, ...failures] };
   } catch (error) {
     throw readFailure(error, "repair the store in", directory);
   }
@@ -120,7 +123,10 @@ async function mend(
       const cipher = keys.cipherOfNew({ fileId: id, salt, storeId });
       const createdAtMs = Math.floor(options.clock.wallMs());
       const identity = { id, salt, storeId, createdAtMs, cipher };
-      salvaged.push(await salvageFile(context, examined, identity));
+      // A hint is built in memory, and a disk index needs none.
+      const hasHint = examination.index === undefined;
+      const output = new MergeOutput(fileSystem, directory, identity, undefined, hasHint);
+      salvaged.push(await salvageFile(fileSystem, examined, output));
     }
     quarantine = await Quarantine.create(fileSystem, directory);
     await quarantine.keep(replacedNames(examination));
@@ -136,11 +142,13 @@ async function mend(
     throw error;
   }
   await quarantine.removeOriginals();
+  const isUnused = quarantine.paths.length === 0 && examination.index === "damaged";
+  if (isUnused) await quarantine.abandon();
   return {
     isChanged: true,
     found,
     recordsSalvaged: salvaged.reduce((sum, { recordsKept }) => sum + recordsKept, 0),
-    asideDirectory: quarantine.directory,
+    asideDirectory: isUnused ? undefined : quarantine.directory,
     movedAside: quarantine.paths,
     warnings,
   };
@@ -249,12 +257,11 @@ interface SalvagedFile {
  * at all.
  */
 async function salvageFile(
-  { fileSystem, directory }: DirectoryContext,
+  fileSystem: FileSystem,
   examined: ExaminedFile,
-  identity: MergeOutputIdentity,
+  output: MergeOutput,
 ): Promise<SalvagedFile> {
   const { member, examination, range } = examined;
-  const output = new MergeOutput(fileSystem, directory, identity);
   let recordsKept = 0;
   const visit: RecordVisitor = (header, buffer, at) => {
     if (header.flags & CONTROL) return; // Time floors go to the manifest.
@@ -363,7 +370,7 @@ class Quarantine {
     await syncNames(this.#fileSystem, this.#source);
   }
 
-  /** Removes the folder after a repair that failed before it changed anything. */
+  /** Removes the folder if it is empty, or if the repair failed before it changed anything. */
   async abandon(): Promise<void> {
     for (const path of this.paths) await this.#fileSystem.unlink(path).catch(() => undefined);
     await this.#fileSystem.removeDirectory(this.directory).catch(() => undefined);
