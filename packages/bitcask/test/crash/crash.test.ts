@@ -7,10 +7,12 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { type ExploreBounds, type ExploreCounts, Explorer } from "./explore.js";
 import { FORM_NAMES, FORMS, type FormName } from "./forms.js";
+import { INDEX_MODES, type IndexMode, TINY_DISK } from "./index-modes.js";
 import { TINY_IMAGED } from "./machine.js";
 import { recordRun } from "./recorded-run.js";
 import {
   backgroundMergeWorkload,
+  conversionWorkload,
   fixedWorkload,
   onlineImageWorkload,
   randomWorkload,
@@ -43,6 +45,16 @@ const SOAK_BOUNDS: ExploreBounds = {
 
 const IS_THOROUGH = process.env["TITAN_THOROUGH"] === "1";
 const BOUNDS = IS_THOROUGH ? THOROUGH_BOUNDS : QUICK_BOUNDS;
+/** Flushes and compactions multiply the crash points, so fewer losses are tried at each. */
+const QUICK_DISK_BOUNDS: ExploreBounds = {
+  ...QUICK_BOUNDS,
+  crash: { exhaustive: 4, samples: 2, extremes: 0 },
+  nestedOneIn: 55,
+};
+const MODES = {
+  memory: { base: TINY_IMAGED, bounds: BOUNDS },
+  disk: { base: TINY_DISK, bounds: IS_THOROUGH ? BOUNDS : QUICK_DISK_BOUNDS },
+};
 const OTHER_FORMS: readonly FormName[] = FORM_NAMES.filter((form) => form !== "plain");
 const SECONDS = Number(process.env["TITAN_SECONDS"] ?? 0);
 
@@ -52,6 +64,7 @@ function report(title: string, seed: number, counts: ExploreCounts): void {
 }
 
 async function exploreRandom(
+  index: IndexMode,
   seed: number,
   steps: number,
   bounds: ExploreBounds,
@@ -59,23 +72,32 @@ async function exploreRandom(
 ): Promise<void> {
   const random = new SeededRandom(seed);
   const dataFileMaxBytes = [256, 512, 1024, 4096][random.nextInt(4)];
-  const options = { ...TINY_IMAGED, dataFileMaxBytes, autoMerge: random.nextInt(2) === 0 };
-  const run = await recordRun(randomWorkload(random.fork(), steps), options, seed);
+  const options = { ...MODES[index].base, dataFileMaxBytes, autoMerge: random.nextInt(2) === 0 };
+  const record = () => recordRun(randomWorkload(random.fork(), steps), options, seed);
+  let run = await record();
+  if (index === "disk") {
+    for (let retry = 0; retry < 20 && run.indexWork.compactions === 0; retry++)
+      run = await record();
+    run.indexWork.assertAtLeast(1);
+  }
   const explorer = new Explorer(options, bounds, random.fork());
   await explorer
     .explore(run, isOver)
     .finally(() => report("random workload", seed, explorer.counts));
 }
 
-describe("a power cut at any change of the disk, with any legal loss", () => {
+describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal loss", (index) => {
+  const { base, bounds } = MODES[index];
+
   test("loses no durable write, undoes no delete, splits no batch, invents nothing", async () => {
     const seed = seedFrom(process.env, 1);
-    const run = await recordRun(fixedWorkload(), TINY_IMAGED, seed);
+    const run = await recordRun(fixedWorkload(), base, seed);
+    if (index === "disk") run.indexWork.assertAtLeast(2);
     // The workload reaches all that changes a disk; without that the enumeration would prove little.
     for (const kind of ["create", "write", "sync", "rename", "unlink", "sync-directory"]) {
       expect(run.changes.get(kind) ?? 0, `changes of kind ${kind}`).toBeGreaterThan(2);
     }
-    const explorer = new Explorer(TINY_IMAGED, BOUNDS, new SeededRandom(seed));
+    const explorer = new Explorer(base, bounds, new SeededRandom(seed));
     await explorer.explore(run).finally(() => report("fixed workload", seed, explorer.counts));
 
     const changes = [...run.changes.values()].reduce((sum, count) => sum + count, 0);
@@ -87,29 +109,21 @@ describe("a power cut at any change of the disk, with any legal loss", () => {
 
   test("lets a merge drop nothing that an older or an unsynced record still needs", async () => {
     const seed = seedFrom(process.env, 1);
-    const options = { ...TINY_IMAGED, autoMerge: true };
+    const options = { ...base, autoMerge: true };
     const run = await recordRun(backgroundMergeWorkload(), options, seed);
-    const explorer = new Explorer(options, BOUNDS, new SeededRandom(seed));
+    if (index === "disk") run.indexWork.assertAtLeast(2);
+    const explorer = new Explorer(options, bounds, new SeededRandom(seed));
     await explorer.explore(run).finally(() => report("background merges", seed, explorer.counts));
-  });
-
-  test("loses nothing while the index is saved in the background", async () => {
-    const seed = seedFrom(process.env, 1);
-    const options = { ...TINY_IMAGED, imageTailRecords: 1 };
-    const run = await recordRun(onlineImageWorkload(), options, seed);
-    // The third image is written on closing.
-    expect(run.points.filter(({ before }) => /^rename .*image/.test(before))).toHaveLength(3);
-    const explorer = new Explorer(options, BOUNDS, new SeededRandom(seed));
-    await explorer.explore(run).finally(() => report("online images", seed, explorer.counts));
   });
 
   test.runIf(IS_THOROUGH).each(OTHER_FORMS)(
     "spares a store that is %s",
     async (form) => {
       const seed = seedFrom(process.env, 1);
-      const options = { ...TINY_IMAGED, ...FORMS[form] };
+      const options = { ...base, ...FORMS[form] };
       const explorer = new Explorer(options, QUICK_BOUNDS, new SeededRandom(seed));
       const run = await recordRun(fixedWorkload(), options, seed);
+      if (index === "disk") run.indexWork.assertAtLeast(2);
       await explorer.explore(run).finally(() => report(form, seed, explorer.counts));
     },
     300_000,
@@ -117,15 +131,15 @@ describe("a power cut at any change of the disk, with any legal loss", () => {
 
   test("spares a store under random workloads as well", async () => {
     const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
-    await exploreRandom(seed, 12, BOUNDS);
+    await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
   });
 
   test("is told from one that loses more: a disk whose syncs lie is found out", async () => {
     for (const kind of ["sync", "sync-directory"] as const) {
       const fault = { type: "lying-sync" } as const;
       const rule = { kind, times: Number.POSITIVE_INFINITY, fault };
-      const run = await recordRun(fixedWorkload(), TINY_IMAGED, 1, [rule]);
-      const explorer = new Explorer(TINY_IMAGED, BOUNDS, new SeededRandom(1));
+      const run = await recordRun(fixedWorkload(), base, 1, [rule]);
+      const explorer = new Explorer(base, bounds, new SeededRandom(1));
       await expect(explorer.explore(run)).rejects.toThrow(/power cut that leaves/);
     }
   });
@@ -137,9 +151,37 @@ describe("a power cut at any change of the disk, with any legal loss", () => {
       const end = performance.now() + SECONDS * 1000;
       const isOver = (): boolean => performance.now() > end;
       for (let seed = first; !isOver(); seed += 1) {
-        await exploreRandom(seed, 15, SOAK_BOUNDS, isOver);
+        await exploreRandom(index, seed, 15, SOAK_BOUNDS, isOver);
       }
     },
     0,
   );
+});
+
+describe("a power cut", () => {
+  test("loses nothing while the index is saved in the background", async () => {
+    const seed = seedFrom(process.env, 1);
+    const options = { ...TINY_IMAGED, imageTailRecords: 1 };
+    const run = await recordRun(onlineImageWorkload(), options, seed);
+    // The third image is written on closing.
+    expect(run.points.filter(({ before }) => /^rename .*image/.test(before))).toHaveLength(3);
+    const explorer = new Explorer(options, BOUNDS, new SeededRandom(seed));
+    await explorer.explore(run).finally(() => report("online images", seed, explorer.counts));
+  });
+
+  test("loses nothing during a conversion in either direction", async () => {
+    const seed = seedFrom(process.env, 1);
+    const options = { ...TINY_IMAGED, memtableEntries: 2 };
+    const run = await recordRun(conversionWorkload(), options, seed);
+    expect(run.points.filter(({ before }) => /^create .*run$/.test(before)).length).toBeGreaterThan(
+      6,
+    );
+    // Each recovery converts again unless the disk index was complete.
+    const explorer = new Explorer(
+      { ...options, index: "disk" },
+      MODES.disk.bounds,
+      new SeededRandom(seed),
+    );
+    await explorer.explore(run).finally(() => report("conversions", seed, explorer.counts));
+  });
 });

@@ -10,6 +10,7 @@
  */
 import { createHash } from "node:crypto";
 import type { BitcaskOptions, Random } from "../../src/index.js";
+import { runFileName } from "../../src/runs/run-format.js";
 import {
   type CrashBounds,
   crashChoices,
@@ -17,6 +18,7 @@ import {
   type MemoryDisk,
 } from "../../src/testing/index.js";
 import { readState, type State, shorten } from "./history.js";
+import { assertEqualsRebuild, manifestOf } from "./index-modes.js";
 import { Machine } from "./machine.js";
 import type { CrashPoint, RecordedRun } from "./recorded-run.js";
 import { KEYS } from "./workload.js";
@@ -230,6 +232,11 @@ export class Explorer {
     this.counts.writeChecks += 1;
     const machine = this.#boot(opened.clone());
     const db = await this.#open(machine, what);
+    if (db.stats().index !== undefined) {
+      await assertEqualsRebuild(db, machine).catch((cause: unknown) => {
+        throw new Error(`${what}: the index differs from a rebuild`, { cause });
+      });
+    }
     await db.put("~after", "written", { sync: "always" });
     const after = this.#boot(machine.fileSystem.snapshot().crash([]));
     machine.stop();
@@ -248,6 +255,9 @@ export class Explorer {
 
   async #openAndRead(machine: Machine, what: string): Promise<State> {
     const db = await this.#open(machine, what);
+    // A rebuild would hide a run that was published before it was durable.
+    const { indexRebuilt } = db.stats().open;
+    if (indexRebuilt?.includes(".run")) throw new Error(`${what}: ${indexRebuilt}`);
     try {
       return await readState(db, KEYS);
     } catch (error) {
@@ -271,7 +281,12 @@ function assertSame(found: State, expected: State, what: string): void {
 
 /** Temporary files and unlisted runs. Every recovery checks that it only removes them. */
 function unreadFiles(disk: MemoryDisk, paths: readonly string[] = disk.paths()): Set<string> {
-  return new Set(paths.filter((path) => /(manifest|\.(data|hint|image))\.tmp$/.test(path)));
+  const runs = paths.filter((path) => path.endsWith(".run"));
+  const listed = runs.length === 0 ? [] : (manifestOf(disk).indexState?.layout.flat(2) ?? []);
+  return new Set([
+    ...paths.filter((path) => /(manifest|\.(data|hint|image))\.tmp$/.test(path)),
+    ...runs.filter((path) => !listed.some(({ id }) => path.endsWith(runFileName(id)))),
+  ]);
 }
 
 /** Two disks with nothing unsynced have the same fingerprint if recovery cannot tell them apart. */

@@ -34,24 +34,29 @@ export interface MachineParts {
 export class Machine {
   readonly fileSystem: MemoryFileSystem;
   readonly clock: ManualClock;
-  readonly #options: InternalOptions;
+  readonly options: InternalOptions;
   readonly #process: SimulatedProcess;
 
   constructor(parts: MachineParts = {}) {
     const { options = TINY_FILES, disk = new MemoryDisk(), clock = new ManualClock() } = parts;
-    this.#options = options;
+    this.options = options;
     this.clock = clock;
     this.#process = unknownProcess(disk);
     this.fileSystem = new MemoryFileSystem({ clock, ...parts.fileSystem }, disk);
   }
 
   /** Opens the store; nobody else is alive on this machine. */
-  async open(): Promise<Bitcask> {
+  async open(overrides: InternalOptions = {}): Promise<Bitcask> {
     const { fileSystem, clock } = this;
     const process = this.#process;
     const ports = { fileSystem, clock, processes: process, random: process };
     // Crashed stores are never closed, so the cache that stores share would keep them all alive.
-    return Bitcask.open(DIRECTORY, { valueCacheBytes: 16_384, ...this.#options, ports });
+    return Bitcask.open(DIRECTORY, {
+      valueCacheBytes: 16_384,
+      ...this.options,
+      ...overrides,
+      ports,
+    });
   }
 
   /** Ends the process, and with the power its reach to the disk. */

@@ -8,6 +8,7 @@ import {
   SeededRandom,
 } from "../../src/testing/index.js";
 import { History, readState, type Write } from "./history.js";
+import { assertEqualsRebuild, IndexWork } from "./index-modes.js";
 import { Machine } from "./machine.js";
 import { KEYS, type Step } from "./workload.js";
 
@@ -29,6 +30,7 @@ export interface RecordedRun {
   readonly points: readonly CrashPoint[];
   /** How often each kind of change was seen. */
   readonly changes: ReadonlyMap<string, number>;
+  readonly indexWork: IndexWork;
 }
 
 /**
@@ -60,18 +62,22 @@ export async function recordRun(
     changes.set(operation.kind, (changes.get(operation.kind) ?? 0) + 1);
     note(`${operation.kind} ${operation.path}`);
   };
+  const indexWork = new IndexWork();
   let db = await machine.open();
   for (const step of steps) {
+    if (step.type === "reopen") indexWork.add(db);
     db = await runStep(step, db, machine, history);
     const state = await readState(db, KEYS);
     if (state !== history.latest) throw new Error(`reads "${state}", wrote "${history.latest}"`);
+    if (db.stats().index !== undefined) await assertEqualsRebuild(db, machine);
   }
+  indexWork.add(db);
   await db.close();
   history.promise(history.submittedCount);
   note("the end");
   if (machine.fileSystem.openHandleCount > 0) throw new Error("the store leaves handles open");
   machine.stop();
-  return { history, points, changes };
+  return { history, points, changes, indexWork };
 }
 
 async function runStep(
@@ -96,7 +102,7 @@ async function runStep(
     case "reopen":
       await db.close();
       history.promise(history.submittedCount);
-      return machine.open();
+      return machine.open(step.index && { index: step.index });
     case "advance":
       machine.clock.advance(step.milliseconds);
       // Timers and earlier writes start work in the background; let it happen before the next step.

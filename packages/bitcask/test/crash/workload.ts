@@ -7,7 +7,7 @@ export type Step =
   | { readonly type: "write"; readonly writes: readonly Write[]; readonly sync: SyncMode }
   | { readonly type: "merge"; readonly writes: readonly Write[]; readonly sync: SyncMode }
   | { readonly type: "sync" }
-  | { readonly type: "reopen" }
+  | { readonly type: "reopen"; readonly index?: "memory" | "disk" }
   | { readonly type: "advance"; readonly milliseconds: number };
 
 export const KEYS = ["a", "b", "c", "d", "e", "f", "long-key-".repeat(8)] as const;
@@ -116,6 +116,19 @@ export function onlineImageWorkload(): readonly Step[] {
     write("never", w.put("b", 10)),
     save,
     { type: "merge", writes: [w.delete("c")], sync: "never" },
+  ];
+}
+
+/** Converts a store to the disk index, with enough records for two merge passes, and back. */
+export function conversionWorkload(): readonly Step[] {
+  const w = new Writer();
+  const write = (...writes: Write[]): Step => ({ type: "write", writes, sync: "never" });
+  const putAll = (): Write => w.batch(...KEYS.map((key) => w.putOperation(key, 4)));
+  return [
+    write(putAll(), putAll(), w.delete("b"), w.put("a", 9), w.delete("e")),
+    { type: "reopen", index: "disk" },
+    write(w.put("b", 5), w.delete("c")),
+    { type: "reopen", index: "memory" },
   ];
 }
 

@@ -6,6 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { SPARE_NAME } from "../../src/files/spare-space.js";
 import { IMAGE_NAME } from "../../src/format/image-format.js";
+import { verify } from "../../src/index.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
 import { FORM_NAMES } from "../crash/forms.js";
 import { DIRECTORY, Machine } from "../crash/machine.js";
@@ -62,6 +63,37 @@ describe("a bit that rots at rest", () => {
       expect(outcomesOf("image")).toEqual(["image: harmless"]);
     },
     300_000,
+  );
+
+  test.each(["plain", "encrypted"] as const)(
+    "is found or harmless with a disk index, %s, and a damaged run is rebuilt",
+    async (form) => {
+      const options = smallFiles(form, "disk");
+      const { disk, state } = await closedStore(options);
+      const outcomes = new Set<Outcome>();
+      for (const path of disk.paths().filter((path) => !path.endsWith(SPARE_NAME))) {
+        const isRun = path.endsWith(".run");
+        for (const offset of offsets(disk.file(path).size, IS_THOROUGH ? 1 : isRun ? 23 : 97)) {
+          const where = `${path} at ${offset}`;
+          const damaged = disk.clone();
+          const fileSystem = new MemoryFileSystem({}, damaged);
+          fileSystem.flipBit(path, offset, (offset * 5 + 3) % 8);
+          if (isRun) {
+            const report = await verify(DIRECTORY, {
+              encryption: options.encryption,
+              ports: { fileSystem },
+            });
+            expect(report, where).toMatchObject({ index: "damaged", damages: [{ file: path }] });
+          }
+          const outcome = await outcomeOf(damaged, state, options);
+          if (!isRun) continue;
+          outcomes.add(outcome);
+          expect(await outcomeOf(damaged, state, options), where).toBe("harmless");
+        }
+      }
+      expect(outcomes).toContain("detected on read");
+      expect(outcomes).not.toContain("refused on open");
+    },
   );
 
   test("in the lock of a process that lives lets no second one in", async () => {

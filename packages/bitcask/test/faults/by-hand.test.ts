@@ -7,6 +7,7 @@ import { IMAGE_NAME } from "../../src/format/image-format.js";
 import { verify } from "../../src/index.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { FORM_NAMES, type FormName } from "../crash/forms.js";
+import { INDEX_MODES } from "../crash/index-modes.js";
 import { DIRECTORY, Machine } from "../crash/machine.js";
 import { closedStore, type Outcome, outcomeOf, smallFiles } from "./closed-store.js";
 
@@ -83,10 +84,10 @@ function namesOf(disk: MemoryDisk): string[] {
 const FORMS_TRIED: readonly FormName[] =
   process.env["TITAN_THOROUGH"] === "1" ? FORM_NAMES : ["plain"];
 
-test.each(FORMS_TRIED)(
-  "whatever is done to a file of a %s store, nothing wrong is shown",
-  async (form) => {
-    const options = smallFiles(form);
+test.each(FORMS_TRIED.flatMap((form) => INDEX_MODES.map((index) => [form, index] as const)))(
+  "whatever is done to a file of a %s store with a %s index, nothing wrong is shown",
+  async (form, index) => {
+    const options = smallFiles(form, index);
     const { disk, state } = await closedStore(options);
     // A machine whose disk knows of the first process draws other numbers, also for the store's id.
     const note = new MemoryFileSystem();
@@ -94,9 +95,11 @@ test.each(FORMS_TRIED)(
     await write(note, "note", Buffer.from("process-1;"));
     const stranger = new Machine({ options, disk: note.snapshot() });
     const other = await stranger.open();
-    for (let index = 0; index < 40; index += 1) await other.put(`a${index}`, "x".repeat(30));
+    for (let key = 0; key < 40; key += 1) await other.put(`a${key}`, "x".repeat(30));
     await other.close();
-    expect(namesOf(disk)).toContain(IMAGE_NAME);
+    expect(namesOf(disk)).toContainEqual(
+      index === "disk" ? expect.stringMatching(/\.run$/) : IMAGE_NAME,
+    );
     const harms = harmsOf(namesOf(disk), stranger.fileSystem);
     expect(harms.size).toBeGreaterThan(50);
     const counts = new Map<Outcome, number>();
@@ -116,7 +119,7 @@ test.each(FORMS_TRIED)(
       counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
     }
     const figures = [...counts].map(([outcome, count]) => `${outcome} ${count}`);
-    process.stdout.write(`by hand, ${form}: ${figures.join(", ")}\n`);
+    process.stdout.write(`by hand, ${form}, ${index}: ${figures.join(", ")}\n`);
     expect(counts.get("refused on open") ?? 0).toBeGreaterThan(10);
   },
   300_000,

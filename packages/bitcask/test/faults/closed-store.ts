@@ -5,6 +5,7 @@ import type { InternalOptions } from "../../src/options.js";
 import type { MemoryDisk } from "../../src/testing/index.js";
 import { FORMS, type FormName } from "../crash/forms.js";
 import { readState, type State } from "../crash/history.js";
+import { type IndexMode, TINY_DISK } from "../crash/index-modes.js";
 import { Machine, TINY_IMAGED } from "../crash/machine.js";
 import { fixedWorkload, KEYS } from "../crash/workload.js";
 import { FaultedRun } from "./faulted-run.js";
@@ -12,9 +13,9 @@ import { FaultedRun } from "./faulted-run.js";
 export type Outcome = "refused on open" | "detected on read" | "harmless";
 
 /** Options under which a store of each form has several data files, and an image of its index. */
-export function smallFiles(form: FormName): InternalOptions {
+export function smallFiles(form: FormName, index: IndexMode = "memory"): InternalOptions {
   const dataFileMaxBytes = form.includes("compressed") ? 256 : 512;
-  return { ...TINY_IMAGED, ...FORMS[form], dataFileMaxBytes };
+  return { ...(index === "disk" ? TINY_DISK : TINY_IMAGED), ...FORMS[form], dataFileMaxBytes };
 }
 
 /** Several data files, hints, tombstones, a batch, a merge's output and an image, closed cleanly. */
@@ -22,7 +23,9 @@ export async function closedStore(
   options: InternalOptions,
 ): Promise<{ disk: MemoryDisk; state: State }> {
   const machine = new Machine({ options });
-  await new FaultedRun(machine).play(fixedWorkload().slice(0, 15));
+  const run = new FaultedRun(machine);
+  await run.play(fixedWorkload().slice(0, 15));
+  if (options.index === "disk") run.indexWork.assertAtLeast(2);
   const db = await machine.open();
   const state = await readState(db, KEYS);
   await db.close();

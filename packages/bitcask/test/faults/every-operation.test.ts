@@ -7,9 +7,10 @@ import { describe, expect, test } from "vitest";
 import { IMAGE_NAME } from "../../src/format/image-format.js";
 import type { InternalOptions } from "../../src/options.js";
 import { type Fault, isChange, type Operation } from "../../src/testing/index.js";
-import { FORMS, type FormName } from "../crash/forms.js";
+import { FORMS } from "../crash/forms.js";
+import { assertEqualsRebuild, TINY_DISK } from "../crash/index-modes.js";
 import { Machine, TINY_FILES, TINY_IMAGED } from "../crash/machine.js";
-import { fixedWorkload } from "../crash/workload.js";
+import { conversionWorkload, fixedWorkload, type Step } from "../crash/workload.js";
 import { FaultedRun } from "./faulted-run.js";
 
 /** The ways in which an operation can fail. */
@@ -33,19 +34,20 @@ function faultsOf(operation: Operation): Fault[] {
   return (isChange(operation) ? ["EIO", "ENOSPC"] : ["EIO"]).map(fail);
 }
 
-async function operationsOf(options: InternalOptions): Promise<Operation[]> {
+async function operationsOf({ options, steps }: Variant): Promise<Operation[]> {
   const machine = new Machine({ options });
   const operations: Operation[] = [];
   machine.fileSystem.onOperation = (operation) => operations.push(operation);
   const run = new FaultedRun(machine);
-  await run.play(fixedWorkload());
+  await run.play(steps);
   expect(run.failures).toEqual([]);
+  if (options.index === "disk") run.indexWork.assertAtLeast(2);
   return operations;
 }
 
 /** @returns the code that the caller saw first, or "unnoticed" */
 async function playWith(
-  options: InternalOptions,
+  { options, steps }: Variant,
   { number }: Operation,
   fault: Fault,
   stopsAtPoison: boolean,
@@ -53,10 +55,17 @@ async function playWith(
   const machine = new Machine({ options });
   machine.fileSystem.faults.add({ number, fault });
   const run = new FaultedRun(machine);
-  await run.play(fixedWorkload(), stopsAtPoison);
+  await run.play(steps, stopsAtPoison);
+  await checkReopened(machine, run, !stopsAtPoison);
+  return run.failures[0]?.code ?? "unnoticed";
+}
+
+async function checkReopened(machine: Machine, run: FaultedRun, writes: boolean): Promise<void> {
+  const { options } = machine;
   const db = await machine.open();
   await run.checkKeys(db, "after a reopen");
-  if (!stopsAtPoison) {
+  if (db.stats().index !== undefined) await assertEqualsRebuild(db, machine);
+  if (writes) {
     await db.put("a", "more", { sync: "always" });
     const operations = [{ type: "put", key: "a", value: "more" }] as const;
     run.history.applied({ isBatch: false, operations });
@@ -66,23 +75,34 @@ async function playWith(
   const rebooted = await new Machine({ disk, options }).open();
   await run.checkKeys(rebooted, "after a reopen and a power cut");
   await rebooted.close();
-  return run.failures[0]?.code ?? "unnoticed";
 }
 
 const IS_THOROUGH = process.env["TITAN_THOROUGH"] === "1";
-/** Of the operations, but for those of an image, which are few. A prime, so that every kind has its turn. */
-const STEP = IS_THOROUGH ? 1 : 7;
 
 const isOfImage = ({ path }: Operation): boolean => path.includes(IMAGE_NAME);
 
 interface Variant {
-  readonly form: FormName;
-  readonly isImaged: boolean;
+  readonly name: string;
+  readonly options: InternalOptions;
+  readonly steps: readonly Step[];
+  /** Every nth operation fails, and all on an image. A prime, so that every kind has its turn. */
+  readonly stride: number;
 }
 
+const FORM = FORMS[IS_THOROUGH ? "compressed and encrypted" : "plain"];
+const DISK_VARIANTS: readonly Variant[] = [
+  { name: "a disk index", options: { ...TINY_DISK, ...FORM }, steps: fixedWorkload(), stride: 13 },
+  {
+    name: "conversions",
+    options: { ...TINY_FILES, memtableEntries: 2 },
+    steps: conversionWorkload(),
+    stride: 5,
+  },
+];
 const VARIANTS: readonly Variant[] = [
-  { form: "plain", isImaged: false },
-  { form: IS_THOROUGH ? "compressed and encrypted" : "plain", isImaged: true },
+  { name: "hints", options: TINY_FILES, steps: fixedWorkload(), stride: 7 },
+  { name: "an image", options: { ...TINY_IMAGED, ...FORM }, steps: fixedWorkload(), stride: 7 },
+  ...DISK_VARIANTS,
 ];
 
 function faultsTried(operation: Operation, at: number): Fault[] {
@@ -94,11 +114,11 @@ function faultsTried(operation: Operation, at: number): Fault[] {
 
 describe("a disk that fails once, at each operation in turn", () => {
   test.each(VARIANTS)(
-    "costs a store, $form, image: $isImaged, no acknowledged write, and every refusal is typed",
-    async ({ form, isImaged }) => {
-      const options = { ...(isImaged ? TINY_IMAGED : TINY_FILES), ...FORMS[form] };
-      const operations = await operationsOf(options);
-      const tried = operations.filter((operation, at) => at % STEP === 0 || isOfImage(operation));
+    "costs a store with $name no acknowledged write, and every refusal is typed",
+    async (variant) => {
+      const stride = IS_THOROUGH ? 1 : variant.stride;
+      const operations = await operationsOf(variant);
+      const tried = operations.filter((operation, at) => at % stride === 0 || isOfImage(operation));
       const seen = new Map<string, number>();
       let runs = 0;
       for (const [at, operation] of tried.entries()) {
@@ -106,8 +126,8 @@ describe("a disk that fails once, at each operation in turn", () => {
           const what = `${operation.number} ${operation.kind} ${operation.path}: ${JSON.stringify(fault)}`;
           let code: string;
           try {
-            code = await playWith(options, operation, fault, false);
-            if (operation.kind === "sync") await playWith(options, operation, fault, true);
+            code = await playWith(variant, operation, fault, false);
+            if (operation.kind === "sync") await playWith(variant, operation, fault, true);
           } catch (error) {
             throw new Error(`fault at ${what}: ${String(error)}`, { cause: error });
           }
@@ -124,9 +144,35 @@ describe("a disk that fails once, at each operation in turn", () => {
         `${runs} faults at ${operations.length} operations: ${figures.join(", ")}\n`,
       );
       expect(runs).toBeGreaterThanOrEqual(tried.length);
-      expect(tried.length).toBeGreaterThanOrEqual(operations.length / STEP);
-      expect(operations.filter(isOfImage).length > 20).toBe(isImaged);
+      expect(tried.length).toBeGreaterThanOrEqual(operations.length / stride);
+      expect(operations.filter(isOfImage).length > 20).toBe(variant.name === "an image");
     },
-    300_000,
+    900_000,
   );
 });
+
+test.each(DISK_VARIANTS)(
+  "a disk that fills up at any write costs a store with $name nothing",
+  async (variant) => {
+    const writes = (await operationsOf(variant)).filter(({ kind }) => kind === "write");
+    const codes = new Set<string>();
+    for (const { number, path } of writes) {
+      const machine = new Machine({ options: variant.options });
+      const { fileSystem } = machine;
+      fileSystem.onOperation = (operation) => {
+        if (operation.number === number)
+          fileSystem.capacityBytes = fileSystem.snapshot().usedBytes() + 1;
+      };
+      const run = new FaultedRun(machine);
+      try {
+        await run.play(variant.steps);
+        fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+        await checkReopened(machine, run, true);
+      } catch (cause) {
+        throw new Error(`full from operation ${number} on ${path}`, { cause });
+      }
+      for (const { code } of run.failures) codes.add(code);
+    }
+    expect([...codes]).toEqual(["BITCASK_DISK_FULL"]);
+  },
+);

@@ -1,6 +1,7 @@
 /** Runs a workload, every write durable, on a disk that may fail, and checks what the store answers. */
 import { type Bitcask, type BitcaskError, isBitcaskError } from "../../src/index.js";
 import type { Write } from "../crash/history.js";
+import { type IndexMode, IndexWork } from "../crash/index-modes.js";
 import type { Machine } from "../crash/machine.js";
 import { KEYS, type Step } from "../crash/workload.js";
 import { FaultHistory } from "./fault-history.js";
@@ -11,6 +12,7 @@ export class FaultedRun {
   readonly history = new FaultHistory();
   /** Failures that the caller saw, first to last. */
   readonly failures: BitcaskError[] = [];
+  readonly indexWork = new IndexWork();
   readonly #machine: Machine;
   #db: Bitcask | undefined;
   #poison: string | undefined;
@@ -63,7 +65,7 @@ export class FaultedRun {
         return;
       case "reopen":
         await this.#close();
-        await this.#open();
+        await this.#open(step.index);
         return;
       case "advance":
         this.#machine.clock.advance(step.milliseconds);
@@ -104,10 +106,10 @@ export class FaultedRun {
     return undefined;
   }
 
-  async #open(): Promise<void> {
+  async #open(index?: IndexMode): Promise<void> {
     this.#poison = undefined;
     try {
-      this.#db = await this.#machine.open();
+      this.#db = await this.#machine.open(index && { index });
     } catch (error) {
       this.#note(error);
       // An open that failed has left nothing behind.
@@ -118,6 +120,7 @@ export class FaultedRun {
   }
 
   async #close(): Promise<void> {
+    await this.#attempt(async (db) => this.indexWork.add(db));
     const db = this.#db;
     this.#db = undefined;
     try {

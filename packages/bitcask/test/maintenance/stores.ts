@@ -16,8 +16,8 @@ export const SAMPLE_OPTIONS: InternalOptions = {
 };
 
 /** Several data files, hints, tombstones, an expiry, batches and a merge's output; closed cleanly. */
-export async function sampleStore(): Promise<MemoryDisk> {
-  const machine = new Machine({ options: SAMPLE_OPTIONS });
+export async function sampleStore(options: InternalOptions = SAMPLE_OPTIONS): Promise<MemoryDisk> {
+  const machine = new Machine({ options });
   const db = await machine.open();
   for (let round = 0; round < 3; round += 1) {
     for (let key = 0; key < 6; key += 1)

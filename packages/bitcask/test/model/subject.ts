@@ -5,6 +5,12 @@ import type { BatchOperation, Bitcask, ScanOptions, Snapshot, SyncMode } from ".
 import type { InternalOptions } from "../../src/options.js";
 import { ManualClock, type MemoryDisk, SeededRandom } from "../../src/testing/index.js";
 import { FORMS, type FormName } from "../crash/forms.js";
+import {
+  assertEqualsRebuild,
+  type IndexMode,
+  IndexWork,
+  TINY_INDEX,
+} from "../crash/index-modes.js";
 import { Machine } from "../crash/machine.js";
 import { type Action, MODEL_KEYS } from "./actions.js";
 import { Model, type ModelEntry, type ModelRow } from "./model.js";
@@ -34,12 +40,14 @@ export class Subject {
   readonly #clock = new ManualClock();
   readonly #model = new Model();
   readonly #options: InternalOptions;
+  readonly #indexWork: IndexWork;
   #machine: Machine;
   #store: Bitcask | undefined;
   #views: View[] = [];
 
-  constructor(form: FormName) {
-    this.#options = { ...OPTIONS, ...FORMS[form] };
+  constructor(form: FormName, index: IndexMode = "memory", indexWork = new IndexWork()) {
+    this.#indexWork = indexWork;
+    this.#options = { ...OPTIONS, ...FORMS[form], ...(index === "disk" && TINY_INDEX) };
     this.#machine = new Machine({ options: this.#options, clock: this.#clock });
   }
 
@@ -48,7 +56,7 @@ export class Subject {
   }
 
   async stop(): Promise<void> {
-    await this.#db.close();
+    await this.#close();
     if (this.#machine.fileSystem.openHandleCount > 0) throw new Error("handles are left open");
   }
 
@@ -79,6 +87,12 @@ export class Subject {
   get #db(): Bitcask {
     if (this.#store === undefined) throw new Error("the store is not open");
     return this.#store;
+  }
+
+  async #close(): Promise<void> {
+    if (this.#options.index === "disk") await assertEqualsRebuild(this.#db, this.#machine);
+    this.#indexWork.add(this.#db);
+    await this.#db.close();
   }
 
   async #perform(action: Action): Promise<void> {
@@ -120,11 +134,12 @@ export class Subject {
         this.#clock.jumpWall(action.hours * 3_600_000);
         return;
       case "reopen":
-        await this.#db.close();
+        await this.#close();
         this.#views = [];
         this.#model.promise();
         this.#store = await this.#machine.open();
-        this.#expectImage();
+        if (this.#options.index !== "disk") this.#expectImage();
+        else expectSame(this.#db.stats().open.indexRebuilt, undefined, "a rebuild");
         return;
       case "crash":
         return this.#powerCut(action);
@@ -200,6 +215,7 @@ export class Subject {
   async #failWhile(action: Extract<Action, { type: "crash" | "kill" }>): Promise<void> {
     const pending = this.#submit(action.writes, action.sync);
     for (let turn = 0; turn < action.turns; turn += 1) await Promise.resolve();
+    this.#indexWork.add(this.#db);
     this.#machine.stop();
     this.#views = [];
     await Promise.allSettled(pending);

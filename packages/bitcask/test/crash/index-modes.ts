@@ -1,0 +1,70 @@
+/** Settings and checks for running a suite with the disk index. */
+import assert from "node:assert/strict";
+import { decodeManifest, encodeManifest, type Manifest } from "../../src/format/manifest.js";
+import { Bitcask, verify } from "../../src/index.js";
+import type { InternalOptions } from "../../src/options.js";
+import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
+import { DIRECTORY, type Machine, TINY_FILES } from "./machine.js";
+
+export const INDEX_MODES = ["memory", "disk"] as const;
+export type IndexMode = (typeof INDEX_MODES)[number];
+
+/** Flushes after two entries and compacts after two flushes. */
+export const TINY_INDEX = { index: "disk", memtableEntries: 2 } as const;
+export const TINY_DISK: InternalOptions = { ...TINY_FILES, ...TINY_INDEX };
+
+const MANIFEST = `${DIRECTORY}/manifest`;
+
+export function manifestOf(disk: MemoryDisk): Manifest {
+  const file = disk.file(MANIFEST);
+  const bytes = Buffer.alloc(file.size);
+  file.read(bytes, 0);
+  return decodeManifest(bytes, MANIFEST);
+}
+
+export function editManifest(disk: MemoryDisk, changes: Partial<Manifest>): void {
+  const bytes = encodeManifest({ ...manifestOf(disk), ...changes });
+  const file = disk.file(MANIFEST);
+  file.truncate(0);
+  file.write(bytes, 0);
+  file.sync();
+}
+
+/** Counts flushes and compactions over several openings. */
+export class IndexWork {
+  flushes = 0;
+  compactions = 0;
+
+  /** Call it once for each opening, before closing. */
+  add(db: Bitcask): void {
+    const { index } = db.stats();
+    this.flushes += index?.flushes ?? 0;
+    this.compactions += index?.compactions ?? 0;
+  }
+
+  assertAtLeast(count: number): void {
+    assert.ok(Math.min(this.flushes, this.compactions) >= count, JSON.stringify(this));
+  }
+}
+
+/**
+ * Checks the saved runs and counters against the data files, and the open store against a memory
+ * index loaded from those files. No write may be in flight.
+ */
+export async function assertEqualsRebuild(db: Bitcask, machine: Machine): Promise<void> {
+  const { options, clock } = machine;
+  const disk = machine.fileSystem.snapshot();
+  const stats = db.stats();
+  const entries = [...db.entriesSync()];
+  const ports = { fileSystem: new MemoryFileSystem({}, disk), clock };
+  const { index, damages } = await verify(DIRECTORY, { encryption: options.encryption, ports });
+  assert.deepEqual({ index, damages }, { index: "sound", damages: [] });
+  editManifest(disk, { index: undefined, indexState: undefined });
+  const reading = { index: undefined, readOnly: true, valueCacheBytes: 0, ports };
+  await using rebuilt = await Bitcask.open(DIRECTORY, { ...options, ...reading });
+  const expected = rebuilt.stats();
+  assert.deepEqual(entries, [...rebuilt.entriesSync()]);
+  // Only expired keys may have left the index while their records remain.
+  assert.ok(entries.length <= stats.keys && stats.keys <= expected.keys, `${stats.keys} keys`);
+  if (stats.keys === expected.keys) assert.equal(stats.liveBytes, expected.liveBytes);
+}

@@ -1,0 +1,69 @@
+/**
+ * The store against a map. `TITAN_SEED` replays and shrinks a run; `TITAN_RUNS` asks for more runs.
+ */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { seedFrom } from "../../src/testing/index.js";
+import { FORM_NAMES } from "../crash/forms.js";
+import { type IndexMode, IndexWork } from "../crash/index-modes.js";
+import { type Action, action } from "./actions.js";
+import { Subject } from "./subject.js";
+
+const RUNS = Number(process.env["TITAN_RUNS"] ?? 50);
+
+class Command implements fc.AsyncCommand<object, Subject> {
+  readonly #action: Action;
+
+  constructor(action: Action) {
+    this.#action = action;
+  }
+
+  check(): boolean {
+    return true;
+  }
+
+  async run(_model: object, subject: Subject): Promise<void> {
+    await subject.run(this.#action);
+  }
+
+  toString(): string {
+    return JSON.stringify(this.#action);
+  }
+}
+
+export function testRandomLives(index: IndexMode): void {
+  test(
+    `${RUNS} random lives with a ${index} index show what a map with a clock would show`,
+    async () => {
+      const indexWork = new IndexWork();
+      const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+      const counts = new Map<string, number>();
+      // Without `size`, lives end after ten actions, too few for each kind to come up at every seed.
+      const length = { maxCommands: 30, size: "max" } as const;
+      const commands = fc.commands([action.map((parts) => new Command(parts))], length);
+      const forms = fc.constantFrom(...FORM_NAMES);
+      const property = fc.asyncProperty(forms, commands, async (form, life) => {
+        const subject = new Subject(form, index, indexWork);
+        await subject.start();
+        await fc.asyncModelRun(() => ({ model: {}, real: subject }), life);
+        await subject.stop();
+        for (const [type, count] of subject.counts)
+          counts.set(type, (counts.get(type) ?? 0) + count);
+      });
+      try {
+        await fc.assert(property, {
+          numRuns: RUNS,
+          seed,
+          endOnFailure: process.env["TITAN_SEED"] === undefined,
+        });
+      } finally {
+        const figures = [...counts].map(([type, count]) => `${count} ${type}`).sort();
+        process.stdout.write(`model test, TITAN_SEED=${seed}: ${figures.join(", ")}\n`);
+      }
+      // Each kind of action has come up, or the generator has lost one.
+      expect(counts.size).toBe(14);
+      if (index === "disk") indexWork.assertAtLeast(RUNS);
+    },
+    300_000 + RUNS * 1_000,
+  );
+}
