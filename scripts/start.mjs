@@ -3,7 +3,6 @@
  * Arguments after `--` go to `titan-node dev`.
  */
 import { spawn } from "node:child_process";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { onStopRequest } from "./stop-request.mjs";
 import { ensureInstalled, ROOT, turbo } from "./toolchain.mjs";
@@ -25,34 +24,19 @@ const built = await turbo(
 );
 if (built !== 0) process.exit(built);
 
-const CONSOLE_PORT = 7440;
-/** Each node has a console, and a local cluster has at most nine nodes. */
-const CONSOLE_PORTS = 10;
-
-function isFree(port) {
-  return new Promise((resolve) => {
-    const server = createServer().once("error", () => resolve(false));
-    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
-  });
-}
-
-/** A second cluster on this machine gets the next block of ports. */
-async function consoleAddress() {
-  for (let first = CONSOLE_PORT; first < CONSOLE_PORT + 20; first += CONSOLE_PORTS) {
-    const block = Array.from({ length: CONSOLE_PORTS }, (_, at) => isFree(first + at));
-    if (!(await Promise.all(block)).includes(false)) return `127.0.0.1:${first}`;
-  }
-  return "127.0.0.1:0";
-}
-
-// --console-addr takes precedence over the variable, and an empty variable turns the console off.
-process.env.TITAN_CONSOLE_ADDR ??= await consoleAddress();
+// An empty variable turns the console off.
+const defaults = process.env.TITAN_CONSOLE_ADDR === "" ? [] : ["--console"];
 
 // In a session of its own, so that a Ctrl-C reaches it through us alone. The IPC channel tells it when
 // we are gone, so that it never outlives this terminal.
 const cluster = spawn(
   process.execPath,
-  [join(ROOT, "apps", "node", "bin", "titan-node.js"), "dev", ...process.argv.slice(2)],
+  [
+    join(ROOT, "apps", "node", "bin", "titan-node.js"),
+    "dev",
+    ...defaults,
+    ...process.argv.slice(2),
+  ],
   { cwd: ROOT, detached: true, stdio: ["ignore", "inherit", "inherit", "ipc"] },
 );
 stop = (signal) => cluster.kill(signal);

@@ -111,6 +111,7 @@ test("one node serves as an unknown user on a read-only root, and keeps its data
   await first.exec("titan", "put", "greeting", "hello");
   await first.exec("titan", "backup", "/tmp/backup");
   expect(await (await fetch("http://node1:7440/")).text()).toContain("console.js");
+  expect(first.log).toMatch(/0.0.0.0:7440.*without access control/);
   expect(await first.stop()).toBe(0);
   expect(statSync(join(volumeOf(project, "node1"), "node.json")).uid).toBe(54321);
   const second = start(project, "node1", { user });
@@ -173,11 +174,9 @@ test("nginx and Prometheus work with the shipped files", async () => {
   start(project, "prometheus");
   start(project, "nginx");
   await healthy(...nodes);
-  // Together these exceed nginx's default limit on a body.
   const client = connect("nginx:8091");
-  for (let at = 0; at < 40; at += 1) {
-    await Promise.all(["a", "b"].map((key) => client.put(key, "v".repeat(30_000))));
-  }
+  // With its key, this exceeds nginx's default limit on a body.
+  await client.put("large", "v".repeat(1024 * 1024));
   expect((await fetch("http://nginx:8090/titan/")).status).toBe(403);
   const origin = `http://${addressOf("nginx")}:8090`;
   expect(await (await fetch(`${origin}/titan`)).text()).toContain("console.js");
@@ -197,6 +196,7 @@ test("nginx and Prometheus work with the shipped files", async () => {
   await expectScraped();
 
   await nodes[0]!.stop("SIGKILL");
+  expect((await fetch(`${origin}/titan/`)).status).toBe(200);
   for (const _ of NODES) {
     expect(await connect("nginx:8091").get("live")).toBe("1");
     expect((await fetch(`${origin}/health`)).status).toBe(200);

@@ -6,6 +6,7 @@ import { TestAuthority } from "@titan/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Gateway } from "../../src/services/console/gateway.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { parseDevOptions, planDevCluster } from "../../src/wiring/dev/dev-plan.js";
 import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
 import { TlsRig, until } from "../tls/rig.js";
 import { Browser, b64 } from "./browser.js";
@@ -98,6 +99,19 @@ describe("the port", () => {
       });
     await expect(put(2 * maxValueBytes)).rejects.toThrow("400 VALUE_TOO_LARGE");
     expect((await put(maxValueBytes)).applied).toBe(true);
+  });
+
+  test("dev --console avoids the cluster's other ports, and yields to a config file", async () => {
+    const consoles = async (...args: string[]) => {
+      const options = parseDevOptions(["--console", "--data-dir", rig.directory, ...args]);
+      const { nodes } = await planDevCluster(options, {});
+      return nodes.map(({ settings }) => Number(settings.consoleAddr?.replace("127.0.0.1:", "")));
+    };
+    const ports = await consoles("--grpc-addr=127.0.0.1:7440", "--http-addr=127.0.0.1:7446");
+    expect(new Set(ports.filter((port) => port > 7448)).size).toBe(3);
+    const file = join(rig.directory, "titan.json");
+    writeFileSync(file, '{"consoleAddr":"127.0.0.1:9100"}');
+    expect(await consoles("--config", file)).toEqual([9100, 9101, 9102]);
   });
 
   test("reports wrong settings", async () => {

@@ -26,7 +26,7 @@ function forward<Name extends UnaryName>(
   shape: { [Field in keyof Fields<Name>]-?: z.ZodType<Fields<Name>[Field]> } & z.ZodRawShape,
 ): Route<Record<string, never>> {
   return route(shape, async (request, gateway) => {
-    await gateway.call(method, request as Fields<Name>);
+    await gateway.call(method, request);
     return {};
   });
 }

@@ -9,6 +9,7 @@ import { quote } from "../../model/settings/quote.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type Settings } from "../../model/settings/settings.js";
 import { hostPort, type StaticPeer } from "../../model/settings/value-types.js";
 import { ConfigError, type Environment } from "../config/sources.js";
+import { freeConsoleAddress } from "./dev-ports.js";
 import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
 
 interface DevOptions {
@@ -21,6 +22,8 @@ interface DevOptions {
   readonly httpAddr: string | undefined;
   /** The console of the first node. */
   readonly consoleAddr: string | undefined;
+  /** Choose addresses for the consoles, unless the settings have one. */
+  readonly wantsConsole: boolean;
   /** Settings that all nodes get, as flags. */
   readonly forAll: readonly string[];
   /** Only say how each node would be started. */
@@ -34,7 +37,6 @@ const DEFAULT_DATA_DIR = ".titan/cluster";
 export function parseDevOptions(args: readonly string[]): DevOptions {
   const own = new Map<string, string>();
   const forAll: string[] = [];
-  let isPlanOnly = false;
   for (let at = 0; at < args.length; at += 1) {
     const word = args[at] ?? "";
     const cut = word.indexOf("=");
@@ -42,9 +44,10 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     if (PER_NODE.some((name) => flagOf(name) === flag)) {
       throw new ConfigError(`${flag} cannot be set: titan-node dev chooses it for each node`);
     }
-    if (word.startsWith("--plan=")) throw new ConfigError("--plan takes no value");
-    if (flag === "--plan") isPlanOnly = true;
-    else if (
+    if (flag === "--plan" || flag === "--console") {
+      if (cut >= 0) throw new ConfigError(`${flag} takes no value`);
+      own.set(flag, "");
+    } else if (
       ["--nodes", "--data-dir", "--grpc-addr", "--http-addr", "--console-addr"].includes(flag)
     ) {
       const value = cut < 0 ? args[(at += 1)] : word.slice(cut + 1);
@@ -65,7 +68,8 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     httpAddr: addressIn(own, "--http-addr"),
     consoleAddr: addressIn(own, "--console-addr"),
     forAll,
-    isPlanOnly,
+    wantsConsole: own.has("--console"),
+    isPlanOnly: own.has("--plan"),
   };
 }
 
@@ -91,6 +95,9 @@ Usage: titan-node dev [--nodes COUNT] [--data-dir DIR] [--grpc-addr HOST:PORT] [
       saved in DIR. [default: 127.0.0.1:7420]
   --http-addr HOST:PORT
       Metrics address of the first node. The other nodes use the next ports.
+  --console
+      Serve the web console on free loopback ports from 7440, unless its address
+      is set.
   --console-addr HOST:PORT
       Web console of the first node. The other nodes use the next ports.
   --plan
@@ -155,6 +162,17 @@ export async function planDevCluster(
     }
     return { ...node, args, settings: loadNodeConfig(args, environment).settings };
   });
+  if (options.wantsConsole && nodes[0]?.settings.consoleAddr === undefined) {
+    const planned = nodes.flatMap((node) =>
+      [node.grpcAddr, node.raftAddr, node.settings.httpAddr ?? []].flat(),
+    );
+    for (const node of nodes) {
+      const consoleAddr = await freeConsoleAddress(planned);
+      planned.push(consoleAddr);
+      node.args.push("--console-addr", consoleAddr);
+      node.settings = { ...node.settings, consoleAddr };
+    }
+  }
   return {
     nodes,
     save: () => (record === found ? undefined : writeRecord(options.dataDir, record)),

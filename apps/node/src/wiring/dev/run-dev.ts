@@ -1,14 +1,13 @@
 /** The command `titan-node dev`. */
 
 import { existsSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { SystemClock } from "@titan/bitcask";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
 import { silentLogger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { consoleUrl } from "../../model/settings/console-settings.js";
-import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import { splitAddress } from "../../model/settings/host-port.js";
 import { DEFAULT_GRPC_ADDR } from "../../model/settings/settings.js";
 import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
@@ -21,6 +20,7 @@ import {
   parseDevOptions,
   planDevCluster,
 } from "./dev-plan.js";
+import { refusalOf } from "./dev-ports.js";
 import { DevScreen, type Terminal } from "./dev-screen.js";
 import { ignoredVariableWarnings } from "./dev-settings.js";
 import { watchStatus } from "./dev-status.js";
@@ -186,14 +186,4 @@ async function portInUse(nodes: readonly DevNode[]): Promise<string | undefined>
     }
   }
   return undefined;
-}
-
-function refusalOf(address: string): Promise<string | undefined> {
-  const server = createServer();
-  return new Promise((resolve) => {
-    server.once("error", (error) => resolve("code" in error ? String(error.code) : error.message));
-    server.listen(splitAddress(address).port, hostOf(address), () => {
-      server.close(() => resolve(undefined));
-    });
-  });
 }

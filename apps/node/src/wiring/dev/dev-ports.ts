@@ -1,0 +1,28 @@
+/** Finds out which ports a local cluster can use. */
+
+import { createServer } from "node:net";
+import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+
+const FIRST_CONSOLE_PORT = 7440;
+const LAST_CONSOLE_PORT = 7499;
+
+/** The first free loopback address for a console, other than the ports in `planned`. */
+export async function freeConsoleAddress(planned: readonly string[]): Promise<string> {
+  const taken = new Set(planned.map((address) => splitAddress(address).port));
+  for (let port = FIRST_CONSOLE_PORT; port <= LAST_CONSOLE_PORT; port += 1) {
+    const address = `127.0.0.1:${port}`;
+    if (!taken.has(port) && (await refusalOf(address)) === undefined) return address;
+  }
+  return "127.0.0.1:0";
+}
+
+/** @returns the error code of listening on the address, if there is one */
+export function refusalOf(address: string): Promise<string | undefined> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once("error", (error) => resolve("code" in error ? String(error.code) : error.message));
+    server.listen(splitAddress(address).port, hostOf(address), () => {
+      server.close(() => resolve(undefined));
+    });
+  });
+}
