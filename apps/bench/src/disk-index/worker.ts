@@ -35,8 +35,8 @@ export interface Figures {
 
 const CALLERS = 64;
 const POOL_THREADS = 4;
-/** Few enough that most of them miss the page cache. */
-const COLD_READS = 3_000;
+/** Cold reads are few enough that most of them miss the page cache. */
+const KEYS_PER_COLD_READ = 300;
 const READS_PER_TURN = 100;
 const MAX_SETTLE_SECONDS = 300;
 
@@ -76,9 +76,11 @@ async function readCold(isPresent: boolean): Promise<number> {
     ((key: string) => new Promise<ReadValue | undefined>((done) => engine.getAsync?.(key, done)));
   let count = 0;
   const caller = async (): Promise<void> => {
-    while (count < COLD_READS) {
+    while (count < job.keys / KEYS_PER_COLD_READ) {
       count += 1;
       check(await get(randomKey(isPresent)), isPresent);
+      // Like a request, the next call arrives in another turn, even if this one did not wait.
+      await setImmediate();
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, caller));
