@@ -3,7 +3,7 @@ import { type Clock, turnOfEventLoop } from "@titan/platform";
 import { asNotApplied, rejection } from "../errors.js";
 import { CONTROL, createRecordHeader } from "../format/record-format.js";
 import { KeySlice } from "../tables/key-probe.js";
-import { WorkSlices } from "../work-slices.js";
+import { INDEX_SLICE_MS, WorkSlices } from "../work-slices.js";
 import type { WriteGate } from "../write/group-committer.js";
 import type { RecordBuffer } from "../write/record-buffer.js";
 import type { DiskIndex } from "./disk-index.js";
@@ -19,11 +19,12 @@ export class IndexGate implements WriteGate {
   readonly #slices: WorkSlices;
   readonly #header = createRecordHeader();
   readonly #keys = Array.from({ length: KEYS_PER_STEP }, () => new KeySlice());
+  #keysSinceCheck = 0;
 
   constructor(index: DiskIndex, flusher: IndexFlusher, clock: Clock) {
     this.#index = index;
     this.#flusher = flusher;
-    this.#slices = new WorkSlices(clock);
+    this.#slices = new WorkSlices(clock, INDEX_SLICE_MS);
   }
 
   isFull(): boolean {
@@ -55,7 +56,7 @@ export class IndexGate implements WriteGate {
         key.start = at + header.keyStart;
         key.length = header.keySize;
       }
-      const wait = this.#prefetch(count) ?? this.#slices.pause(this.#yieldToCompaction);
+      const wait = this.#prefetch(count) ?? this.#pause(count);
       if (wait !== undefined) {
         return wait.then(() => {
           this.#preloadKeys(count);
@@ -65,6 +66,14 @@ export class IndexGate implements WriteGate {
       this.#preloadKeys(count);
     }
     return undefined;
+  }
+
+  /** Idle time counts towards a slice, so checking it for every write would delay each lone one. */
+  #pause(count: number): Promise<void> | undefined {
+    this.#keysSinceCheck += count;
+    if (this.#keysSinceCheck < KEYS_PER_STEP) return undefined;
+    this.#keysSinceCheck = 0;
+    return this.#slices.pause(this.#yieldToCompaction);
   }
 
   #prefetch(count: number): Promise<void> | undefined {

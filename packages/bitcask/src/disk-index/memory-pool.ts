@@ -3,9 +3,10 @@ import { BlockCache } from "../runs/block-cache.js";
 import type { IndexMemory } from "./index-memory.js";
 
 /** The share of all active memtables. Those being flushed take as much again. */
-const ACTIVE_SHARE = 0.18;
+const ACTIVE_SHARE = 0.16;
 /** Larger memtables would make opening after a crash slower. */
 const MAX_MEMTABLE_BYTES = 20 * 1024 * 1024;
+const BYTES_PER_ENTRY = 80;
 /** The cache keeps this share however many memtables snapshots hold. */
 const MIN_CACHE_SHARE = 0.25;
 
@@ -24,6 +25,8 @@ export class MemoryPool {
   readonly #members = new Set<PoolMember>();
   #activeBytes = 0;
   #activeLimit = 0;
+  /** Grows in steps to the limit, so that stores that are only read give the rest to the cache. */
+  #reservedBytes = 0;
   #pinnedBytes = 0;
 
   static of(memory: IndexMemory): MemoryPool {
@@ -42,6 +45,11 @@ export class MemoryPool {
     return bytes;
   }
 
+  /** About how many short keys one flush writes. */
+  get flushEntries(): number {
+    return Math.floor((this.#memory.maxBytes * ACTIVE_SHARE) / BYTES_PER_ENTRY);
+  }
+
   join(member: PoolMember): void {
     this.#members.add(member);
     this.rebalance();
@@ -50,12 +58,16 @@ export class MemoryPool {
   leave(member: PoolMember): void {
     this.report(member, 0);
     this.#members.delete(member);
+    if (this.#members.size === 0) this.cache.clear();
     this.rebalance();
   }
 
   report(member: PoolMember, activeBytes: number): void {
     this.#activeBytes += activeBytes - member.activeBytes;
     member.activeBytes = activeBytes;
+    if (this.#activeBytes < this.#reservedBytes) return;
+    this.#reservedBytes = 2 * this.#activeBytes;
+    this.#resizeCache();
   }
 
   /** Counts flushed memtables that only snapshots keep. The cache makes room for them. */
@@ -92,7 +104,10 @@ export class MemoryPool {
 
   #resizeCache(): void {
     const { maxBytes } = this.#memory;
-    const free = maxBytes - this.#activeLimit - Math.max(this.#activeLimit, this.#pinnedBytes);
+    // A store that is opening or read-only does not report its memtable.
+    const isKnown = [...this.#members].every((member) => member.onFlushWanted !== undefined);
+    const reserved = Math.min(this.#activeLimit, isKnown ? this.#reservedBytes : Infinity);
+    const free = maxBytes - reserved - Math.max(reserved, this.#pinnedBytes);
     const bytes = Math.floor(Math.max(free, maxBytes * MIN_CACHE_SHARE));
     if (bytes !== this.cache.maxBytes) this.cache.resize(bytes);
   }

@@ -59,8 +59,8 @@ export async function loadDiskIndex(target: Target, manifest: Manifest): Promise
 function openRunFiles(target: Target, { storeId }: Manifest, layout: RunLayout): Promise<RunFiles> {
   const { directory, keys, options } = target;
   const { fileSystem, clock, random, maxOpenFiles } = options;
-  const { cache } = MemoryPool.of(options.indexMemory);
-  const sizes = runSizes(options.memtableEntries);
+  const { cache, flushEntries } = MemoryPool.of(options.indexMemory);
+  const sizes = runSizes(Math.min(options.memtableEntries, flushEntries));
   const ports = { fileSystem, clock, random };
   return RunFiles.open({ ...ports, directory, keys, storeId, cache, sizes, maxOpenFiles }, layout);
 }

@@ -10,7 +10,7 @@ const MIN_SLOW_SHARE = 0.3;
 /** Estimates from a sample of blocking reads whether they miss the page cache. */
 export class DiskLatency {
   readonly #clock: Clock;
-  #reads = 0;
+  #untilSample = 0;
   #slowShare = 0;
 
   constructor(clock: Clock) {
@@ -23,8 +23,7 @@ export class DiskLatency {
 
   /** Counts a read. @returns whether it should be measured */
   isSampleDue(): boolean {
-    this.#reads = (this.#reads + 1) % SAMPLE_INTERVAL;
-    return this.#reads === 0;
+    return --this.#untilSample <= 0;
   }
 
   measure<T>(read: () => T): T {
@@ -32,6 +31,8 @@ export class DiskLatency {
     const result = read();
     const isSlow = this.#clock.monotonicMs() - startedAt > SLOW_READ_MS;
     this.#slowShare += (Number(isSlow) - this.#slowShare) * SAMPLE_WEIGHT;
+    // A sample that contradicts the estimate is repeated at once, so few reads block on a cold disk.
+    this.#untilSample = isSlow === this.isSlow ? SAMPLE_INTERVAL : 1;
     return result;
   }
 }

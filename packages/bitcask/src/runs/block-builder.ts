@@ -1,6 +1,6 @@
 import { ByteView } from "../format/byte-view.js";
 import type { KeyWords } from "../tables/key-words.js";
-import { Header } from "./block-reader.js";
+import { Header, LONG_KEY } from "./block-reader.js";
 import { expiryOf, Tag } from "./entry-value.js";
 import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
@@ -39,8 +39,7 @@ export class BlockBuilder {
     const isRestart = isFirst || (this.#untilRestart <= 0 && 4 * shared <= at - this.#restartEnd);
     if (isRestart) shared = 0;
     const tag = source.getUint8(valueAt);
-    const origin =
-      at + (length < Header.LongKey ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
+    const origin = at + (length < LONG_KEY ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
     const end = origin + length + (tag & Tag.SizeMask);
     const needed = end + 4 * this.#restartCount + 8;
     if (isFirst) this.#maxBytes = Math.max(this.#targetBytes, needed + (needed >> 1));
@@ -48,10 +47,10 @@ export class BlockBuilder {
     if (needed > this.#memory.bytes.length) this.#grow(needed);
 
     const { view } = this.#memory;
-    if (length < Header.LongKey) {
+    if (length < LONG_KEY) {
       view.setUint16(at, length | (shared << 8), true);
     } else {
-      view.setInt32(at, Header.LongKey | (shared << 8), true);
+      view.setInt32(at, LONG_KEY | (shared << 8), true);
       view.setInt32(at + 3, length, true);
     }
     last = this.lastKey.resize(length);

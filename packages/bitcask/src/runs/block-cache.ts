@@ -13,6 +13,9 @@ const SLAB_PAGES = 1 << SLAB_SHIFT;
 const MIN_PAGES = 4;
 /** A page with its share of the tables, which grow by doubling. */
 const PAGE_COST = PAGE_BYTES + 80;
+/** Data keeps a sixteenth of the pages, so that prefetched and hot blocks survive. */
+const DATA_SHARE_SHIFT = 4;
+const KEPT_ONE_IN = 5;
 const MAX_SPARE_BUFFERS = 64;
 
 /** Each page is in one circular list. */
@@ -44,6 +47,7 @@ export class BlockCache {
   #maxPages = 0;
   #pages = 0;
   #lastOwner = 0;
+  #demotions = 0;
   #table = new Int32Array(0);
   #buckets = Int32Array.of(-1);
   readonly #slabs: ByteView[] = [];
@@ -61,6 +65,18 @@ export class BlockCache {
 
   get allocatedBytes(): number {
     return this.#pages * PAGE_COST + this.#chargedBytes;
+  }
+
+  /** How many filter or index pages can be added without displacing others of their class. */
+  get metadataRoom(): number {
+    return (
+      this.#maxPages - (this.#maxPages >> DATA_SHARE_SHIFT) - (this.#counts[METADATA] as number)
+    );
+  }
+
+  /** Releases all pages. */
+  clear(): void {
+    while (this.#pages > 0) this.#dropSlab();
   }
 
   /** Sets the budget and releases the slabs beyond it. Four pages are always allowed. */
@@ -85,17 +101,18 @@ export class BlockCache {
 
   /** The page of a block, or -1. */
   find(owner: number, offset: number): number {
-    const table = this.#table;
     let page = this.#buckets[this.#bucketOf(owner, offset)] as number;
-    while (page >= 0) {
-      const at = page * Field.Stride;
-      if (table[at + Field.Owner] === owner && table[at + Field.Offset] === offset) {
-        table[at + Field.Used] = 1;
-        break;
-      }
-      page = table[at + Field.Chain] as number;
-    }
+    while (page >= 0 && !this.holds(page, owner, offset)) page = this.#get(page, Field.Chain);
     return page;
+  }
+
+  /** Whether `page` still holds a block. If so, this counts as a use. */
+  holds(page: number, owner: number, offset: number): boolean {
+    const table = this.#table;
+    const at = page * Field.Stride;
+    if (table[at + Field.Owner] !== owner || table[at + Field.Offset] !== offset) return false;
+    table[at + Field.Used] = 1;
+    return true;
   }
 
   slabOf(page: number): ByteView {
@@ -120,6 +137,15 @@ export class BlockCache {
     this.#chain(page);
   }
 
+  /**
+   * Makes most new data pages the next to go unless they are used again. Blocks that are read once
+   * then share one page, which spares the working set and stays in the processor's cache.
+   */
+  demote(page: number): void {
+    this.#demotions = (this.#demotions + 1) % KEPT_ONE_IN;
+    if (this.#demotions !== 0) this.#heads[DATA] = page;
+  }
+
   delete(owner: number, offset: number): void {
     const page = this.find(owner, offset);
     if (page >= 0) this.#free(page);
@@ -137,8 +163,7 @@ export class BlockCache {
   }
 
   #evict(): void {
-    // Data keeps a sixteenth, so that prefetched and hot blocks survive.
-    const list = (this.#counts[DATA] as number) > this.#pages >> 4 ? DATA : METADATA;
+    const list = (this.#counts[DATA] as number) > this.#pages >> DATA_SHARE_SHIFT ? DATA : METADATA;
     let page = this.#heads[list] as number;
     for (; this.#get(page, Field.Used) === 1; page = this.#get(page, Field.Next))
       this.#set(page, Field.Used, 0);
@@ -155,6 +180,7 @@ export class BlockCache {
       while (this.#get(before, Field.Chain) !== page) before = this.#get(before, Field.Chain);
       this.#set(before, Field.Chain, this.#get(page, Field.Chain));
     }
+    this.#set(page, Field.Offset, -1);
     this.#unlink(page);
     this.#link(page, FREE);
   }

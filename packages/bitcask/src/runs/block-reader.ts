@@ -8,9 +8,10 @@ import { Tag } from "./entry-value.js";
 import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 
+/** A first byte of this value announces the long form of an entry's header. */
+export const LONG_KEY = 255;
+
 export const enum Header {
-  /** A first byte of this value announces the long form of an entry's header. */
-  LongKey = 255,
   ShortBytes = 2,
   LongBytes = 7,
 }
@@ -19,7 +20,7 @@ const NO_BLOCK: DataView = new DataView(new ArrayBuffer(0));
 
 function keyLengthAt(view: DataView, at: number): number {
   const length = view.getUint8(at);
-  return length === Header.LongKey ? view.getInt32(at + 3, true) : length;
+  return length === LONG_KEY ? view.getInt32(at + 3, true) : length;
 }
 
 /** The end of the entries of the block at `base`, and the start of its restart table. */
@@ -60,7 +61,7 @@ function restartFor(view: DataView, base: number, table: number, key: KeyWords):
     const middle = (low + high + 1) >> 1;
     const at = base + view.getInt32(table + 4 * middle, true);
     const length = keyLengthAt(view, at);
-    const origin = at + (length < Header.LongKey ? Header.ShortBytes : Header.LongBytes);
+    const origin = at + (length < LONG_KEY ? Header.ShortBytes : Header.LongBytes);
     if (match(view, origin, length, 0, key) === -2) high = middle - 1;
     else low = middle;
   }
@@ -76,7 +77,7 @@ export function findValue(view: DataView, base: number, key: KeyWords, isExact: 
   let matched = 0;
   for (let at = restartFor(view, base, end, key); at < end; ) {
     const length = keyLengthAt(view, at);
-    const isShort = length < Header.LongKey;
+    const isShort = length < LONG_KEY;
     const shared = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
     const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * shared;
     const valueAt = origin + length;
@@ -112,7 +113,7 @@ export class BlockReader {
     if (at >= this.#end) return false;
     const { view } = this;
     const length = keyLengthAt(view, at);
-    const isShort = length < Header.LongKey;
+    const isShort = length < LONG_KEY;
     let index = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);
     const origin = at + (isShort ? Header.ShortBytes : Header.LongBytes) - 4 * index;
     const words = this.key.resize(length);

@@ -100,7 +100,8 @@ export class RunFiles {
 
   damage(id: number, reason: string, offset?: number): BitcaskError {
     const path = this.pathOf(id);
-    return corruption(`the index file ${path} is damaged: ${reason}`, path, offset);
+    const remedy = "reopening the store for writing rebuilds the index";
+    return corruption(`the index file ${path} is damaged: ${reason}; ${remedy}`, path, offset);
   }
 
   /** Creates a file under the next unused id. */

@@ -20,6 +20,8 @@ interface Candidate {
   index: number;
   page: number;
   line: number;
+  /** Keeps the load that prefetches the line from being optimized away. */
+  touched: number;
 }
 
 const MAX_CONCURRENT_PREFETCHES = 32;
@@ -40,7 +42,7 @@ export class RunSet {
     this.#files = files;
     this.levels = levels;
     this.tiers = levels.flat();
-    this.#candidates = this.tiers.map(() => ({ index: -1, page: -1, line: 0 }));
+    this.#candidates = this.tiers.map(() => ({ index: -1, page: -1, line: 0, touched: 0 }));
     this.runs = this.tiers.flat();
     for (const run of this.runs) run.retain();
   }
@@ -143,7 +145,6 @@ export class RunSet {
     return ABSENT;
   }
 
-  /** Probes in a loop of its own, so that the processor waits for all lines at the same time. */
   #applyCachedFilters(hash: number): void {
     const candidates = this.#candidates;
     const { counters, options } = this.#files;
@@ -155,11 +156,18 @@ export class RunSet {
       candidate.page = run.cachedFilter(hash);
       candidate.line = pageStart(candidate.page) + lineOf(hash, run.tail.filterLines);
     }
+    const { cache } = options;
+    // This loop is short enough for the processor to wait for all lines at the same time.
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      const { page, line } = candidate;
+      if (page >= 0) candidate.touched = cache.slabOf(page).bytes[line] as number;
+    }
     let negatives = 0;
     for (let age = 0; age < candidates.length; age++) {
       const candidate = candidates[age] as Candidate;
       const { page, line } = candidate;
-      if (page < 0 || lineMayHold(options.cache.slabOf(page).view, line, hash)) continue;
+      if (page < 0 || lineMayHold(cache.slabOf(page).view, line, hash)) continue;
       candidate.index = -1;
       negatives++;
     }

@@ -3,13 +3,12 @@
  * a time. Compactions of different levels run concurrently, so a long one does not hold up flushes.
  */
 import { storeClosed } from "../errors.js";
-import { WorkSlices } from "../work-slices.js";
+import { INDEX_SLICE_MS, WorkSlices } from "../work-slices.js";
 import {
   byFirstKey,
   Compaction,
   type CompactionHost,
   chooseInputs,
-  RUNS_PER_STEP,
   type RunChange,
 } from "./compaction.js";
 import { backlogBytes, dueLevels, pressureOf } from "./compaction-policy.js";
@@ -52,6 +51,8 @@ export class RunTree {
   readonly #inDoubt: RunInfo[] = [];
   #commits: Promise<unknown> = Promise.resolve();
   #fullCompaction: Promise<void> | undefined;
+  /** A full compaction has this lane and the deeper ones to itself. */
+  #firstReservedLane = Infinity;
   #compactions = 0;
   #entriesRewritten = 0;
   #hasFailed = false;
@@ -65,20 +66,13 @@ export class RunTree {
     this.pressure = pressureOf(this.current.levels, this.#sizes);
     this.#host = {
       files,
-      slices: new WorkSlices(files.options.clock),
+      slices: new WorkSlices(files.options.clock, INDEX_SLICE_MS),
       levels: () => this.current.levels,
       commit: (change) => this.#commit(change, (next) => hooks.commit(next)),
       assertOpen: () => {
         if (this.#closing !== undefined) throw storeClosed();
       },
     };
-  }
-
-  /** The disk space that compaction may need before it frees any. */
-  get stepBytes(): number {
-    const { tieredLevels, runBytes } = this.#sizes;
-    const upper = sumOf(this.current.levels.slice(0, tieredLevels).flat(2), "bytes");
-    return Math.min(upper + (RUNS_PER_STEP + 1) * runBytes, sumOf(this.current.runs, "bytes"));
   }
 
   /** Publishes a flushed memtable, which may be empty, as the newest tier. */
@@ -102,6 +96,7 @@ export class RunTree {
     while (this.#fullCompaction !== undefined) await Promise.allSettled([this.#fullCompaction]);
     this.#fullCompaction = this.#rewriteAll().finally(() => {
       this.#fullCompaction = undefined;
+      this.#firstReservedLane = Infinity;
       this.#schedule();
     });
     await this.#fullCompaction;
@@ -140,13 +135,13 @@ export class RunTree {
   }
 
   #schedule(): void {
-    if (this.#hasFailed || this.#closing !== undefined || this.#fullCompaction !== undefined)
-      return;
+    if (this.#hasFailed || this.#closing !== undefined) return;
     // The last tiered level and those below it rewrite each other's runs, so they take turns.
     const deep = this.#sizes.tieredLevels - 1;
     for (const level of dueLevels(this.current.levels, this.#sizes)) {
       const lane = Math.min(level, deep);
-      if (!this.#jobs.has(lane)) this.#jobs.set(lane, this.#compactLevel(level, lane));
+      if (lane >= this.#firstReservedLane || this.#jobs.has(lane)) continue;
+      this.#jobs.set(lane, this.#compactLevel(level, lane));
     }
   }
 
@@ -165,12 +160,23 @@ export class RunTree {
   }
 
   async #rewriteAll(): Promise<void> {
+    const deep = this.#sizes.tieredLevels - 1;
+    // The small upper levels are emptied first, so that they can take flushes during the long part.
+    this.#firstReservedLane = deep;
+    await this.#jobs.get(deep);
+    this.#firstReservedLane = 0;
     await Promise.all(this.#jobs.values());
     await this.#loadRuns();
-    const { levels, runs } = this.current;
-    if (runs.length === 0) return;
-    const bottom = Math.max(levels.length - 1, this.#sizes.tieredLevels);
-    await new Compaction(this.#host, levels.slice(0, bottom).flat(), bottom).run(true);
+    for (let level = 0; level < deep; level++) {
+      const tiers = chooseInputs(this.#host, level);
+      if (tiers.length > 0) await new Compaction(this.#host, tiers, level + 1).run(false);
+      this.#firstReservedLane = level + 1;
+    }
+    const { levels } = this.current;
+    if (levels.length <= deep) return;
+    this.#schedule();
+    const bottom = Math.max(levels.length - 1, deep + 1);
+    await new Compaction(this.#host, levels.slice(deep, bottom).flat(), bottom).run(true);
     this.#compactions++;
     await this.#files.settle();
   }

@@ -1,7 +1,7 @@
 import { ByteView } from "../format/byte-view.js";
 import type { Location } from "../keydir/key-index.js";
 import { compareKeyWords, type KeyWords, shortestBetween } from "../tables/key-words.js";
-import { WorkSlices } from "../work-slices.js";
+import { INDEX_SLICE_MS, WorkSlices } from "../work-slices.js";
 import { BlockBuilder } from "./block-builder.js";
 import {
   addToLine,
@@ -45,7 +45,7 @@ export class RunWriter {
   #entries = 0;
   #tombstones = 0;
 
-  constructor(files: RunFiles, slices = new WorkSlices(files.options.clock)) {
+  constructor(files: RunFiles, slices = new WorkSlices(files.options.clock, INDEX_SLICE_MS)) {
     this.#sizes = files.options.sizes;
     this.#slices = slices;
     this.#output = new RunOutput(files);

@@ -35,6 +35,8 @@ export interface RunTail {
   readonly filterPages: number;
   readonly filterLines: number;
   readonly filterPageBytes: number;
+  /** The cache page where each filter page was last found, or -1. */
+  readonly filterHints: Int32Array;
   /** A block that points to the index blocks. */
   readonly directory: DataView;
 }
@@ -55,7 +57,9 @@ export class MissingBlock {
 }
 
 /** The heap that the objects of a loaded run take. */
-const OBJECT_BYTES = 1024;
+const OBJECT_BYTES = 2048;
+/** Hashing spreads lookups over a whole filter, so its pages are read in groups while they fit. */
+const FILTER_GROUP_PAGES = 32;
 
 export class Run {
   readonly info: RunInfo;
@@ -109,11 +113,14 @@ export class Run {
 
   /** The cache page with the filter bits of a key, or -1. */
   cachedFilter(hash: number): number {
-    const { filterOffset, filterPages, filterPageBytes } = this.tail;
-    return this.#cache.find(
-      this.#owner,
-      filterOffset + pageOf(hash, filterPages) * filterPageBytes,
-    );
+    const { filterOffset, filterPages, filterPageBytes, filterHints } = this.tail;
+    const index = pageOf(hash, filterPages);
+    const offset = filterOffset + index * filterPageBytes;
+    let page = filterHints[index] as number;
+    if (page >= 0 && this.#cache.holds(page, this.#owner, offset)) return page;
+    page = this.#cache.find(this.#owner, offset);
+    filterHints[index] = page;
+    return page;
   }
 
   /**
@@ -128,7 +135,7 @@ export class Run {
     if (page < 0) {
       missing?.set(this, offset, tail.filterPageBytes, METADATA);
       if (missing !== undefined) return UNCACHED;
-      page = this.#readPage(offset, tail.filterPageBytes, METADATA);
+      page = this.#readFilter(offset);
     }
     counters.filterProbes++;
     const line = pageStart(page) + lineOf(hash, tail.filterLines);
@@ -153,10 +160,14 @@ export class Run {
   }
 
   /** Reads a block into the cache. Concurrent calls share the read. */
-  fetch({ offset, size, blockClass }: MissingBlock): Promise<void> {
+  fetch(missing: MissingBlock): Promise<void> {
+    const { blockClass } = missing;
+    const isFilter = missing.offset >= 0 && missing.offset >= this.tail.filterOffset;
+    const { offset, size } = (isFilter && this.#filterGroup(missing.offset)) || missing;
+    const blockBytes = missing.size;
     let fetch = this.#fetches.get(offset);
     if (fetch === undefined) {
-      const reading = offset < 0 ? this.load() : this.#fetch(offset, size, blockClass);
+      const reading = offset < 0 ? this.load() : this.#fetch(offset, size, blockBytes, blockClass);
       fetch = reading.finally(() => this.#fetches.delete(offset));
       this.#fetches.set(offset, fetch);
     }
@@ -211,6 +222,7 @@ export class Run {
     const page = this.#cache.take();
     this.#read(offset, size, this.#cache.slabOf(page), pageStart(page));
     this.#cache.publish(page, this.#owner, offset, blockClass);
+    if (blockClass === DATA) this.#cache.demote(page);
     return page;
   }
 
@@ -221,19 +233,53 @@ export class Run {
     return into;
   }
 
-  async #fetch(offset: number, size: number, blockClass: BlockClass): Promise<void> {
-    const cache = this.#cache;
-    const buffer = cache.borrowBuffer(size);
-    const bytes = new Uint8Array(buffer.buffer, 0, size);
+  /** The filter pages around the one at `offset`, if the cache has room for them. */
+  #filterGroup(offset: number): { offset: number; size: number } | undefined {
+    const { filterOffset, filterPages, filterPageBytes } = this.tail;
+    if (filterPages === 1 || this.#cache.metadataRoom < FILTER_GROUP_PAGES) return undefined;
+    const first = ((offset - filterOffset) / filterPageBytes) & -FILTER_GROUP_PAGES;
+    const pages = Math.min(FILTER_GROUP_PAGES, filterPages - first);
+    return { offset: filterOffset + first * filterPageBytes, size: pages * filterPageBytes };
+  }
+
+  /** @returns the cache page of the filter page at `offset` */
+  #readFilter(offset: number): number {
+    const { filterPageBytes } = this.tail;
+    const group = this.#filterGroup(offset);
+    if (group === undefined) return this.#readPage(offset, filterPageBytes, METADATA);
+    const buffer = ByteView.allocate(group.size);
     this.files.counters.cacheMisses++;
-    await this.files.read(this.info.id, offset, bytes);
-    if (size <= PAGE_BYTES && cache.find(this.#owner, offset) < 0) {
-      this.unseal(buffer, 0, size, offset);
-      const page = cache.take();
-      cache.slabOf(page).bytes.set(bytes, pageStart(page));
-      cache.publish(page, this.#owner, offset, blockClass);
+    this.files.readSync(this.info.id, group.offset, buffer.bytes, 0, group.size);
+    for (let at = 0; at < group.size; at += filterPageBytes) {
+      this.#keep(buffer, at, filterPageBytes, group.offset + at, METADATA);
     }
-    cache.returnBuffer(buffer);
+    return this.#cache.find(this.#owner, offset);
+  }
+
+  /** Reads one block, or several of equal size. */
+  async #fetch(
+    offset: number,
+    size: number,
+    blockBytes: number,
+    blockClass: BlockClass,
+  ): Promise<void> {
+    const buffer = this.#cache.borrowBuffer(size);
+    this.files.counters.cacheMisses++;
+    await this.files.read(this.info.id, offset, new Uint8Array(buffer.buffer, 0, size));
+    for (let at = 0; at < size; at += blockBytes) {
+      this.#keep(buffer, at, blockBytes, offset + at, blockClass);
+    }
+    this.#cache.returnBuffer(buffer);
+  }
+
+  /** Checks the block at `at` and copies it into the cache. */
+  #keep(buffer: ByteView, at: number, size: number, offset: number, blockClass: BlockClass): void {
+    const cache = this.#cache;
+    if (size > PAGE_BYTES || cache.find(this.#owner, offset) >= 0) return;
+    this.unseal(buffer, at, size, offset);
+    const page = cache.take();
+    cache.slabOf(page).bytes.set(new Uint8Array(buffer.buffer, at, size), pageStart(page));
+    cache.publish(page, this.#owner, offset, blockClass);
   }
 
   #loadSync(): RunTail {
@@ -271,6 +317,7 @@ export class Run {
       filterPages: field("filterPages"),
       filterLines: field("filterLines"),
       filterPageBytes: FIRST_LINE + field("filterLines") * LINE_BYTES + seal.tagBytes,
+      filterHints: new Int32Array(field("filterPages")).fill(-1),
       directory: new DataView(memory.buffer, split),
     };
   }

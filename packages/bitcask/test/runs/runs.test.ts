@@ -30,6 +30,17 @@ describe("reading runs", () => {
     expect(rig.tree.stats().filterNegatives).toBeGreaterThan(7920);
   });
 
+  it.each([false, true])("reads a filter at once if it fits, prefetching: %s", async (isAsync) => {
+    const rig = await Rig.open({ memtableEntries: 1024, cache: new BlockCache(2 ** 20), keyId: 1 });
+    await rig.flush(numbered(3000, 0, 2));
+    const misses = [...numbered(12, 1, 2).keys()];
+    if (isAsync) await rig.set.prefetch(misses.map(keyOf));
+    for (const key of misses) assert.equal(get(rig.set, key), undefined);
+    expect(rig.set.runs[0]?.tail.filterPages).toBe(3);
+    expect(rig.tree.stats().cacheMisses).toBe(1);
+    for (const key of numbered(50, 0, 2).keys()) assert.ok(get(rig.set, key));
+  });
+
   it.each<[string, (rig: Rig, path: string) => Promise<void>]>([
     ["missing", (rig, path) => rig.disk.unlink(path)],
     ["swapped", (rig, path) => rig.disk.rename(rig.files.pathOf(2), path)],
@@ -99,6 +110,19 @@ describe("compaction", () => {
       await rig.flush(numbered(2, round, 50));
       await rig.tree.compact();
     }
+    assertHolds(rig.set, rig.model);
+  });
+
+  it("compacts new flushes during a full compaction", async () => {
+    const rig = await Rig.open();
+    await rig.flush(numbered(400));
+    await rig.tree.compactAll();
+    let isDone = false;
+    const full = rig.tree.compactAll().then(() => (isDone = true));
+    for (let round = 0; round < 6; round++) await rig.flush(new Map([[nameOf(round), undefined]]));
+    expect(rig.layout[0]?.length).toBeLessThan(6);
+    expect(isDone).toBe(false);
+    await full;
     assertHolds(rig.set, rig.model);
   });
 
