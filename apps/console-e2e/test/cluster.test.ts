@@ -53,6 +53,8 @@ test("reports a killed node, answers without a majority, and recovers", async ({
   await tab.go("keys?prefix=config/&key=config/currency");
   expect(await tab.text("Value")).toBe("EUR");
   await expect.poll(() => tab.listedKeys()).toEqual(["currency"]);
+  await tab.go("keys?keyspace=carts&key=cart-17");
+  await tab.sees("2 concurrent values");
 
   await tab.go("");
   await restart();

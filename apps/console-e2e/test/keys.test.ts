@@ -8,6 +8,8 @@ test("browses folders and pages with the keyboard", async ({ tab }) => {
   const { keyboard } = tab.page;
   await tab.signIn("keys");
   await tab.sees("visits/", tab.region("Live changes"));
+  await tab.region("Live changes").hover();
+  await tab.sees("Paused");
   await tab.audit("keys");
   await tab.region("Key list").getByRole("link", { name: "orders/" }).press("Enter");
   await tab.sees("100 keys so far");

@@ -20,7 +20,6 @@ function findChromium(): string {
 }
 
 interface Fixtures {
-  executablePath: string;
   browser: Browser;
   cluster: Cluster;
   client: TitanClient;
@@ -28,10 +27,10 @@ interface Fixtures {
   tab: Tab;
 }
 
+/* oxlint-disable no-empty-pattern -- Vitest reads the dependencies of a fixture from it. */
 export const test = base.extend<Fixtures>({
-  executablePath: [findChromium(), { scope: "worker" }],
   browser: [
-    async ({ executablePath }, use) => {
+    async ({}, use) => {
       const args = [
         "--disable-gpu",
         "--disable-quic",
@@ -41,15 +40,14 @@ export const test = base.extend<Fixtures>({
         "--no-proxy-server",
         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
       ];
-      const browser = await chromium.launch({ executablePath, args });
+      const browser = await chromium.launch({ executablePath: findChromium(), args });
       await use(browser);
       await browser.close();
     },
     { scope: "worker" },
   ],
   cluster: [
-    // The browser starts first, so that it does not delay the nodes' heartbeats.
-    async ({ browser: _ }, use) => {
+    async ({}, use) => {
       await withTemporaryDirectory("titan-console", (directory) => withCluster(directory, use));
     },
     { scope: "worker" },

@@ -63,7 +63,7 @@ export function SlowCallsPage(): VNode {
     <>
       <PageHeader
         title="Slow calls"
-        note="The latest calls above the threshold, and where they spent their time."
+        note="The latest calls above the threshold. Phases overlap and add up across shards, so they can exceed the total."
       />
       <Card
         title="Calls"
