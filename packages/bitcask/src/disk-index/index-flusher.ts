@@ -18,6 +18,7 @@ import { isOutOfSpace, writeFailure } from "../system/io-errors.js";
 import { WorkSlices } from "../work-slices.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import { type DiskIndex, type IndexListener, isRunDamage } from "./disk-index.js";
+import { reservedBytes, surplusBytes } from "./index-space.js";
 import { indexedFileOf, withIndexState } from "./index-state.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";
@@ -47,6 +48,7 @@ export class IndexFlusher implements IndexListener {
   #onCompacted: (() => void) | undefined;
   /** Whether a flush goes ahead although compaction is behind. */
   #isUrgent = false;
+  #isSpending = false;
   /** Bytes appended since the last freeze. */
   coveredBytes = 0;
 
@@ -119,14 +121,18 @@ export class IndexFlusher implements IndexListener {
     });
   }
 
-  /** Repeats a compaction that found the disk full, with the spare space. Never rejects. */
-  async resumeCompaction(): Promise<void> {
-    if (!isOutOfSpace(this.#compactionError)) return;
-    await this.#withSpareSpace(async () => {
-      this.#compactionError = undefined;
-      await this.#index.tree.compact();
-      if (this.#compactionError !== undefined) throw this.#failure(this.#compactionError);
-    }).catch(() => undefined);
+  /**
+   * On a full disk, drops the entries that deletions and merges have superseded. Never rejects.
+   * @returns whether that was worthwhile and succeeded
+   */
+  async reclaim(): Promise<boolean> {
+    const { manifest, log, health } = this.#parts;
+    if (!manifest.spare.isShort || health.isPoisoned) return false;
+    if (surplusBytes(this.#index) < log.disk.fileBytes / 8) return false;
+    return this.#withSpareSpace(() => this.rewriteRuns(true), reservedBytes(this.#index)).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** Flushes and closes the index. Never rejects: the next opening replays what was not flushed. */
@@ -151,6 +157,9 @@ export class IndexFlusher implements IndexListener {
 
   onCompacted(error?: unknown): void {
     if (error !== undefined) this.#compactionError = this.#failure(error);
+    // The spare file must get the freed space before new values do.
+    if (this.#parts.manifest.spare.isShort && !this.#isSpending)
+      void this.#parts.log.disk.refresh();
     this.#onCompacted?.();
   }
 
@@ -204,11 +213,19 @@ export class IndexFlusher implements IndexListener {
   }
 
   /** Writes are paused meanwhile, or they would take the space. */
-  #withSpareSpace(work: () => Promise<void>): Promise<void> {
+  #withSpareSpace(work: () => Promise<void>, neededBytes?: number): Promise<void> {
     const { manifest, log } = this.#parts;
-    return this.#queue.exclusively(() =>
-      manifest.spare.spend(work).finally(() => log.disk.refresh()),
-    );
+    return this.#queue.exclusively(async () => {
+      this.#isSpending = true;
+      try {
+        await log.disk.settle();
+        await manifest.spare.spend(work, 0, neededBytes);
+        await this.#index.tree.compact();
+      } finally {
+        this.#isSpending = false;
+        await log.disk.refresh();
+      }
+    });
   }
 
   /** Resolves when the memtable that is frozen now has been flushed. */

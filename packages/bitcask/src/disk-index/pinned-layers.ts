@@ -2,7 +2,7 @@
  * The layers that snapshots read. A flushed memtable stays in memory for its snapshots until the
  * next flush, which spills what they see of it to temporary runs.
  */
-import { Run } from "../runs/run.js";
+import { Run, sumOf } from "../runs/run.js";
 import type { RunFiles } from "../runs/run-files.js";
 import type { RunInfo } from "../runs/run-format.js";
 import { RunSet } from "../runs/run-set.js";
@@ -35,7 +35,6 @@ export interface View {
 export class PinnedLayers {
   readonly #files: RunFiles;
   readonly #onUnpinned: (table: Memtable) => void;
-  /** The views that hold memtables. */
   readonly #views = new Set<View>();
   #newest: View | undefined;
 
@@ -58,13 +57,23 @@ export class PinnedLayers {
   }
 
   release(view: View): void {
-    if (--view.users === 0) this.#replace(view, undefined);
+    if (--view.users > 0) return;
+    this.#replace(view, undefined);
+    this.#views.delete(view);
+  }
+
+  /** The size of the runs that only snapshots keep on disk. */
+  get obsoleteBytes(): number {
+    const sets = new Set([...this.#views].map(({ layers }) => (layers as Layers).runs));
+    const runs = [...sets].flatMap((set) => set.runs.filter((run) => run.isObsolete));
+    return sumOf([...new Set(runs)], "bytes");
   }
 
   /** Spills the views of all memtables except those `inUse`. */
   async spill(inUse: readonly (Memtable | undefined)[], write: TableWriter): Promise<void> {
     const byTable = new Map<Memtable, View[]>();
     for (const view of this.#views) {
+      if (view.isSpilled) continue;
       const { active } = view.layers as Layers;
       if (!byTable.has(active)) byTable.set(active, []);
       byTable.get(active)?.push(view);
@@ -100,7 +109,7 @@ export class PinnedLayers {
     const { active, frozen, runs } = view.layers as Layers;
     view.layers = layers;
     runs.release();
-    if (!this.#views.delete(view)) return;
+    if (view.isSpilled) return;
     for (const table of [active, frozen]) if (table && --table.pins === 0) this.#onUnpinned(table);
   }
 }

@@ -31,7 +31,7 @@ const BOOKKEEPING_BYTES = 24 * 1024;
 const LEAST_BYTES = 4096;
 /** The first piece that is given up, enough for a manifest. Each further one is twice as large. */
 const FIRST_PIECE_BYTES = 8 * 1024;
-/** Enough for two flushes of a disk index, or one compaction step. */
+/** Enough for the flushes of a disk index during one merge step. */
 const MAX_INDEX_BYTES = 128 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** However full the disk is, a data file may grow to this size. */
@@ -52,6 +52,8 @@ export class SpareSpace {
   needed = 0;
   /** Additional bytes for a disk index, which a merge must flush before it frees any space. */
   indexBytes = 0;
+  /** The space that a disk index needs to compact. It is reserved once the disk is nearly full. */
+  compactionBytes: () => number = () => 0;
   /** Whether the spare file is smaller than it should be, for lack of room. */
   isShort = false;
   /** The size of the spare file when there is room. */
@@ -70,9 +72,10 @@ export class SpareSpace {
   /**
    * Runs `work`, and repeats it after giving up more space for as long as the disk is full.
    * @param keptBytes bytes that are not given up
+   * @param neededBytes the first piece, for work that is expensive to repeat
    */
-  async spend<T>(work: () => Promise<T>, keptBytes = 0): Promise<T> {
-    for (let piece = FIRST_PIECE_BYTES; ; piece *= 2) {
+  async spend<T>(work: () => Promise<T>, keptBytes = 0, neededBytes = 0): Promise<T> {
+    for (let piece = Math.max(FIRST_PIECE_BYTES, neededBytes); ; piece *= 2) {
       try {
         return await work();
       } catch (error) {
@@ -104,6 +107,8 @@ export class SpareSpace {
       this.#most = await this.#mostBeside(bytes.free, FEW_FILES * bytes.file);
       this.#share = Math.min(this.#most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
       this.indexBytes = hasDiskIndex ? Math.min(this.#share, MAX_INDEX_BYTES) : 0;
+      const compaction = this.compactionBytes();
+      if (bytes.free < compaction + FEW_FILES * bytes.file) this.indexBytes += compaction;
       this.isShort = await this.#fill(Math.max(this.#share, this.needed) + this.indexBytes).then(
         () => false,
         isOutOfSpace,

@@ -7,6 +7,7 @@
  */
 
 import { posixCode } from "@titan/platform";
+import type { IndexFlusher } from "../disk-index/index-flusher.js";
 import { type BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
@@ -14,7 +15,7 @@ import { writeHintOf } from "../files/hint-file.js";
 import type { ScanPauses } from "../files/record-scanner.js";
 import type { ResolvedOptions } from "../options.js";
 import type { MergeStats } from "../stats.js";
-import { isDamage, isShortage, writeFailure } from "../system/io-errors.js";
+import { isDamage, isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
 import { BOUND_PRESSURE, WriteThrottle } from "../write/write-throttle.js";
 import { ExpirySweep } from "./expiry-sweep.js";
 import { MergePace } from "./merge-pace.js";
@@ -327,6 +328,7 @@ export class Merger {
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
+    const { flusher } = this.#parts;
     const putOff = new Set<DataFile>();
     let steps = isDiskFull ? oneByOne(candidates) : groupIntoSteps(candidates, fileBytes);
     let damage: BitcaskError | undefined;
@@ -335,7 +337,9 @@ export class Merger {
       this.#parts.health.assertSound();
       if (isDiskFull) this.#parts.manifest.spare.needed = roomFor(steps[0]);
       try {
-        const created = await this.#runStep(inputs);
+        const created = await (flusher
+          ? this.#runStepWithRoom(inputs, flusher)
+          : this.#runStep(inputs));
         const before = inputs.reduce((sum, { size }) => sum + size, 0);
         result.filesMerged += inputs.length;
         result.filesCreated += created === undefined ? 0 : 1;
@@ -347,8 +351,21 @@ export class Merger {
         steps = others;
       }
     }
+    if (flusher !== undefined && !this.#isStopping) await flusher.reclaim();
     if (damage !== undefined) throw damage;
     return result;
+  }
+
+  /** Moved keys enlarge a disk index, so on a full disk earlier steps may have used up the room. */
+  #runStepWithRoom(
+    inputs: readonly DataFile[],
+    flusher: IndexFlusher,
+  ): Promise<DataFile | undefined> {
+    return this.#runStep(inputs).catch(async (error: unknown) => {
+      const mayRetry = isOutOfSpace(error) && inputs.length === 1 && !this.#isStopping;
+      if (mayRetry && (await flusher.reclaim())) return this.#runStep(inputs);
+      throw error;
+    });
   }
 
   async #runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
@@ -386,7 +403,6 @@ export class Merger {
     } finally {
       this.#throttle.enter("idle");
       this.#step = undefined;
-      if (this.#parts.flusher !== undefined) await this.#parts.flusher.resumeCompaction();
       await this.#parts.log.disk.refresh();
     }
   }

@@ -1,6 +1,7 @@
 /** Opens a store, for writing under its lock, or for reading beside a process that writes. */
 
 import { type Clock, type FileSystem, readSmallFile, turnOfEventLoop } from "@titan/platform";
+import { reservedBytes } from "../disk-index/index-space.js";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
@@ -99,6 +100,7 @@ async function openLocked(
   if (keptImage === undefined) await image.remove();
   // A file has one encryption key, so another key needs a new file.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
+  if (disk !== undefined) manifest.spare.compactionBytes = () => reservedBytes(disk.keydir);
   await log.disk.refresh();
   const report: OpenReport = {
     ...state.report,

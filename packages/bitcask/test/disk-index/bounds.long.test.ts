@@ -2,6 +2,7 @@
 import { turnOfEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import { IndexMemory } from "../../src/index.js";
+import { KeyvBitcask } from "../../src/keyv/index.js";
 import { Bench, collect, text } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
@@ -116,4 +117,21 @@ test("closing abandons a slow background merge", async () => {
   expect(new Set(events)).toEqual(new Set(["merge-begun", "merge-failed"]));
   await using again = await bench.open();
   expect(await collect(again.values())).toHaveLength(4000);
+});
+
+test("a disk full of small values can be emptied through a scan", async () => {
+  const bench = new Bench(undefined, { capacityBytes: 3 * MIB });
+  const options = { ...DISK, memtableEntries: 262_144 };
+  const full = await bench.open(options);
+  const refused = { code: "BITCASK_DISK_FULL", outcome: "not-applied" };
+  await expect(fill(full, 100_000, "v".repeat(100))).rejects.toMatchObject(refused);
+  const { keys } = full.stats();
+  await full.close();
+  await using db = await bench.open(options);
+  expect(db.stats().keys).toBe(keys);
+  await new KeyvBitcask(db).clear();
+  await db.merge();
+  await idle(bench);
+  await db.put("new", new Uint8Array(2 * MIB));
+  expect(db.stats().keys).toBe(1);
 });
