@@ -23,6 +23,7 @@ import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
 
 /** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
 const BATCH_BYTES = 32 * 1024;
+const DISK_BATCH_BYTES = 8 * 1024;
 const MAX_HIDDEN_KEYS = 4000;
 
 export interface BoundedRange extends TextSpan {
@@ -128,7 +129,8 @@ export async function deleteRange(
   const holds = emptyHolds.get(state) ?? new Holds(state);
   emptyHolds.set(state, holds);
   const sync = toSyncMode(options, settings.sync);
-  const maxBytes = Math.min(BATCH_BYTES, settings.maxBatchBytes);
+  const batchBytes = state.store.parts.diskIndex === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
+  const maxBytes = Math.min(batchBytes, settings.maxBatchBytes);
   const slices = new WorkSlices(settings.clock);
   let deleted = 0;
   try {
@@ -157,7 +159,7 @@ function endOfStep(state: LatestState, range: BoundedRange): string | undefined 
   if (state.store.parts.diskIndex === undefined || range.from >= range.to) return undefined;
   const cursor = openCursor(state, range, false) as DiskCursor;
   try {
-    for (let keys = 0; keys * RECORD_HEADER_BYTES <= BATCH_BYTES; ) {
+    for (let keys = 0; keys * RECORD_HEADER_BYTES <= DISK_BATCH_BYTES; ) {
       if (!cursor.skip()) {
         if (!cursor.next()) break;
         keys += 1;

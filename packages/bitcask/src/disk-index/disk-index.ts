@@ -29,6 +29,7 @@ import { RunTree } from "../runs/run-tree.js";
 import type { IndexStats } from "../stats.js";
 import { isDamage } from "../system/io-errors.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
+import type { ChangedKeys } from "./changed-keys.js";
 import { DiskCursor } from "./disk-cursor.js";
 import { DiskExpiries } from "./disk-expiries.js";
 import { DiskSnapshot } from "./disk-snapshot.js";
@@ -67,6 +68,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
   activeBytes = 0;
   writeStalls = 0;
   isDamaged = false;
+  changedKeys: ChangedKeys | undefined;
   listener: IndexListener | undefined;
   onFlushWanted: (() => void) | undefined;
   readonly #options: ResolvedOptions;
@@ -223,6 +225,16 @@ export class DiskIndex implements KeyIndex, PoolMember {
     return true;
   }
 
+  /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
+  relocateUnchanged(key: KeyInput, to: Location): boolean {
+    const { probe, active } = this;
+    probe.load(key);
+    if (this.changedKeys?.mayHave(probe) !== false) return false;
+    active.set(active.find(probe) || active.insert(probe, to), to);
+    this.changes += 1;
+    return true;
+  }
+
   snapshot(): DiskSnapshot {
     const registered = this.#snapshots.open(this.highestSequence);
     const { active, frozen, changes } = this;
@@ -351,6 +363,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
   /** Counts a change of an entry. @returns whether the key existed, at `displaced` */
   #displace(at: number, sequence: number, displaced: Location): boolean {
     this.changes += 1;
+    this.changedKeys?.add(this.probe);
     if (sequence > this.highestSequence) this.highestSequence = sequence;
     if (!this.active.read(at, displaced)) return false;
     displaced.expiresAt = this.expiries.of(displaced);

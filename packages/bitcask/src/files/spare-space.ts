@@ -58,6 +58,8 @@ export class SpareSpace {
   isShort = false;
   /** The size of the spare file when there is room. */
   #share = 0;
+  /** The most that was reserved for compaction. Holding back more would block all deletions. */
+  #obtained = 0;
   /** The upper bound of `#share`. It does not fall while the disk is nearly full. */
   #most = MOST_BYTES;
   /** The latest change of the file; changes run one at a time. Never rejects. */
@@ -106,22 +108,26 @@ export class SpareSpace {
     return this.#inTurn(async () => {
       this.#most = await this.#mostBeside(bytes.free, FEW_FILES * bytes.file);
       this.#share = Math.min(this.#most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
-      this.indexBytes = hasDiskIndex ? Math.min(this.#share, MAX_INDEX_BYTES) : 0;
+      const forFlush = hasDiskIndex ? Math.min(this.#share, MAX_INDEX_BYTES) : 0;
+      const basic = Math.max(this.#share, this.needed) + forFlush;
       const compaction = this.compactionBytes();
-      if (bytes.free < compaction + FEW_FILES * bytes.file) this.indexBytes += compaction;
-      this.isShort = await this.#fill(Math.max(this.#share, this.needed) + this.indexBytes).then(
-        () => false,
-        isOutOfSpace,
-      );
+      const extra = bytes.free < compaction + FEW_FILES * bytes.file ? compaction : 0;
+      this.isShort = await this.#fill(basic + extra).then(() => false, isOutOfSpace);
+      this.#obtained = extra === 0 ? 0 : Math.max(this.#obtained, (await this.#size()) - basic);
+      this.indexBytes = forFlush + Math.min(extra, this.#obtained);
     });
   }
 
   /** The bound grows by at most half of the free space: writes and other programs need the rest. */
   async #mostBeside(free: number, few: number): Promise<number> {
     if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;
-    const kept = (await this.#fileSystem.stat(this.#path).catch(() => undefined))?.size ?? 0;
+    const kept = await this.#size();
     const affordable = Math.max(kept, Math.floor((kept + free) / 2));
     return Math.max(this.#most, Math.min(few / 2, affordable));
+  }
+
+  async #size(): Promise<number> {
+    return (await this.#fileSystem.stat(this.#path).catch(() => undefined))?.size ?? 0;
   }
 
   #inTurn<T>(change: () => Promise<T>): Promise<T> {

@@ -66,6 +66,8 @@ export class MergeStep implements ScanPauses {
   readonly #oldestElsewhere: number;
   readonly #found = createLocation();
   readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
+  /** Where the copies of each input end in the output. */
+  readonly #outputEnds: number[] = [];
   doneBytes = 0;
   readonly totalBytes: number;
   /**
@@ -147,6 +149,7 @@ export class MergeStep implements ScanPauses {
       this.doneBytes += header.recordSize;
     };
     await this.#scan(input, visit, this);
+    this.#outputEnds.push(this.#output.size);
   }
 
   async #scan(input: DataFile, visit: RecordVisitor, pace?: ScanPauses): Promise<void> {
@@ -266,12 +269,25 @@ export class MergeStep implements ScanPauses {
   /** As `#moveKeys`, but reads the new file back instead of holding its keys in memory. */
   #moveRecords(created: DataFile): Promise<void> {
     const key = new KeySlice();
+    const to = createLocation();
+    to.fileId = created.id;
+    let inputIndex = 0;
     return this.#scan(created, (header, buffer, at, position) => {
       if (header.flags & TOMBSTONE) return;
       key.bytes = buffer;
       key.start = at + header.keyStart;
       key.length = header.keySize;
-      this.#moveKey(key, created, header.sequence, position, header.recordSize);
+      to.position = position;
+      to.size = header.recordSize;
+      to.sequence = header.sequence;
+      to.expiresAt = header.expiresAt;
+      while (position >= (this.#outputEnds[inputIndex] as number)) inputIndex += 1;
+      const input = this.#inputs[inputIndex] as DataFile;
+      const hasSameSize = (input.cipher === undefined) === (created.cipher === undefined);
+      if (hasSameSize && this.#parts.diskIndex?.relocateUnchanged(key, to)) {
+        input.liveBytes -= to.size;
+        created.liveBytes += to.size;
+      } else this.#moveKey(key, created, to.sequence, position, to.size);
     });
   }
 

@@ -7,6 +7,7 @@
  */
 
 import { posixCode } from "@titan/platform";
+import { ChangedKeys } from "../disk-index/changed-keys.js";
 import type { IndexFlusher } from "../disk-index/index-flusher.js";
 import { type BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
@@ -376,6 +377,8 @@ export class Merger {
       this.#abortAtMs !== undefined && this.#options.clock.monotonicMs() > this.#abortAtMs;
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
+    const { diskIndex } = this.#parts;
+    if (diskIndex !== undefined) diskIndex.changedKeys = new ChangedKeys(totalBytes);
     notify(observer, { type: "merge-begun", fileIds, totalBytes });
     this.#throttle.enter("reading");
     try {
@@ -403,6 +406,7 @@ export class Merger {
     } finally {
       this.#throttle.enter("idle");
       this.#step = undefined;
+      if (diskIndex !== undefined) diskIndex.changedKeys = undefined;
       await this.#parts.log.disk.refresh();
     }
   }

@@ -135,3 +135,13 @@ test("a disk full of small values can be emptied through a scan", async () => {
   await db.put("new", new Uint8Array(2 * MIB));
   expect(db.stats().keys).toBe(1);
 });
+
+test("keys can be deleted after another program has filled the disk", async () => {
+  const bench = new Bench();
+  const before = await bench.open(DISK);
+  await fill(before, 5000);
+  await before.close();
+  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes();
+  await using db = await bench.open(DISK);
+  expect(await db.deleteRange({ lt: keyOf(500) })).toBe(500);
+});

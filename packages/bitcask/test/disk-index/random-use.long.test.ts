@@ -69,3 +69,25 @@ test.each([20, 300])(`memtables of %i entries, seed ${SEED}`, async (memtableEnt
   assert.deepEqual([loaded.stats().keys, loaded.stats().liveBytes], [keys, liveBytes]);
   compare(loaded, model, random);
 });
+
+test("a merge does not move keys that were written or deleted after it copied them", async () => {
+  const bench = new Bench();
+  await using db = await bench.open({
+    index: "disk",
+    memtableEntries: 20,
+    dataFileMaxBytes: 4096,
+    autoMerge: false,
+  });
+  for (let key = 0; key < 40; key++) await db.put(keyOf(key), "old");
+  let writes: Promise<unknown> | undefined;
+  bench.fileSystem.onOperation = ({ path }) => {
+    if (!path.endsWith(".data.tmp")) return;
+    writes ??= Promise.all([db.put(keyOf(1), "new"), db.delete(keyOf(2))]);
+  };
+  await db.merge({ all: true });
+  await writes;
+  assert.deepEqual((await db.getMany([0, 1, 2].map(keyOf))).map(text), ["old", "new", undefined]);
+  await using loaded = await bench.open({ readOnly: true, index: "memory" });
+  const liveBytes = (store: Bitcask) => store.stats().files.map((file) => file.liveBytes);
+  assert.deepEqual(liveBytes(db), liveBytes(loaded));
+});
