@@ -1,5 +1,5 @@
 /** Walks the live keys of a snapshot of a disk index. */
-import { type RangeEnd, toKeyRange } from "../keydir/key-cursor.js";
+
 import {
   type CursorOptions,
   createLocation,
@@ -7,6 +7,7 @@ import {
   type Location,
 } from "../keydir/key-index.js";
 import { RunKey } from "../runs/run-key.js";
+import { type RangeEnd, toKeyRange } from "../tables/key-range.js";
 import type { KeyWords } from "../tables/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { DiskSnapshot } from "./disk-snapshot.js";

@@ -15,10 +15,9 @@ import {
   type IndexSnapshot,
   type KeyIndex,
   type Location,
+  type RecordPlace,
   unordered,
 } from "../keydir/key-index.js";
-import type { RecordPlace } from "../keydir/location.js";
-import { SnapshotRegistry } from "../keydir/snapshot-registry.js";
 import type { ResolvedOptions } from "../options.js";
 import { FOUND, UNCACHED } from "../runs/run.js";
 import type { RunFiles } from "../runs/run-files.js";
@@ -29,6 +28,7 @@ import { RunTree } from "../runs/run-tree.js";
 import type { IndexStats } from "../stats.js";
 import { isDamage } from "../system/io-errors.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
+import { SnapshotRegistry } from "../tables/snapshot-registry.js";
 import type { ChangedKeys } from "./changed-keys.js";
 import { DiskCursor } from "./disk-cursor.js";
 import { DiskExpiries } from "./disk-expiries.js";

@@ -1,5 +1,5 @@
 import type { IndexSnapshot } from "../keydir/key-index.js";
-import { snapshotGone } from "../keydir/snapshot-registry.js";
+import { snapshotGone } from "../tables/snapshot-registry.js";
 import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 
 /** What a snapshot holds. It must not refer to the snapshot, or that would never be collected. */

@@ -190,10 +190,10 @@ export class IndexFlusher implements IndexListener {
   }
 
   #request(): void {
-    const done = (): void => {
+    const clear = (): void => {
       this.#requested = undefined;
     };
-    this.#requested ??= this.#flushInTurn().then(done, done);
+    this.#requested ??= this.#flushInTurn().then(clear, clear);
   }
 
   async #flushInTurn(): Promise<void> {

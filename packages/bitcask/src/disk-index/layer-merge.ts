@@ -1,6 +1,7 @@
 /** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
-import type { RangeEnd } from "../keydir/key-cursor.js";
+
 import type { Location } from "../keydir/key-index.js";
+import type { RangeEnd } from "../tables/key-range.js";
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
 import { MemtableCursor } from "./memtable-cursor.js";
 import type { Layers } from "./pinned-layers.js";

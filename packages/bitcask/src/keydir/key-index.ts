@@ -1,6 +1,6 @@
 /**
  * What the store needs of its index: which record is the newest of each key. Code outside this
- * folder and `disk-index` imports only this module and `create-key-index.ts`.
+ * folder imports only this module and `create-key-index.ts`.
  * Lookups may read the disk and throw.
  *
  * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
@@ -16,7 +16,7 @@ import type { TableReader, TableWriter } from "../tables/table-image.js";
 import type { ExpiryCorrection } from "../time/time-record.js";
 import type { Location, RecordPlace } from "./location.js";
 
-export { createLocation, type Location } from "./location.js";
+export { createLocation, type Location, type RecordPlace } from "./location.js";
 
 export function unordered(): BitcaskError {
   const message = "the store was opened with `ordered: false`: scans are not supported";

@@ -16,6 +16,11 @@ import { FrozenTables } from "../tables/frozen-tables.js";
 import type { HashIndex } from "../tables/hash-index.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
+import {
+  type KeydirSnapshot,
+  type SnapshotRegistry,
+  snapshotGone,
+} from "../tables/snapshot-registry.js";
 import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { KeyCursor } from "./key-cursor.js";
 import { KeyExpiries } from "./key-expiries.js";
@@ -47,7 +52,6 @@ import {
   type RecordTable,
   TOMBSTONE,
 } from "./record-table.js";
-import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snapshot-registry.js";
 import { suffixBytes } from "./suffix-arena.js";
 import type { VersionHistory } from "./version-history.js";
 
