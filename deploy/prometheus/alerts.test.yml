@@ -589,3 +589,33 @@ tests:
             exp_annotations:
               summary: Prometheus has no target for a Titan cluster.
               runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantargetsmissing
+
+  - interval: 1m
+    input_series:
+      - series: titan_memory_throttling{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_memory_throttling{job="titan", instance="n1"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanMemoryPressure
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Memory pressure on n1 is slowing writes.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmemorypressure
+
+  - interval: 1m
+    input_series:
+      - series: titan_index_write_stalls_total{job="titan-healthy", instance="n1"}
+        values: 0+1x90
+      - series: titan_index_write_stalls_total{job="titan", instance="n1"}
+        values: 0+60x90
+    alert_rule_test:
+      - alertname: TitanIndexCompactionBehind
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Writes keep waiting for the disk index on n1.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanindexcompactionbehind

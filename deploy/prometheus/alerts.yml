@@ -174,6 +174,22 @@ groups:
           summary: "Keys take over 85% of their memory on {{ $labels.instance }}."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titankeymemoryhigh
 
+      - alert: TitanMemoryPressure
+        expr: avg_over_time(titan_memory_throttling[5m]) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Memory pressure on {{ $labels.instance }} is slowing writes."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmemorypressure
+
+      - alert: TitanIndexCompactionBehind
+        expr: rate(titan_index_write_stalls_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes keep waiting for the disk index on {{ $labels.instance }}."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanindexcompactionbehind
+
       - alert: TitanEventLoopBlocked
         # A long stall is a single sample, so it shows in the sum and not in a quantile.
         expr: |

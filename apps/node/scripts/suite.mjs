@@ -15,6 +15,7 @@ const SUITES = [
   "histories",
   "kubernetes",
   "lifecycle",
+  "memory",
   "quorum-chaos",
 ];
 const [name, ...flags] = process.argv.slice(2);

@@ -33,6 +33,7 @@ export type {
   CallActivity,
   ClusterNodeStatus,
   ClusterStatus,
+  DiskIndexStatus,
   NodeStatus,
   ShardStatus,
 } from "./admin/cluster-status.js";

@@ -1,6 +1,6 @@
 /** `status` asks every endpoint about itself, once or again and again. */
 
-import type { CallActivity, ClusterStatus, NodeStatus } from "@titan/client";
+import type { CallActivity, ClusterStatus, DiskIndexStatus, NodeStatus } from "@titan/client";
 import type { StatusAnswer as Answer } from "@titan/client/doctor";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
@@ -158,16 +158,40 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
 type Row = [name: string, value: string];
 
 function activityRows(activity: NonNullable<NodeStatus["activity"]>): Row[] {
-  const { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes } = activity;
-  const lookups = cacheHits + cacheMisses;
-  const hits = lookups === 0 ? "no lookups" : `${((100 * cacheHits) / lookups).toFixed(1)}% hits`;
+  const { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes, memory } = activity;
   const rows: Row[] = [
     ["reads", callsText(reads)],
     ["writes", callsText(writes)],
-    ["cache", `${hits}, ${formatSize(cacheBytes)}`],
+    ["cache", `${shareText(cacheHits, cacheMisses, "hits")}, ${formatSize(cacheBytes)}`],
   ];
-  if (residentBytes > 0) rows.push(["memory", `${formatSize(residentBytes)} resident`]);
-  return rows;
+  if (residentBytes === 0) return rows;
+  let text = `${formatSize(residentBytes)} resident`;
+  if (memory !== undefined) {
+    const { maxBytes, cachePercent, writeBytesPerSecond } = memory;
+    text += ` of ${formatSize(maxBytes)}`;
+    if (cachePercent < 100) text += `; caches reduced to ${cachePercent}%`;
+    if (writeBytesPerSecond > 0) text += `; writes limited to ${formatSize(writeBytesPerSecond)}/s`;
+  }
+  return [...rows, ["memory", text]];
+}
+
+function shareText(part: number, rest: number, what: string): string {
+  return part + rest === 0 ? "no lookups" : `${((100 * part) / (part + rest)).toFixed(1)}% ${what}`;
+}
+
+function indexRows(index: DiskIndexStatus): Row[] {
+  const { memoryBytes, maxMemoryBytes, filterNegatives, filterFalsePositives } = index;
+  const levels = index.levels.flatMap(({ runs, bytes }, level) =>
+    runs === 0 ? [] : `L${level} ${formatSize(bytes)} in ${counted(runs, "run")}`,
+  );
+  const backlog = formatSize(index.compactionBacklogBytes);
+  return [
+    ["index", `on disk; memory ${formatSize(memoryBytes)} of ${formatSize(maxMemoryBytes)}`],
+    ["levels", levels.join(", ") || "no runs yet"],
+    ["compaction", `${backlog} backlog, ${counted(index.writeStalls, "write stall")}`],
+    ["block cache", shareText(index.cacheHits, index.cacheMisses, "hits")],
+    ["filters", shareText(filterNegatives, filterFalsePositives, "of needless reads avoided")],
+  ];
 }
 
 function callsText({ total, perSecond, failed, meanMs, p50Ms, p99Ms }: CallActivity): string {
@@ -186,6 +210,7 @@ function storeRows(store: NonNullable<NodeStatus["store"]>): Row[] {
     ["data files", formatCount(store.dataFiles)],
     ["disk free", formatSize(store.diskFreeBytes)],
   ];
+  if (store.index !== undefined) return [...rows, ...indexRows(store.index)];
   // Nodes of the first release do not report their memory for keys.
   const { keyMemoryBytes: used = 0, maxKeyMemoryBytes: most = 0 } = store;
   if (most > 0) rows.push(["key memory", `${formatSize(used)} of ${formatSize(most)}`]);

@@ -1,7 +1,9 @@
 /** Why a node cannot start or go on. */
+
 import { isBitcaskError } from "@titan/bitcask";
 import { isRaftHostError } from "@titan/raft";
 import { isRaftWalError } from "@titan/raft/wal";
+import { isIndexDamage } from "./kv/engine-failure.js";
 
 export type NodeErrorCode =
   /** A setting is invalid. */
@@ -91,10 +93,10 @@ export function toNodeError(error: unknown, dataDir: string): NodeError | undefi
   return new NodeError(code, message, { cause: error });
 }
 
-/** Whether the disk refused a read or a write, which says nothing against the data on it. */
+/** Whether the disk refused a read or a write, or damaged an index. The data may be intact. */
 export function isDiskError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
-  return hintOf(error)?.[0] === "NODE_DISK" || isDiskError(error.cause);
+  return hintOf(error)?.[0] === "NODE_DISK" || isIndexDamage(error) || isDiskError(error.cause);
 }
 
 function hintOf(error: Error): readonly [NodeErrorCode, string] | undefined {

@@ -175,6 +175,8 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<readonly ReadEntry[]> {
     this.requests += keys.length;
     this.#assertState();
+    const loading = this.#machine.prefetch(keyspace, keys);
+    if (loading !== undefined) await loading;
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
       await this.#waitForExpiry(limits);

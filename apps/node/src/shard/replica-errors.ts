@@ -66,7 +66,7 @@ function toOutcome(outcome: ProposalOutcome): Outcome {
 export function memoryFull(): KvError {
   const message =
     "a node that hosts this shard has reached its key memory limit (--max-key-memory): " +
-    "delete keys or add nodes; existing keys can still be written";
+    "delete keys, add nodes or use --index disk; existing keys can still be written";
   return new KvError({ code: "INDEX_FULL", message });
 }
 

@@ -6,9 +6,11 @@
  */
 
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
+import { isIndexDamage } from "../model/kv/engine-failure.js";
+import { toStoreKey } from "../model/kv/keyspace.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { waitFor } from "../model/waiting.js";
-import { hasTrait } from "./commands/command-codec.js";
+import { hasTrait, keysNamedBy } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
 import { SessionTable } from "./commands/session-table.js";
 import { toHistoryFile } from "./history/earlier-history.js";
@@ -72,6 +74,8 @@ export class ShardMachine implements OnDiskStateMachine {
   #latestChange = 0;
   #failGroup: ((error: unknown) => void) | undefined;
   #loadHistory: (() => Promise<void>) | undefined;
+  /** Index damage that was found before the store was attached. */
+  #earlyDamage: Error | undefined;
   #committedAtOpen = 0;
   #isClosed = false;
   #isStopping = false;
@@ -80,7 +84,14 @@ export class ShardMachine implements OnDiskStateMachine {
   constructor(deps: ShardMachineDeps) {
     this.#deps = deps;
     this.#directory = new ShardDirectory(deps.ports.fileSystem, deps.directory);
-    this.#storeOptions = storeOptions(deps.options, deps.ports);
+    this.#storeOptions = {
+      ...storeOptions(deps.options, deps.ports),
+      // The node reopens a failed group, which rebuilds the index. The timer leaves the failed call.
+      onIndexDamage: (error) => {
+        if (this.#opened === undefined) this.#earlyDamage = error;
+        else deps.ports.clock.schedule(0, () => this.#failGroup?.(error));
+      },
+    };
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
     this.#checksums = new ShardChecksums(deps.ports.clock);
   }
@@ -207,8 +218,17 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#deps.committed?.() ?? 0;
   }
 
-  /** Synchronous, unless the buffer has to be written first. */
+  prefetch(keyspace: number, keys: readonly Uint8Array[]): Promise<void> | undefined {
+    return this.#opened?.db.prefetch?.(keys.map((key) => toStoreKey(keyspace, key)));
+  }
+
+  /** Synchronous, unless index blocks have to be loaded or the buffer has to be written first. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults> {
+    const loading = this.#opened?.db.prefetch?.(commands.flatMap(({ data }) => keysNamedBy(data)));
+    return loading?.then(() => this.#apply(commands)) ?? this.#apply(commands);
+  }
+
+  #apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults> {
     const results: Uint8Array[] = [];
     let rest: Promise<void> | undefined;
     try {
@@ -259,9 +279,15 @@ export class ShardMachine implements OnDiskStateMachine {
     await this.loadWatchHistory();
     const old = this.#opened;
     const oldPath = this.#directory.store;
+    this.#earlyDamage = undefined;
     const db = await installSnapshot(snapshot, this.#directory, this.#storeOptions, this.history);
     this.#checksums.forget();
-    this.#attach(db);
+    try {
+      this.#attach(db);
+    } catch (error) {
+      await db.close().catch(() => undefined);
+      throw error;
+    }
     this.#loss = undefined;
     old?.store.abandon(notOpen());
     await old?.db.close();
@@ -307,23 +333,30 @@ export class ShardMachine implements OnDiskStateMachine {
     }
   }
 
-  async #open(): Promise<number> {
-    if (!(await this.#directory.open())) {
-      const { number, path } = await this.#directory.begin();
-      const db = await openShardStore(path, this.#storeOptions);
-      await this.#directory.take(number);
-      await this.#directory.takeHistory(0);
+  async #open(mayRetry = true): Promise<number> {
+    this.#earlyDamage = undefined;
+    const created = (await this.#directory.open()) ? undefined : await this.#directory.begin();
+    const db = await openShardStore(created?.path ?? this.#directory.store, this.#storeOptions);
+    try {
+      if (created !== undefined) {
+        await this.#directory.take(created.number);
+        await this.#directory.takeHistory(0);
+        return this.#attach(db);
+      }
+      this.#loadHistory = await prepareHistory(this.#deps, this.history, db, this.#directory, {
+        onDue: () => this.#startLoadingHistory(),
+        onLoaded: () => {
+          this.#latestChange = this.history.latest;
+          this.#loadHistory = undefined;
+        },
+      });
       return this.#attach(db);
+    } catch (error) {
+      // Otherwise its lock would make every later attempt fail.
+      await db.close().catch(() => undefined);
+      if (mayRetry && isIndexDamage(error)) return this.#open(false);
+      throw error;
     }
-    const db = await openShardStore(this.#directory.store, this.#storeOptions);
-    this.#loadHistory = await prepareHistory(this.#deps, this.history, db, this.#directory, {
-      onDue: () => this.#startLoadingHistory(),
-      onLoaded: () => {
-        this.#latestChange = this.history.latest;
-        this.#loadHistory = undefined;
-      },
-    });
-    return this.#attach(db);
   }
 
   /**
@@ -387,6 +420,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** Resumes from the state in `db`. @returns the index of its last command */
   #attach(db: ShardStore): number {
+    if (this.#earlyDamage !== undefined) throw this.#earlyDamage;
     const head = readShardHead(db);
     this.#sessions.load(db);
     const store = new BufferedStore(db, {

@@ -17,6 +17,7 @@ import {
 import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
 import { type ShardClock, waitsForTime } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
+import { isStoreError } from "./store/store-errors.js";
 
 export interface ProposerInit {
   readonly shard: number;
@@ -64,10 +65,7 @@ export class ShardProposer {
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
     if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
-    if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
-      return Promise.reject(memoryFull());
-    }
-    const overLimit = this.#init.refusalOf?.(command);
+    const overLimit = this.#memoryRefusal(command) ?? this.#init.refusalOf?.(command);
     if (overLimit !== undefined) return Promise.reject(overLimit);
     const { quotas, shard } = this.#init;
     const result =
@@ -113,8 +111,15 @@ export class ShardProposer {
     );
   }
 
-  #addsKeys(command: Uint8Array): boolean {
+  #memoryRefusal(command: Uint8Array): KvError | undefined {
+    if (this.#init.isMemoryFull?.() !== true) return undefined;
     const { db } = this.#machine;
-    return mayAddKeys(command, (key) => db.has(key));
+    try {
+      return mayAddKeys(command, (key) => db.has(key)) ? memoryFull() : undefined;
+    } catch (error) {
+      if (!isStoreError(error)) throw error;
+      // A disk index could not be read. The router tries again.
+      return notLeader(undefined);
+    }
   }
 }

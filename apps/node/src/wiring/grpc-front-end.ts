@@ -33,7 +33,12 @@ import { createMonitoringService } from "../services/monitoring/log-level-servic
 import { Admission } from "../services/rpc/admission.js";
 import type { CallMonitor } from "../services/rpc/call-monitor.js";
 import { Calls } from "../services/rpc/calls.js";
-import { toCacheActivity, toClusterStatus, toStoreStatus } from "../services/rpc/cluster-codec.js";
+import {
+  toCacheActivity,
+  toClusterStatus,
+  toMemoryStatus,
+  toStoreStatus,
+} from "../services/rpc/cluster-codec.js";
 import { createClusterService } from "../services/rpc/cluster-service.js";
 import { type ContractHandlers, type GrpcServer, listenGrpc } from "../services/rpc/grpc-server.js";
 import { HealthState } from "../services/rpc/health-service.js";
@@ -236,6 +241,7 @@ export class GrpcFrontEnd {
         writes: this.#recent.write.summary(),
         ...toCacheActivity(cluster),
         residentBytes: ports.residentBytes?.() ?? 0,
+        memory: cluster && toMemoryStatus(cluster),
       },
       cluster: undefined,
     };

@@ -1,6 +1,6 @@
 /** Applies the memory plan to a node's replicas and caches. */
 
-import { resizeCacheGroup } from "@titan/bitcask";
+import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, presentNodes } from "../model/map/cluster-map.js";
 import { replicaPlanOf } from "../model/settings/memory-settings.js";
@@ -14,7 +14,7 @@ export function createGovernor(
   reports: NodeReports,
   logger: Logger,
 ): MemoryGovernor {
-  const { cacheGroup } = shard.store ?? {};
+  const { cacheGroup, indexMemory } = shard.store ?? {};
   return new MemoryGovernor({
     ...ports,
     maxBytes: memory.maxBytes,
@@ -22,6 +22,7 @@ export function createGovernor(
     peerWriteRate: () => reports.peerWriteRate(),
     resizeCaches(share) {
       if (cacheGroup !== undefined) resizeCacheGroup(cacheGroup, share * memory.cacheBytes);
+      indexMemory?.resize(Math.max(MIN_INDEX_MEMORY_BYTES, Math.floor(share * memory.indexBytes)));
     },
   });
 }

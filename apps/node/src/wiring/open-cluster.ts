@@ -56,6 +56,7 @@ import type { Monitoring } from "../services/monitoring/monitoring.js";
 import { QuorumRepair } from "../services/repair/quorum-repair.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
+import { progressLogger } from "./index-mode.js";
 import { createGovernor, replicaLimits } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
 import { openQuorum, quorumReportOf } from "./open-quorum.js";
@@ -202,10 +203,10 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
     onOpened: (replica) => leadWhenPreferred(replica, shared),
   });
-  const stores = () => [
-    ...replicas.replicas(),
-    { keyMemoryBytes: quorum.store.stats()?.indexBytes ?? 0 },
-  ];
+  const stores = () =>
+    data.shard.store?.index === "disk"
+      ? []
+      : [...replicas.replicas(), { keyMemoryBytes: quorum.store.stats()?.indexBytes ?? 0 }];
   const keyMemory: KeyMemory = new KeyMemory(clock, stores, data.memory.keyBytes);
   const askMs = askTimeoutOf(settings.electionTimeout);
   const quorumUsage = new QuorumUsage(quorum);
@@ -243,9 +244,10 @@ function replicaInit(
   const { ports, directory } = data;
   const group = groupOfShard(shard);
   const { options, windows } = replicaLimits(data, map.current);
+  const onOpenProgress = progressLogger(ports.clock, loggerOf(logger, "store"), { shard });
   return {
     shard,
-    options,
+    options: { ...options, store: { ...options.store, onOpenProgress } },
     ports,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     droppedKeyspaces: () => map.current.droppedKeyspaces,

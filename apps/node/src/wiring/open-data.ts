@@ -1,6 +1,6 @@
 /** Opens a node's data directory and its log, whose lock keeps other processes out. */
 
-import { brotliCodec, deflateCodec } from "@titan/bitcask";
+import { brotliCodec, deflateCodec, IndexMemory } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../model/logger.js";
@@ -15,6 +15,7 @@ import { NodeDirectory } from "../services/join/node-identity.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import { discardDepartedData } from "./departed-node.js";
+import { adoptIndexMode } from "./index-mode.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import type { StorePorts } from "./store-ports.js";
@@ -74,13 +75,14 @@ export async function openData(
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = new NodeDirectory(fileSystem, path);
     if (keys !== undefined) await directory.raiseLayout();
+    const index = await adoptIndexMode(settings.index, { ...deps, directory, shard, memory });
     return {
       path,
       directory,
       log,
       logs,
       keys,
-      shard,
+      shard: { ...shard, store: { ...shard.store, index } },
       memory,
       ports: { ...ports, fileSystem },
       close: () => directory.close().then(close),
@@ -126,6 +128,7 @@ export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): 
     recentValues: new RecentValues(memory.bufferBytes),
     store: {
       ...cache,
+      indexMemory: new IndexMemory(memory.indexBytes),
       encryption: keys?.storeEncryption,
       compression: compression === "none" ? undefined : { codec: CODECS[compression]() },
       mergeDeadFraction: settings.mergeDeadFraction,

@@ -4,12 +4,14 @@ import { toKvError } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
+import { sleep } from "../model/waiting.js";
 import { Quorum } from "../routing/quorum/quorum.js";
 import type { QuorumDeps } from "../routing/quorum/quorum-parts.js";
 import { openQuorumEngine } from "../routing/quorum/synced-store.js";
 import type { NodeReport } from "../services/cluster/node-report.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import type { QuorumRepair } from "../services/repair/quorum-repair.js";
+import { progressLogger } from "./index-mode.js";
 import type { NodeData } from "./open-data.js";
 
 interface QuorumSetup {
@@ -39,17 +41,59 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
     nextLogMs.set(message, clock.monotonicMs() + LOG_INTERVAL_MS);
     logger.warn({ error }, message);
   };
+  const quorum = new Quorum({
+    ...shared,
+    settings,
+    random: ports.random,
+    openEngine: engineOpener({ ...setup, logger }, report),
+    saveMap: (map) => directory.writeMap(map),
+    onWriteFailed: (error) => report("the quorum store could not be written", error),
+  });
+  quorum.store.onDamage(() =>
+    report("a damaged quorum record was removed; the other replicas will restore it"),
+  );
+  return quorum;
+}
+
+function engineOpener(
+  { data, failure, logger }: QuorumSetup,
+  report: (message: string, error: unknown) => void,
+): QuorumDeps["openEngine"] {
+  const { directory, ports, shard } = data;
+  const { clock } = ports;
+  let openedMs: number | undefined;
+  const onSalvaged = (damage: unknown): void => {
+    report(
+      "the quorum store was damaged and has been salvaged; the other replicas will restore the rest",
+      damage,
+    );
+    // The hash trees and counts of this process include the lost records, so repair would miss them.
+    if (openedMs !== undefined)
+      failure.fail(damage, "the quorum store's index and data are damaged");
+  };
   let failedOpen: { readonly error: KvError; readonly untilMs: number } | undefined;
-  const openEngine = async () => {
+  return async (reopen) => {
     if (failedOpen !== undefined && clock.monotonicMs() < failedOpen.untilMs)
       throw failedOpen.error;
+    const pauseMs = (openedMs ?? -Infinity) + REOPEN_PAUSE_MS - clock.monotonicMs();
+    if (pauseMs > 0) await sleep(clock, pauseMs);
+    const store = {
+      ...shard.store,
+      onOpenProgress: progressLogger(clock, logger, { store: "quorum" }),
+      onIndexDamage(error: unknown) {
+        report("the index of the quorum store is damaged and is being rebuilt", error);
+        reopen();
+      },
+    };
     try {
-      return await openQuorumEngine(directory.quorumPath, data.shard, ports, (damage) =>
-        report(
-          "the quorum store was damaged and has been salvaged; the other replicas will restore the rest",
-          damage,
-        ),
+      const engine = await openQuorumEngine(
+        directory.quorumPath,
+        { ...shard, store },
+        ports,
+        onSalvaged,
       );
+      openedMs = clock.monotonicMs();
+      return engine;
     } catch (cause) {
       const message = "the quorum store could not be opened";
       report(message, cause);
@@ -64,18 +108,6 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
       throw error;
     }
   };
-  const quorum = new Quorum({
-    ...shared,
-    settings,
-    random: ports.random,
-    openEngine,
-    saveMap: (map) => directory.writeMap(map),
-    onWriteFailed: (error) => report("the quorum store could not be written", error),
-  });
-  quorum.store.onDamage(() =>
-    report("a damaged quorum record was removed; the other replicas will restore it"),
-  );
-  return quorum;
 }
 
 export function quorumReportOf(

@@ -211,7 +211,10 @@ async function move(fileSystem: FileSystem, from: string, to: string): Promise<v
   await syncNames(fileSystem, fileSystem.join(to, ".."));
 }
 
-async function pathsIn(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
+export async function pathsIn(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<readonly string[]> {
   if ((await fileSystem.stat(directory)) === undefined) return [];
   return (await fileSystem.list(directory)).map((name) => fileSystem.join(directory, name));
 }

@@ -45,6 +45,8 @@ export interface NodeStatus {
         readonly keyMemoryBytes?: number;
         /** The memory that the keys may take; 0 if the node does not report it. */
         readonly maxKeyMemoryBytes?: number;
+        /** Present with `--index disk`. Keys then take no key memory. */
+        readonly index?: DiskIndexStatus | undefined;
       }
     | undefined;
   /** The cluster as the node sees it; `undefined` until it belongs to one. */
@@ -59,7 +61,34 @@ export interface NodeStatus {
     readonly cacheBytes: number;
     /** The resident memory of the process; 0 if it is unknown. */
     readonly residentBytes: number;
+    /** How the node keeps within `--max-memory`. Earlier releases leave it out. */
+    readonly memory?:
+      | {
+          readonly maxBytes: number;
+          /** The percentage of their configured sizes that the caches may use. */
+          readonly cachePercent: number;
+          /** The write rate that the node allows; 0 if it is unlimited. */
+          readonly writeBytesPerSecond: number;
+        }
+      | undefined;
   };
+}
+
+/** The disk indexes of a node, together. Counts start when a store is opened. */
+export interface DiskIndexStatus {
+  /** Memtables and cached blocks, and their current budget. */
+  readonly memoryBytes: number;
+  readonly maxMemoryBytes: number;
+  /** The levels of sorted runs, newest first. */
+  readonly levels: readonly { readonly runs: number; readonly bytes: number }[];
+  readonly compactionBacklogBytes: number;
+  /** How often writes waited for a flush or compaction. */
+  readonly writeStalls: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
+  /** Reads that a Bloom filter avoided, and those that it failed to avoid. */
+  readonly filterNegatives: number;
+  readonly filterFalsePositives: number;
 }
 
 /** The calls that clients sent to a node. All fields but `total` cover the last minute. */

@@ -131,8 +131,8 @@ function* spaceProblems(
   );
   const share = own.length / cluster.shards.length;
   const memory = store.keyMemoryBytes + Math.ceil(demand.indexBytes * share);
-  if (memory > store.maxKeyMemoryBytes) {
-    yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes} or add nodes`;
+  if (store.index === undefined && memory > store.maxKeyMemoryBytes) {
+    yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes}, add nodes or use --index disk`;
   }
   const disk = Math.ceil(demand.bytes * share);
   if (disk > store.diskFreeBytes) {

@@ -19,6 +19,7 @@ import {
 } from "./endpoint-checks.js";
 import type { Check, Finding, Severity, StatusAnswer, View } from "./finding.js";
 import { checkMachines } from "./machine-checks.js";
+import { checkMemory } from "./memory-checks.js";
 import {
   checkClocks,
   checkLeaving,
@@ -82,6 +83,7 @@ export function diagnose(
     ...checkClusters(nodes),
     ...checkDisks(known),
     ...checkLoad(known),
+    ...checkMemory(known),
     ...checkAccess(known),
     ...checkCluster(views, others),
   ]);

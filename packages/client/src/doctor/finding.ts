@@ -11,6 +11,8 @@ export type Check =
   | "coverage"
   | "access"
   | "disk"
+  | "memory"
+  | "index"
   | "requests"
   | "nodes"
   | "map"

@@ -16,6 +16,9 @@ const POISONED: Meaning = [
   "a write to the node's disk failed; the node rejects all requests until it is restarted",
 ];
 
+/** Unlike a damaged record, it says nothing about the key, and a retry will succeed. */
+const INDEX_DAMAGED: Meaning = ["NOT_SERVING", "a key index is damaged and is being rebuilt"];
+
 /** A code of the store that is not listed is a defect of the server. */
 const MEANINGS: Readonly<Record<string, Meaning>> = {
   BITCASK_DISK_FULL: [
@@ -55,7 +58,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
 export function toKvError(error: unknown): KvError | undefined {
   if (error instanceof KvError) return error;
   if (!isStoreFailure(error)) return undefined;
-  const meaning = MEANINGS[error.code];
+  const meaning = isIndexDamage(error) ? INDEX_DAMAGED : MEANINGS[error.code];
   if (meaning === undefined) return undefined;
   const [code, message] = meaning;
   const metadata: Record<string, string> = {};
@@ -63,6 +66,12 @@ export function toKvError(error: unknown): KvError | undefined {
   if (error.offset !== undefined) metadata["offset"] = String(error.offset);
   const outcome = error.outcome === "not-applied" ? "not-applied" : "unknown";
   return new KvError({ code, message, metadata, outcome }, { cause: error });
+}
+
+/** Whether a disk index is unreadable. No data is lost: reopening the store rebuilds the index. */
+export function isIndexDamage(error: unknown): boolean {
+  if (!isStoreFailure(error) || error.file?.endsWith(".run") !== true) return false;
+  return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
 }
 
 function isStoreFailure(error: unknown): error is StoreFailure {

@@ -1,7 +1,7 @@
 /** The memory settings, and how `--max-memory` is divided (docs/operate/sizing.md). */
 
 import { memoryLimit } from "@titan/platform";
-import { byteSize, MiB, setting } from "./value-types.js";
+import { byteSize, choice, MiB, setting } from "./value-types.js";
 
 export const MIN_MEMORY_BYTES = 256 * MiB;
 /** The runtime, the code and an idle heap. */
@@ -13,10 +13,15 @@ export const MEMORY_SETTINGS = {
     "SIZE",
     "Memory for the whole process, which sizes the index, caches and buffers. Near it, the node shrinks its caches and then slows writes. [default: the machine's or container's memory]",
   ),
+  index: setting(
+    choice("memory", "disk").optional(),
+    "MODE",
+    "Where the key index is kept: memory is fastest, and disk holds more keys than fit in memory. A change converts the node's data at startup. [default: the node's previous mode, at first memory]",
+  ),
   maxKeyMemory: setting(
     byteSize(MiB, 1024 ** 4).optional(),
     "SIZE",
-    "Maximum memory for the key index. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of --max-memory]",
+    "Maximum memory for the key index with --index memory. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of --max-memory]",
   ),
   cacheBytes: setting(
     byteSize(0, 4096 * MiB).optional(),

@@ -13,6 +13,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import type { PeerCalls, PeerMethod } from "../peer/peer-calls.js";
 import { NO_BYTES } from "./record-codec.js";
+import { AREA, inArea } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
 export interface EpochsDeps {
@@ -104,19 +105,31 @@ export class Epochs {
     }
   }
 
-  /** `handler` starts with the store open, in the tick in which the epoch was checked. */
-  serve(method: PeerMethod, handler: FencedHandler): void {
+  /**
+   * `handler` starts with the store open, in the tick in which the epoch was checked.
+   * @param keysOf the record keys of a request, which are prefetched
+   */
+  serve(
+    method: PeerMethod,
+    handler: FencedHandler,
+    keysOf: (body: Uint8Array) => Uint8Array[] = () => [],
+  ): void {
     this.#deps.calls.serve(method, async (from, body, scope) => {
       const reader = new ByteReader(body);
       const epoch = reader.varint();
       if (epoch > this.current) await this.#catchUp(from, epoch, scope);
       this.#assertReached(epoch);
+      const request = reader.rest();
+      const loading = this.#store.prefetch(() =>
+        keysOf(request).map((key) => inArea(AREA.records, key)),
+      );
+      if (loading !== undefined) await loading;
       if (!this.#store.isOpen) await this.#store.open();
       this.check(epoch);
       if (nodeOf(this.#deps.map.current, from)?.state === "left") {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });
       }
-      return handler(from, reader.rest(), scope, epoch);
+      return handler(from, request, scope, epoch);
     });
   }
 

@@ -22,7 +22,7 @@ export interface QuorumDeps extends EpochsDeps {
     readonly requestTimeout: number;
     readonly heartbeatInterval: number;
   };
-  readonly openEngine: () => Promise<ShardStore>;
+  readonly openEngine: (onIndexDamage: () => void) => Promise<ShardStore>;
   readonly onWriteFailed: (error: unknown) => void;
   /** Counts a coordinated request toward the shard's load, since clients prefer its leader. */
   readonly onRequest?: (shard: number) => void;

@@ -74,6 +74,10 @@ export class RecordStore {
     return this.#store.keys(range, limit).map((key) => key.subarray(1 + KEYSPACE_PREFIX_BYTES));
   }
 
+  prefetch(storeKey: Uint8Array): Promise<void> | undefined {
+    return this.#store.prefetch(() => [inArea(AREA.records, storeKey)]);
+  }
+
   /** The durable state. */
   get(storeKey: Uint8Array): MaybeRecord {
     return this.#store.synced(inArea(AREA.records, storeKey))?.record;

@@ -56,8 +56,16 @@ export class ReplicaCalls {
       store,
       (run) => void parts.clock.schedule(DEFERRAL_MS, run),
     );
-    epochs.serve("quorumRead", async (_from, body) => this.#serveReads(new ByteReader(body)));
-    epochs.serve("quorumStore", (_from, body) => this.#serveStores(new ByteReader(body)));
+    epochs.serve(
+      "quorumRead",
+      async (_from, body) => this.#serveReads(new ByteReader(body)),
+      keysOfReads,
+    );
+    epochs.serve(
+      "quorumStore",
+      (_from, body) => this.#serveStores(decodeStores(body)),
+      (body) => decodeStores(body).map(([, storeKey]) => storeKey),
+    );
   }
 
   /**
@@ -137,10 +145,7 @@ export class ReplicaCalls {
       : this.#local.hint(hintFor, storeKey, record);
   }
 
-  async #serveStores(reader: ByteReader): Promise<Uint8Array> {
-    const requests: [number, Uint8Array, QuorumRecord][] = [];
-    while (reader.remaining > 0)
-      requests.push([reader.varint(), reader.sizedBytes(), readRecord(reader)]);
+  async #serveStores(requests: readonly StoreRequest[]): Promise<Uint8Array> {
     const results = await Promise.allSettled(requests.map((request) => this.#store(...request)));
     const writer = new ByteWriter(results.length);
     for (const result of results) {
@@ -175,4 +180,23 @@ export class ReplicaCalls {
     }
     return writer.finish();
   }
+}
+
+type StoreRequest = [hintFor: number, storeKey: Uint8Array, record: QuorumRecord];
+
+function decodeStores(body: Uint8Array): StoreRequest[] {
+  const requests: StoreRequest[] = [];
+  for (const reader = new ByteReader(body); reader.remaining > 0; )
+    requests.push([reader.varint(), reader.sizedBytes(), readRecord(reader)]);
+  return requests;
+}
+
+function keysOfReads(body: Uint8Array): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  for (const reader = new ByteReader(body); reader.remaining > 0; ) {
+    if (reader.u8() === READ_KIND.probe) continue;
+    keys.push(reader.sizedBytes());
+    readRecord(reader);
+  }
+  return keys;
 }

@@ -58,7 +58,7 @@ interface AreaObserver {
 
 interface SyncedStoreDeps {
   readonly random: Random;
-  readonly openEngine: () => Promise<ShardStore>;
+  readonly openEngine: (onIndexDamage: () => void) => Promise<ShardStore>;
   /** Runs before each batch is written. */
   readonly beforeCommit: () => Promise<void>;
   readonly onWriteFailed: (error: unknown) => void;
@@ -144,6 +144,7 @@ export class SyncedStore {
   #engine: ShardStore | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
+  #isIndexDamaged = false;
   #collecting: Batch | undefined;
   #syncing: Batch | undefined;
 
@@ -153,15 +154,15 @@ export class SyncedStore {
   }
 
   get isOpen(): boolean {
-    return this.#engine !== undefined && !this.#isClosed;
+    return this.#engine !== undefined && !this.#isClosed && !this.#isIndexDamaged;
   }
 
   /** Idempotent. After a failure, the next call tries again. */
   open(): Promise<void> {
     if (this.#isClosed) return Promise.reject(notOpen());
-    this.#opening ??= this.#open().catch((error: unknown) => {
+    if (this.isOpen) return DONE;
+    this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined;
-      throw error;
     });
     return this.#opening;
   }
@@ -178,6 +179,11 @@ export class SyncedStore {
       this.#deps.onWriteFailed(error);
       return undefined;
     }
+  }
+
+  /** See {@link ShardStore.prefetch}. `keys` is called only with a disk index. */
+  prefetch(keys: () => readonly Uint8Array[]): Promise<void> | undefined {
+    return this.#engine?.prefetch?.(keys());
   }
 
   keys(range: KeyRange, limit: number): Uint8Array[] {
@@ -241,8 +247,27 @@ export class SyncedStore {
     }
   }
 
+  /** Reopening an engine rebuilds its damaged index. */
   async #open(): Promise<void> {
-    const engine = await this.#deps.openEngine();
+    do {
+      if (this.#engine !== undefined) {
+        await this.settled();
+        await this.#engine.close().catch(this.#deps.onWriteFailed);
+        this.#engine = undefined;
+      }
+      if (this.#isClosed) throw notOpen();
+      await this.#startEngine();
+    } while (this.#isIndexDamaged);
+  }
+
+  async #startEngine(): Promise<void> {
+    this.#isIndexDamaged = false;
+    const engine = await this.#deps.openEngine(() => {
+      this.#isIndexDamaged = true;
+      // `openEngine` reports a failure, and the next request tries again.
+      this.open().catch(() => undefined);
+    });
+    this.failure = undefined;
     this.actors.retireAll();
     try {
       const saved = engine.getSync(ACTORS_KEY);
@@ -256,7 +281,7 @@ export class SyncedStore {
   }
 
   #openEngine(): ShardStore {
-    if (this.#engine === undefined || this.#isClosed) throw notOpen();
+    if (this.#engine === undefined || !this.isOpen) throw notOpen();
     return this.#engine;
   }
 

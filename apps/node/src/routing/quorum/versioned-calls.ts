@@ -115,7 +115,8 @@ export class VersionedCalls {
     const levels = this.#levels(keyspace, given);
     const deadline = this.#deadline(scope);
     const storeKey = recordKey(keyspace.number, key);
-    if (!parts.store.isOpen) await this.#open(deadline);
+    const loading = parts.store.isOpen ? parts.store.prefetch(storeKey) : this.#open(deadline);
+    if (loading !== undefined) await loading;
     parts.stats.reads += 1;
     try {
       const record = await readQuorum(parts, storeKey, levels, deadline);
@@ -225,7 +226,8 @@ export class VersionedCalls {
     const deadline = this.#deadline(scope);
     const storeKey = recordKey(keyspace.number, request.key);
     const seen = request.context && this.#contexts.open(storeKey, request.context);
-    if (!parts.store.isOpen) await this.#open(deadline);
+    const loading = parts.store.isOpen ? parts.store.prefetch(storeKey) : this.#open(deadline);
+    if (loading !== undefined) await loading;
     parts.stats.writes += 1;
     try {
       const { record, existed } = await routeWrite(

@@ -46,18 +46,22 @@ export function routeWrite(
 }
 
 export function serveWrites(parts: QuorumParts): void {
-  parts.epochs.serve("quorumWrite", async (_from, body, scope) => {
-    const { existed, record } = await writeQuorum(
-      parts,
-      decodeWrite(body),
-      new Deadline(parts.clock, scope),
-    );
-    checkRecordSize(record, "unknown");
-    const writer = new ByteWriter();
-    writer.flag(existed);
-    writeRecord(writer, record);
-    return writer.finish();
-  });
+  parts.epochs.serve(
+    "quorumWrite",
+    async (_from, body, scope) => {
+      const { existed, record } = await writeQuorum(
+        parts,
+        decodeWrite(body),
+        new Deadline(parts.clock, scope),
+      );
+      checkRecordSize(record, "unknown");
+      const writer = new ByteWriter();
+      writer.flag(existed);
+      writeRecord(writer, record);
+      return writer.finish();
+    },
+    (body) => [decodeWrite(body).storeKey],
+  );
 }
 
 /** If no holder is writable, any is chosen: it may have recovered, and otherwise reports why not. */

@@ -5,6 +5,7 @@ import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
+import { indexTotals } from "../admin/index-totals.js";
 import { HEALTH_STATES } from "../cluster/gossip/swim.js";
 import { Sampler } from "./sampler.js";
 
@@ -19,6 +20,8 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
   declareWork(whole);
   declareShards(shards);
   declareStores(stores);
+  declareMemory(whole);
+  declareIndexes(stores);
   declareQuotas(quotas);
   return (cluster) => {
     const replicas = cluster?.replicas.replicas();
@@ -138,7 +141,7 @@ function declareWork(add: Sampler<Cluster>): void {
   );
   add.one(
     "titan_key_memory_bytes",
-    "Memory used by the key index.",
+    "Memory used by the key index; 0 with --index disk.",
     ({ keyMemory }) => keyMemory.usedBytes,
   );
   add.one(
@@ -201,6 +204,69 @@ function declareStores(add: Sampler<Stores>): void {
   count("titan_merge_steps_total", "Merge steps completed.", ({ merge }) => merge.completedSteps);
   count("titan_merge_failures_total", "Merge steps aborted.", ({ merge }) => merge.failedSteps);
   count("titan_merge_reclaimed_bytes_total", "Space freed.", ({ merge }) => merge.bytesReclaimed);
+}
+
+function declareMemory(add: Sampler<Cluster>): void {
+  add.one(
+    "titan_memory_limit_bytes",
+    "The value of --max-memory.",
+    ({ memory }) => memory.maxBytes,
+  );
+  add.one(
+    "titan_memory_cache_ratio",
+    "The share of their configured sizes that the caches may use.",
+    ({ memory }) => memory.cacheShare,
+  );
+  add.one(
+    "titan_memory_throttling",
+    "1 while this node's memory use limits the write rate.",
+    ({ memory }) => memory.writeRate !== undefined,
+  );
+  add.by(
+    "event",
+    "titan_memory_throttled_writes_total",
+    "Writes delayed or rejected because a node is near --max-memory.",
+    ({ memory }) => [
+      ["delayed", memory.delayedWrites],
+      ["rejected", memory.rejectedWrites],
+    ],
+  );
+}
+
+function declareIndexes(add: Sampler<Stores>): void {
+  const totals = (all: Stores) => indexTotals(all.map(([, stats]) => stats));
+  for (const [name, help, field] of [
+    ["titan_index_memory_bytes", "Memtables and cached blocks of the disk index.", "memoryBytes"],
+    ["titan_index_memory_limit_bytes", "The current budget of the disk index.", "maxMemoryBytes"],
+    ["titan_index_backlog_bytes", "Runs that are due for compaction.", "compactionBacklogBytes"],
+  ] as const)
+    add.one(name, help, (all) => totals(all)?.[field] ?? 0);
+  for (const [name, help, field] of [
+    ["titan_index_runs", "Sorted runs of the disk index.", "runs"],
+    ["titan_index_disk_bytes", "Size of the disk index.", "bytes"],
+  ] as const)
+    add.by("level", name, help, (all) => {
+      const [first, ...deeper] = totals(all)?.levels ?? [];
+      return [first, ...deeper].map((level, at) => [at, level?.[field] ?? 0]);
+    });
+  for (const [name, help, field] of [
+    ["titan_index_flushes_total", "Memtables written to disk.", "flushes"],
+    ["titan_index_compactions_total", "Compaction steps completed.", "compactions"],
+    ["titan_index_write_stalls_total", "Waits for a flush or compaction.", "writeStalls"],
+    ["titan_index_cache_hits_total", "Index blocks found in the cache.", "cacheHits"],
+    ["titan_index_cache_misses_total", "Index blocks read from disk.", "cacheMisses"],
+    ["titan_index_filter_negatives_total", "Reads that a filter avoided.", "filterNegatives"],
+    [
+      "titan_index_filter_false_positives_total",
+      "Reads that a filter failed to avoid.",
+      "filterFalsePositives",
+    ],
+  ] as const)
+    add.one(
+      name,
+      help,
+      runningTotal(({ index }) => index?.[field] ?? 0),
+    );
 }
 
 /** A sum that does not fall when a replica moves away, or a snapshot replaces its store. */

@@ -4,8 +4,10 @@ import {
   type ClusterNode,
   type ClusterStatus,
   type GetClusterMapResponse,
+  type MemoryStatus,
   NodeState,
   type ReplicaStatus,
+  type StoreStatus,
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -25,6 +27,7 @@ import {
 } from "../../model/settings/value-types.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { Cluster, ClusterParts } from "../admin/cluster.js";
+import { indexTotals } from "../admin/index-totals.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import { toKeyspaceMessage } from "./quorum-codec.js";
 
@@ -49,7 +52,9 @@ export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
 }
 
 /** Sums up this node's replicas and its quorum store. */
-export function toStoreStatus(cluster: Cluster | undefined) {
+export function toStoreStatus(
+  cluster: Cluster | undefined,
+): Omit<StoreStatus, "diskFreeBytes" | "maxKeyMemoryBytes"> {
   const quorum = cluster?.quorum.store.stats();
   const { records = 0, tombstones = 0 } = (quorum && cluster?.repair.stats) ?? {};
   const store = {
@@ -65,12 +70,22 @@ export function toStoreStatus(cluster: Cluster | undefined) {
     store.deadBytes += deadBytes;
     store.dataFiles += dataFiles;
   }
-  return { ...store, keyMemoryBytes: cluster?.keyMemory.usedBytes ?? 0 };
+  const index = indexTotals(storeStatsOf(cluster));
+  return { ...store, ...(index && { index }), keyMemoryBytes: cluster?.keyMemory.usedBytes ?? 0 };
+}
+
+function storeStatsOf(cluster: Cluster | undefined) {
+  const shards = cluster?.replicas.replicas().map((replica) => replica.storeStats()) ?? [];
+  return [...shards, cluster?.quorum.store.stats()];
+}
+
+export function toMemoryStatus({ memory }: Cluster): MemoryStatus {
+  const { maxBytes, cacheShare, writeRate = 0 } = memory;
+  return { maxBytes, cachePercent: Math.round(100 * cacheShare), writeBytesPerSecond: writeRate };
 }
 
 export function toCacheActivity(cluster: Cluster | undefined) {
-  const stores = cluster?.replicas.replicas().map((replica) => replica.storeStats()) ?? [];
-  stores.push(cluster?.quorum.store.stats());
+  const stores = storeStatsOf(cluster);
   const sum = (name: "hits" | "misses" | "bytes"): number =>
     stores.reduce((total, stats) => total + (stats?.cache[name] ?? 0), 0);
   return { cacheHits: sum("hits"), cacheMisses: sum("misses"), cacheBytes: sum("bytes") };

@@ -219,6 +219,21 @@ function keysPut(command: Uint8Array): readonly Uint8Array[] {
     .map((key) => toStoreKey(body.keyspace, key));
 }
 
+/** The store keys that a command names. */
+export function keysNamedBy(command: Uint8Array): Uint8Array[] {
+  try {
+    const { body } = decodeCommand(command);
+    if (!isKeyWrite(body)) return [];
+    const storeKeyOf = ({ key }: { readonly key: Uint8Array }) => toStoreKey(body.keyspace, key);
+    if (body.type === "batch") return body.operations.map(storeKeyOf);
+    if (body.type !== "txn") return [storeKeyOf(body)];
+    return [...body.compares, ...body.then, ...body.otherwise].map(storeKeyOf);
+  } catch (error) {
+    if (error instanceof MalformedBytes) return []; // The replicas refuse it.
+    throw error;
+  }
+}
+
 /** See {@link CommandDefinition.startsTimer}. */
 export function startsTimer(command: Uint8Array): boolean {
   try {

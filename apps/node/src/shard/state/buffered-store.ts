@@ -113,7 +113,7 @@ export class BufferedStore implements StoreReader {
       if (isStored === (value !== undefined)) continue;
       const change = isStored ? -1 : 1;
       keys += change;
-      indexBytes += change * indexBytesOf(key);
+      if (stats.index === undefined) indexBytes += change * indexBytesOf(key);
       if (value !== undefined) liveBytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
     }
     return { ...stats, keys, liveBytes, indexBytes: Math.max(0, indexBytes) };

@@ -121,7 +121,7 @@ export class ShardState {
 
   /** Whether a user's key is there by the shard's clock. */
   exists(storeKey: Uint8Array): boolean {
-    // Without any expiry the store's index knows, which reads no disk.
+    // Without any expiry the store's index knows, so no value is read.
     if (this.#expiring === 0) return this.#db.has(storeKey);
     const expiresAtMs = this.storedExpiry(storeKey);
     return expiresAtMs !== undefined && (expiresAtMs === 0 || expiresAtMs > this.#nowMs);

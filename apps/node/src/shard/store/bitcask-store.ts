@@ -7,6 +7,7 @@ import {
   isBitcaskError,
   repair,
   type Snapshot,
+  verify,
 } from "@titan/bitcask";
 import type { FileSystem } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
@@ -16,8 +17,10 @@ export type EngineOptions = BitcaskOptions & { readonly cacheGroup?: object };
 export type EnginePorts = BitcaskPorts;
 export type StoreOptions = EngineOptions & { readonly ports: EnginePorts };
 
+/** A snapshot has no disk index, so any release can open it. The receiver builds its own. */
+const PORTABLE = { index: "memory" } as const;
 const COPY_BATCH_BYTES = 256 * 1024;
-/** Verifying a checkpoint builds a second index in memory, so each disk runs one at a time. */
+/** Verifying a checkpoint builds a second index or reads all data, so each disk runs one at a time. */
 const lastChecks = new WeakMap<FileSystem, Promise<boolean>>();
 
 /** The caller must hold the lock of the node's data directory. */
@@ -32,6 +35,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
   return {
     getSync: (key) => db.getSync(key),
     has: (key) => db.has(key),
+    ...(options.index === "disk" && { prefetch: (keys) => db.prefetch(keys) }),
     keysSync: (range) => db.keysSync(range),
     entriesSync: (range) => db.entriesSync(range),
     batch: (changes, durability) => db.batch(changes, durability),
@@ -40,10 +44,10 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
     close: () => db.close(),
     stats() {
       const stats = db.stats();
-      return { ...stats, indexBytes: stats.keydirUsedBytes };
+      return { ...stats, indexBytes: stats.index === undefined ? stats.keydirUsedBytes : 0 };
     },
     async checkpoint(target) {
-      await db.checkpoint(target);
+      await db.checkpoint(target, PORTABLE);
       const view = db.snapshot();
       return () => repairCheckpoint(view, target, options).finally(() => view.release());
     },
@@ -77,7 +81,17 @@ async function repairCheckpoint(
   lastChecks.set(fileSystem, check);
   if (!(await check)) return;
   await removeTree(fileSystem, path);
-  await using copy = await Bitcask.open(path, { ...options, indexImage: false });
+  const scratch = `${path}-copy`;
+  try {
+    await using copy = await Bitcask.open(scratch, { ...options, indexImage: false });
+    await copyEntries(view, copy);
+    await copy.checkpoint(path, PORTABLE);
+  } finally {
+    await removeTree(fileSystem, scratch);
+  }
+}
+
+async function copyEntries(view: Snapshot, copy: Bitcask): Promise<void> {
   let batch: StoreChange[] = [];
   let bytes = 0;
   for await (const { key, value } of view.entries()) {
@@ -93,6 +107,15 @@ async function repairCheckpoint(
 
 async function isCorrupt(path: string, options: BitcaskOptions): Promise<boolean> {
   try {
+    if (options.index === "disk") {
+      // The keys may not fit in memory. The receiver reads only the files without a valid hint.
+      const { encryption, ports } = options;
+      const { files, damages } = await verify(path, { encryption, ports });
+      return damages.some(
+        ({ kind, file }) =>
+          kind !== "hint" && files.find((one) => one.file === file)?.hint !== "sound",
+      );
+    }
     const copy = await Bitcask.openReadOnly(path, { ...options, ordered: false });
     await copy.close();
     return false;

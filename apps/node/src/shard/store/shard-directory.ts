@@ -47,6 +47,12 @@ export class ShardDirectory {
     return number > 0;
   }
 
+  /** The path of the current store, if there is one. Changes nothing. */
+  async findStore(): Promise<string | undefined> {
+    const bytes = await this.#read(CURRENT, MAX_CURRENT_BYTES);
+    return bytes && this.#join(`store-${parseCurrent(bytes, this.path)}`);
+  }
+
   /** A fresh directory for a store, which is not the shard's yet. */
   async begin(): Promise<{ readonly number: number; readonly path: string }> {
     const number = this.#nextNumber;

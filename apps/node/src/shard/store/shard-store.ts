@@ -1,5 +1,7 @@
 /** The storage engine as a shard sees it. `store-errors.ts` classifies what these methods throw. */
 
+import type { IndexStats } from "@titan/bitcask";
+
 export interface KeyRange {
   readonly gt?: Uint8Array | undefined;
   readonly gte?: Uint8Array | undefined;
@@ -27,6 +29,11 @@ export interface StoreView extends StoreReader {
 }
 
 export interface ShardStore extends StoreReader {
+  /**
+   * Loads the index blocks of `keys` without blocking. No result depends on it, and it never rejects.
+   * Absent with a memory index. @returns undefined if there is nothing to wait for
+   */
+  prefetch?(keys: readonly Uint8Array[]): Promise<void> | undefined;
   /** Applies the changes atomically. By default they are durable only after `sync`. */
   batch(changes: readonly StoreChange[], options?: { readonly sync: "always" }): Promise<void>;
   sync(): Promise<void>;
@@ -45,6 +52,8 @@ export interface ShardStore extends StoreReader {
 type Counters<Name extends string> = Readonly<Record<Name, number>>;
 
 export interface StoreStats extends Counters<"keys" | "indexBytes" | "liveBytes" | "deadBytes"> {
+  /** Present with a disk index, whose `indexBytes` are 0. */
+  readonly index?: IndexStats;
   readonly files: { readonly length: number };
   readonly writes: Counters<"bytes">;
   readonly cache: Counters<"bytes" | "hits" | "misses">;

@@ -2,6 +2,7 @@
 
 import { BitcaskError, isBitcaskError } from "@titan/bitcask";
 import { posixCode, reasonOf } from "@titan/platform";
+import { isIndexDamage } from "../../model/kv/engine-failure.js";
 
 /** The file `current` is damaged, so the shard's store cannot be found. */
 export class DamagedDirectory extends Error {
@@ -13,7 +14,7 @@ export const isStoreError: (error: unknown) => boolean = isBitcaskError;
 /** Whether stored data is unreadable, so that only another replica has it. */
 export function isLoss(error: unknown): boolean {
   if (error instanceof DamagedDirectory) return true;
-  return hasCode(error, "BITCASK_CORRUPT", "BITCASK_READ_FAILED");
+  return hasCode(error, "BITCASK_CORRUPT", "BITCASK_READ_FAILED") && !isIndexDamage(error);
 }
 
 /** Whether a failed write had no effect and may succeed later. */

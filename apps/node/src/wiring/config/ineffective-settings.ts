@@ -22,6 +22,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
   const rules: readonly Rule[] = [
     ["syncInterval", sync !== "interval", `with --sync ${sync}; it requires --sync interval`],
     ["consoleOrigins", settings.consoleAddr === undefined, "without --console-addr"],
+    ["maxKeyMemory", settings.index === "disk", "with --index disk; use --max-memory"],
     ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [
       "joinTokenFile",

@@ -62,6 +62,38 @@ export interface StoreStatus {
   keyMemoryBytes: number;
   /** Key memory limit in bytes. Beyond that, writes that add keys are refused. */
   maxKeyMemoryBytes: number;
+  /** Set with `--index disk`. Keys then take no key memory. */
+  index?: DiskIndexStatus | undefined;
+}
+
+/** The disk indexes of a node, together. Counts start when a store is opened. */
+export interface DiskIndexStatus {
+  /** Bytes in memtables and the block cache. */
+  memoryBytes: number;
+  /** Their current budget in bytes. */
+  maxMemoryBytes: number;
+  /** The levels of sorted runs, newest first. */
+  levels: IndexLevel[];
+  /** Bytes of runs that are due for compaction. */
+  compactionBacklogBytes: number;
+  /** How often writes waited for a flush or compaction. */
+  writeStalls: number;
+  /** Blocks found in the cache. */
+  cacheHits: number;
+  /** Blocks read from disk. */
+  cacheMisses: number;
+  /** Reads that a Bloom filter avoided. */
+  filterNegatives: number;
+  /** Reads that a Bloom filter failed to avoid. */
+  filterFalsePositives: number;
+}
+
+/** A level of a disk index. */
+export interface IndexLevel {
+  /** Sorted runs. */
+  runs: number;
+  /** Their size on disk. */
+  bytes: number;
 }
 
 /** Response to a GetStatusRequest. */
@@ -128,6 +160,18 @@ export interface NodeActivity {
   cacheBytes: number;
   /** Resident memory of the process in bytes. 0: unknown. */
   residentBytes: number;
+  /** Unset by older servers. */
+  memory?: MemoryStatus | undefined;
+}
+
+/** How a node keeps within `--max-memory`. */
+export interface MemoryStatus {
+  /** The limit in bytes. */
+  maxBytes: number;
+  /** The percentage of their configured sizes that the caches may use. */
+  cachePercent: number;
+  /** The write rate that the node allows. 0: unlimited. */
+  writeBytesPerSecond: number;
 }
 
 /** The rate and latency of one kind of call. */

@@ -1112,6 +1112,7 @@ function writeStoreStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StoreS
   if ($m.diskFreeBytes != null && !($m.diskFreeBytes === 0)) $w.uint64(40, $m.diskFreeBytes);
   if ($m.keyMemoryBytes != null && !($m.keyMemoryBytes === 0)) $w.uint64(48, $m.keyMemoryBytes);
   if ($m.maxKeyMemoryBytes != null && !($m.maxKeyMemoryBytes === 0)) $w.uint64(56, $m.maxKeyMemoryBytes);
+  if ($m.index != null) { $w.open(66); writeDiskIndexStatus($w, $m.index); $w.close(); }
 }
 
 function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
@@ -1122,6 +1123,7 @@ function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
   let diskFreeBytes: cluster.StoreStatus["diskFreeBytes"] = 0;
   let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
   let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
+  let index: cluster.StoreStatus["index"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1146,12 +1148,15 @@ function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
       case 56:
         maxKeyMemoryBytes = $r.safeUint64();
         break;
+      case 66:
+        index = readDiskIndexStatus($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes };
+  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes, index };
 }
 
 function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): cluster.StoreStatus {
@@ -1163,6 +1168,7 @@ function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): clus
     diskFreeBytes: $m.diskFreeBytes ?? 0,
     keyMemoryBytes: $m.keyMemoryBytes ?? 0,
     maxKeyMemoryBytes: $m.maxKeyMemoryBytes ?? 0,
+    index: $m.index == null ? undefined : completeDiskIndexStatus($m.index),
   };
 }
 
@@ -1171,6 +1177,129 @@ export const StoreStatus = /* @__PURE__ */ messageType<cluster.StoreStatus, clus
   completeStoreStatus,
   writeStoreStatus,
   readStoreStatus,
+);
+
+function writeDiskIndexStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.DiskIndexStatus>): void {
+  if ($m.memoryBytes != null && !($m.memoryBytes === 0)) $w.uint64(8, $m.memoryBytes);
+  if ($m.maxMemoryBytes != null && !($m.maxMemoryBytes === 0)) $w.uint64(16, $m.maxMemoryBytes);
+  if ($m.levels != null) {
+    checkCount($m.levels);
+    for (const $element of $m.levels) { $w.open(26); writeIndexLevel($w, $element); $w.close(); }
+  }
+  if ($m.compactionBacklogBytes != null && !($m.compactionBacklogBytes === 0)) $w.uint64(32, $m.compactionBacklogBytes);
+  if ($m.writeStalls != null && !($m.writeStalls === 0)) $w.uint64(40, $m.writeStalls);
+  if ($m.cacheHits != null && !($m.cacheHits === 0)) $w.uint64(48, $m.cacheHits);
+  if ($m.cacheMisses != null && !($m.cacheMisses === 0)) $w.uint64(56, $m.cacheMisses);
+  if ($m.filterNegatives != null && !($m.filterNegatives === 0)) $w.uint64(64, $m.filterNegatives);
+  if ($m.filterFalsePositives != null && !($m.filterFalsePositives === 0)) $w.uint64(72, $m.filterFalsePositives);
+}
+
+function readDiskIndexStatus($r: WireReader, $end: number): cluster.DiskIndexStatus {
+  let memoryBytes: cluster.DiskIndexStatus["memoryBytes"] = 0;
+  let maxMemoryBytes: cluster.DiskIndexStatus["maxMemoryBytes"] = 0;
+  let levels: cluster.DiskIndexStatus["levels"] = [];
+  let compactionBacklogBytes: cluster.DiskIndexStatus["compactionBacklogBytes"] = 0;
+  let writeStalls: cluster.DiskIndexStatus["writeStalls"] = 0;
+  let cacheHits: cluster.DiskIndexStatus["cacheHits"] = 0;
+  let cacheMisses: cluster.DiskIndexStatus["cacheMisses"] = 0;
+  let filterNegatives: cluster.DiskIndexStatus["filterNegatives"] = 0;
+  let filterFalsePositives: cluster.DiskIndexStatus["filterFalsePositives"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        memoryBytes = $r.safeUint64();
+        break;
+      case 16:
+        maxMemoryBytes = $r.safeUint64();
+        break;
+      case 26:
+        append(levels, readIndexLevel($r, $r.nestedEnd()));
+        break;
+      case 32:
+        compactionBacklogBytes = $r.safeUint64();
+        break;
+      case 40:
+        writeStalls = $r.safeUint64();
+        break;
+      case 48:
+        cacheHits = $r.safeUint64();
+        break;
+      case 56:
+        cacheMisses = $r.safeUint64();
+        break;
+      case 64:
+        filterNegatives = $r.safeUint64();
+        break;
+      case 72:
+        filterFalsePositives = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { memoryBytes, maxMemoryBytes, levels, compactionBacklogBytes, writeStalls, cacheHits, cacheMisses, filterNegatives, filterFalsePositives };
+}
+
+function completeDiskIndexStatus($m: cluster.DeepPartial<cluster.DiskIndexStatus>): cluster.DiskIndexStatus {
+  return {
+    memoryBytes: $m.memoryBytes ?? 0,
+    maxMemoryBytes: $m.maxMemoryBytes ?? 0,
+    levels: $m.levels?.map(completeIndexLevel) ?? [],
+    compactionBacklogBytes: $m.compactionBacklogBytes ?? 0,
+    writeStalls: $m.writeStalls ?? 0,
+    cacheHits: $m.cacheHits ?? 0,
+    cacheMisses: $m.cacheMisses ?? 0,
+    filterNegatives: $m.filterNegatives ?? 0,
+    filterFalsePositives: $m.filterFalsePositives ?? 0,
+  };
+}
+
+export type DiskIndexStatus = cluster.DiskIndexStatus;
+export const DiskIndexStatus = /* @__PURE__ */ messageType<cluster.DiskIndexStatus, cluster.DeepPartial<cluster.DiskIndexStatus>>(
+  completeDiskIndexStatus,
+  writeDiskIndexStatus,
+  readDiskIndexStatus,
+);
+
+function writeIndexLevel($w: WireWriter, $m: cluster.DeepPartial<cluster.IndexLevel>): void {
+  if ($m.runs != null && !($m.runs === 0)) $w.uint64(8, $m.runs);
+  if ($m.bytes != null && !($m.bytes === 0)) $w.uint64(16, $m.bytes);
+}
+
+function readIndexLevel($r: WireReader, $end: number): cluster.IndexLevel {
+  let runs: cluster.IndexLevel["runs"] = 0;
+  let bytes: cluster.IndexLevel["bytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        runs = $r.safeUint64();
+        break;
+      case 16:
+        bytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { runs, bytes };
+}
+
+function completeIndexLevel($m: cluster.DeepPartial<cluster.IndexLevel>): cluster.IndexLevel {
+  return {
+    runs: $m.runs ?? 0,
+    bytes: $m.bytes ?? 0,
+  };
+}
+
+export type IndexLevel = cluster.IndexLevel;
+export const IndexLevel = /* @__PURE__ */ messageType<cluster.IndexLevel, cluster.DeepPartial<cluster.IndexLevel>>(
+  completeIndexLevel,
+  writeIndexLevel,
+  readIndexLevel,
 );
 
 function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusResponse>): void {
@@ -1285,6 +1414,7 @@ function writeNodeActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeA
   if ($m.cacheMisses != null && !($m.cacheMisses === 0)) $w.uint64(32, $m.cacheMisses);
   if ($m.cacheBytes != null && !($m.cacheBytes === 0)) $w.uint64(40, $m.cacheBytes);
   if ($m.residentBytes != null && !($m.residentBytes === 0)) $w.uint64(48, $m.residentBytes);
+  if ($m.memory != null) { $w.open(58); writeMemoryStatus($w, $m.memory); $w.close(); }
 }
 
 function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
@@ -1294,6 +1424,7 @@ function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
   let cacheMisses: cluster.NodeActivity["cacheMisses"] = 0;
   let cacheBytes: cluster.NodeActivity["cacheBytes"] = 0;
   let residentBytes: cluster.NodeActivity["residentBytes"] = 0;
+  let memory: cluster.NodeActivity["memory"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1315,12 +1446,15 @@ function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
       case 48:
         residentBytes = $r.safeUint64();
         break;
+      case 58:
+        memory = readMemoryStatus($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes };
+  return { reads, writes, cacheHits, cacheMisses, cacheBytes, residentBytes, memory };
 }
 
 function completeNodeActivity($m: cluster.DeepPartial<cluster.NodeActivity>): cluster.NodeActivity {
@@ -1331,6 +1465,7 @@ function completeNodeActivity($m: cluster.DeepPartial<cluster.NodeActivity>): cl
     cacheMisses: $m.cacheMisses ?? 0,
     cacheBytes: $m.cacheBytes ?? 0,
     residentBytes: $m.residentBytes ?? 0,
+    memory: $m.memory == null ? undefined : completeMemoryStatus($m.memory),
   };
 }
 
@@ -1339,6 +1474,51 @@ export const NodeActivity = /* @__PURE__ */ messageType<cluster.NodeActivity, cl
   completeNodeActivity,
   writeNodeActivity,
   readNodeActivity,
+);
+
+function writeMemoryStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.MemoryStatus>): void {
+  if ($m.maxBytes != null && !($m.maxBytes === 0)) $w.uint64(8, $m.maxBytes);
+  if ($m.cachePercent != null && !($m.cachePercent === 0)) $w.uint32(16, $m.cachePercent);
+  if ($m.writeBytesPerSecond != null && !($m.writeBytesPerSecond === 0)) $w.uint64(24, $m.writeBytesPerSecond);
+}
+
+function readMemoryStatus($r: WireReader, $end: number): cluster.MemoryStatus {
+  let maxBytes: cluster.MemoryStatus["maxBytes"] = 0;
+  let cachePercent: cluster.MemoryStatus["cachePercent"] = 0;
+  let writeBytesPerSecond: cluster.MemoryStatus["writeBytesPerSecond"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        maxBytes = $r.safeUint64();
+        break;
+      case 16:
+        cachePercent = $r.uint32();
+        break;
+      case 24:
+        writeBytesPerSecond = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { maxBytes, cachePercent, writeBytesPerSecond };
+}
+
+function completeMemoryStatus($m: cluster.DeepPartial<cluster.MemoryStatus>): cluster.MemoryStatus {
+  return {
+    maxBytes: $m.maxBytes ?? 0,
+    cachePercent: $m.cachePercent ?? 0,
+    writeBytesPerSecond: $m.writeBytesPerSecond ?? 0,
+  };
+}
+
+export type MemoryStatus = cluster.MemoryStatus;
+export const MemoryStatus = /* @__PURE__ */ messageType<cluster.MemoryStatus, cluster.DeepPartial<cluster.MemoryStatus>>(
+  completeMemoryStatus,
+  writeMemoryStatus,
+  readMemoryStatus,
 );
 
 function writeCallActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.CallActivity>): void {
