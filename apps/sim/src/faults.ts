@@ -78,6 +78,16 @@ function nextOperation(
   });
 }
 
+/** Crashes the node within a few operations of its stores after one that matches. */
+const crashAfter = (operation: RegExp) => async (strike: Strike) => {
+  const { dice, node, last, tell } = strike;
+  await nextOperation(strike, operation);
+  const where = await nextOperation(strike, /store-|quorum/, dice.nextInt(16));
+  const how = dice.pick(["kill", "power cut"]);
+  tell(`${how} of ${node.id} at ${where}`);
+  await node.restart(how, last);
+};
+
 const PROCESS_FAULTS = {
   kill: ending("kill"),
   "power cut": ending("power cut"),
@@ -103,14 +113,8 @@ const PROCESS_FAULTS = {
     await restarted;
   },
 
-  async "crash in an index save"(strike: Strike) {
-    const { dice, node, last, tell } = strike;
-    await nextOperation(strike, /^create .*keydir\.image/);
-    const where = await nextOperation(strike, /store-/, dice.nextInt(16));
-    const how = dice.pick(["kill", "power cut"]);
-    tell(`${how} of ${node.id} at ${where}`);
-    await node.restart(how, last);
-  },
+  "crash in an index save": crashAfter(/^create .*keydir\.image/),
+  "crash in an index flush": crashAfter(/^create.*\.run$/),
 
   async freeze(strike: Strike) {
     const machines = someMachines(strike);
@@ -282,6 +286,23 @@ const DISK_FAULTS = {
     node.hasDamagedLog ||= path.startsWith("/data/raft/");
     files.flipBit(path, offset, dice.nextInt(8));
     if (isBeforeCrash) await node.restart(dice.pick(ENDINGS), last);
+  },
+
+  /** An index can be rebuilt, so this may hit even the only replica. */
+  async "damaged run"({ dice, node, tell }: Strike) {
+    const damage = async (): Promise<void> => {
+      const { files } = node.machine.disk;
+      const runs = files
+        .paths()
+        .filter((path) => path.endsWith(".run") && files.contents(path).length > 0);
+      if (runs.length === 0) return;
+      const path = dice.pick(runs);
+      const offset = dice.nextInt(files.contents(path).length);
+      tell(`${node.id}, ${path} at ${offset}`);
+      node.hadDiskErrors = true;
+      files.flipBit(path, offset, dice.nextInt(8));
+    };
+    await (dice.chance(0.4) ? node.restart(dice.pick(ENDINGS), damage) : damage());
   },
 
   async "wiped folder"({ cluster, node, last, tell }: Strike) {

@@ -35,7 +35,13 @@ export interface Selection {
   readonly workloads?: readonly string[] | undefined;
 }
 
-const SPECIAL: readonly FaultName[] = ["upgrade", "frozen leader", "crash in an index save"];
+const INDEX_FAULTS: readonly FaultName[] = ["crash in an index flush", "damaged run"];
+const SPECIAL: readonly FaultName[] = [
+  "upgrade",
+  "frozen leader",
+  "crash in an index save",
+  ...INDEX_FAULTS,
+];
 const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
 /** Most bugs need a change of members or a restart beside some other fault. */
 const FAVOURED: readonly FaultName[] = [
@@ -49,6 +55,7 @@ const FAVOURED: readonly FaultName[] = [
 ];
 const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
 const FREQUENT_IMAGES = { imageTailRecords: 1, imageCheckMs: 200 };
+const DISK_INDEX_EVERY = 5;
 const LONG_EVERY = 20;
 const LONGEST_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
@@ -83,13 +90,25 @@ export function scenarioOf(
   { faults, workloads, isQuorum }: Selection = {},
 ): Scenario {
   // The world's own dice start from the seed itself.
-  const whole = (isQuorum ? quorumScenario : raftScenario)(seed, new Dice(~seed));
+  const dice = new Dice(~seed);
+  const plain = (isQuorum ? quorumScenario : raftScenario)(seed, dice);
+  const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
+  const whole = mixesModes ? withDiskIndex(plain, dice) : plain;
   return {
     ...whole,
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
     burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
   };
+}
+
+function withDiskIndex(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const faults = [...plain.faults];
+  for (const name of plain.isUpgrade ? [] : some(dice, INDEX_FAULTS, 2)) {
+    const atMs = (faults.at(-1)?.atMs ?? 0) + 1_500;
+    faults.push({ number: faults.length + 1, name, atMs, forMs: 900, seed: dice.fork().seed });
+  }
+  return { ...plain, faults, diskIndex: { memtableEntries: dice.pick([4, 16, 16, 64]) } };
 }
 
 function some<Item>(dice: Dice, items: readonly Item[], most: number): Item[] {

@@ -20,6 +20,8 @@ export interface ClusterPlan {
     readonly hasLateCopies: boolean;
     readonly checksLoneNode: boolean;
   };
+  /** Set if nodes choose their index mode at each start. */
+  readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;
   readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
   /** Always set, since the default cache is shared by all stores of a real process. */

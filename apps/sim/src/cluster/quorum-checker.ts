@@ -72,13 +72,19 @@ export class QuorumChecker {
         yield ["no hints left", `${node.id} has ${quorum.hints.count} hints`];
       // Reading a damaged record starts its removal, which must run in the node's process.
       process.enter(() => {
-        const keys = quorum.store.keys(new Uint8Array(0), undefined, Infinity);
-        stores.set(
-          quorum.parts.self,
-          new Map(keys.map((key) => [userKeyOf(key), quorum.store.get(key)])),
-        );
-        for (const key of keys) holders.set(userKeyOf(key), quorum.placement.of(key).holders);
+        try {
+          const keys = quorum.store.keys(new Uint8Array(0), undefined, Infinity);
+          stores.set(
+            quorum.parts.self,
+            new Map(keys.map((key) => [userKeyOf(key), quorum.store.get(key)])),
+          );
+          for (const key of keys) holders.set(userKeyOf(key), quorum.placement.of(key).holders);
+        } catch (error) {
+          // A damaged index closes the store.
+          if (quorum.store.isOpen) throw error;
+        }
       });
+      if (!quorum.store.isOpen) yield ["heals", `${node.id} is rebuilding its quorum index`];
     }
     for (const [key, numbers] of holders) {
       const copies = numbers.map((number) => describeRecord(stores.get(number)?.get(key)));

@@ -32,6 +32,7 @@ function library(name: string): unknown {
 export function loadRelease(path: string): Release {
   const release = loadProgram(readFileSync(path, "utf8"), path, library) as Release;
   shrinkFiles(release);
+  watchIndexes(release);
   watchHosts(release);
   disturbFrames(release);
   return release;
@@ -49,9 +50,37 @@ function shrinkFiles({ RaftWal, Bitcask }: Release): void {
   const openStore = Bitcask.open.bind(Bitcask);
   Bitcask.open = ((path: string, options: object) => {
     const node = currentNode();
-    const spare = node.isUpgraded ? { minSpareBytes: 4096 } : {};
+    const spare = node.isUpgraded
+      ? { minSpareBytes: 4096, ...node.cluster.scenario.diskIndex }
+      : {};
     return openStore(path, { ...options, ...spare, ...node.cluster.scenario.store });
   }) as typeof Bitcask.open;
+}
+
+function watchIndexes({ Bitcask }: Release): void {
+  const openStore = Bitcask.open.bind(Bitcask);
+  Bitcask.open = (async (
+    path: string,
+    options: { index?: "disk"; onIndexDamage?: (error: Error) => void },
+  ) => {
+    if (options.index !== "disk") return openStore(path, options);
+    const node = currentNode();
+    const { cluster } = node;
+    const onIndexDamage = (error: Error): void => {
+      cluster.count("damaged indexes detected");
+      // The rebuild would hide a bug that damages the index.
+      if (!node.hadDiskErrors) cluster.world.fail("stores intact", `${node.id}: ${error.message}`);
+      options.onIndexDamage?.(error);
+    };
+    cluster.count("disk indexes opened");
+    return openStore(path, { ...options, onIndexDamage });
+  }) as typeof Bitcask.open;
+  // A store prefetches only after slow synchronous reads, and simulated ones take no time.
+  Bitcask.prototype.prefetch = () => {
+    const { dice } = currentNode().machine;
+    if (!dice.chance(0.2)) return undefined;
+    return new Promise((resolve) => currentProcess().post(resolve, dice.between(0, 20)));
+  };
 }
 
 function watchHosts({ RaftHost }: Release): void {

@@ -75,6 +75,7 @@ export class ReplicaChecker {
       // A damaged value that nobody has read waits for the next audit.
       if (node === this.#cluster.victim && (error as { code?: string }).code === "BITCASK_CORRUPT")
         return;
+      if (node.hadDiskErrors && (error as { file?: string }).file?.endsWith(".run")) return;
       throw error;
     }
     this.#agree(node, `the records of group ${group} at index ${internals.appliedIndex}`, hash);

@@ -10,6 +10,8 @@ import { MAX_DRIFT } from "./time-checker.js";
 
 export const GRPC_PORT = 7420;
 export const RAFT_PORT = 7421;
+/** Without a mode, a node keeps its previous one. */
+const INDEX_MODES = ["disk", "disk", "disk", "disk", "memory", undefined] as const;
 const RESTART_MS = 2_000;
 /** By the node's own clock. Containers allow 10 s, but a slow disk may add to that. */
 const STOP_WITHIN_MS = 60_000;
@@ -162,6 +164,8 @@ export class SimNode {
       ...this.cluster.scenario.settings,
       ...this.cluster.seedsFor(this),
       ...(this.isUpgraded && { cacheBytes: this.cluster.scenario.cacheBytes }),
+      ...(this.isUpgraded &&
+        this.cluster.scenario.diskIndex && { index: machine.dice.pick(INDEX_MODES) }),
       nodeId: this.id,
       dataDir: "/data",
       grpcAddr: this.address,
