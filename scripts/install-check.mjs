@@ -38,8 +38,6 @@ const ENV = {
   // The clones take their builds from turbo's cache, which a worktree shares with its main checkout.
   TURBO_CACHE_DIR:
     process.env.TURBO_CACHE_DIR ?? resolvePath(ROOT, GIT_DIR.trim(), "../.turbo/cache"),
-  // Package managers and compilers spend less time on garbage with a larger young generation.
-  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --max-semi-space-size=64`,
   npm_config_prefer_offline: "true",
 };
 
