@@ -1,0 +1,31 @@
+/** Deliberate bugs in the disk index, each with the test file and title pattern that finds it. */
+export const INDEX_BUGS = [
+  {
+    name: "a merge input is retired before its flush",
+    file: "src/merge/merge-step.ts",
+    before: "if (created !== undefined) await this.#moveRecords(created);",
+    after: "$& await this.#swap(undefined, this.#inputIds);",
+    foundBy: ["test/crash/crash.test.ts", "disk index.*lets a merge drop nothing"],
+  },
+  {
+    name: "a relocation replaces a newer write",
+    file: "src/merge/merge-step.ts",
+    before: " || found.sequence !== sequence",
+    after: "",
+    foundBy: ["test/disk-index/random-use.long.test.ts", "."],
+  },
+  {
+    name: "a tombstone is dropped early",
+    file: "src/runs/compaction.ts",
+    before: " || mayContain(older, key)",
+    after: "",
+    foundBy: ["test/disk-index/random-use.long.test.ts", "."],
+  },
+  {
+    name: "a damaged block reads as an absent key",
+    file: "src/disk-index/disk-index.ts",
+    before: "throw this.noteFailure(error);",
+    after: "this.noteFailure(error); return false;",
+    foundBy: ["test/faults/bit-flip.test.ts", "with a disk index, plain"],
+  },
+] as const;
