@@ -7,7 +7,6 @@ import type { BasicClock, Random } from "@titan/platform";
 /** What the commands use of a client that takes and gives bytes. */
 export type ByteClient = Omit<
   TitanClient<Uint8Array, Uint8Array>,
-  | "deleteRange"
   | "election"
   | "entries"
   | "getMany"

@@ -43,3 +43,12 @@ test("take --wait gets a key when its hold ends", async () => {
   await run("take {w} --hold 300ms");
   expect(await run("take {w} --wait 2m")).toEqual([0, "{w}1\tv\n"]);
 });
+
+test("delete --prefix removes only that prefix, and refuses an empty one", async () => {
+  for (const key of ["p/1", "p/2", "p0"]) await run(`put ${key} v`);
+  expect(await run("delete --prefix ")).toEqual([2, ""]);
+  expect(await run("delete --prefix p/ --context x")).toEqual([2, ""]);
+  expect(await run("delete --prefix p/")).toEqual([0, "OK: Deleted 2 keys\n"]);
+  expect(await run("delete p/ --prefix --json")).toEqual([0, '{"count":0,"prefix":"p/"}\n']);
+  expect(await run("scan p")).toEqual([0, "p0\tv\n"]);
+});

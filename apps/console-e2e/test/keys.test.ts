@@ -62,9 +62,13 @@ test("shows markup and URL syntax as text, and links to every key", async ({ tab
   await tab.audit("delete-prefix");
   expect(await client.has("odd/create")).toBe(true);
   await tab.field("Type “delete” to confirm").fill("delete");
+  const command = await tab.text("CLI equivalent", tab.dialog);
   await tab.submit("Delete keys");
   await tab.sees("Deleted 8 keys");
-  expect(await client.getMany(["odd/create", "odds"])).toEqual([undefined, "stays"]);
+  expect(await client.has("odd/create")).toBe(false);
+  await client.put("odd/again", "1");
+  await runInShell(command);
+  expect(await client.getMany(["odd/again", "odds"])).toEqual([undefined, "stays"]);
 });
 
 test("keeps 64-bit integers and the TTL, and stops at a conflicting edit", async ({

@@ -4,7 +4,7 @@ import type { CasRequest, Expected, QuorumOptions } from "@titan/client";
 import { decodeArgument, type Encoding } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { formatDuration } from "../output/format.js";
+import { counted, formatDuration } from "../output/format.js";
 import { jsonBytes, jsonEntry } from "../output/json.js";
 import { printable, terminalText } from "../output/printable.js";
 import type { Printer } from "../output/printer.js";
@@ -134,18 +134,31 @@ async function printValue(value: Uint8Array, context: CommandContext): Promise<v
   await print.remark("shown with \\ escapes; pipe it, or use --raw, for the raw bytes");
 }
 
+interface DeleteFlags extends QuorumFlags {
+  readonly ignoreMissing?: true;
+  readonly prefix?: true;
+}
+
 export function registerDelete(program: CliCommand): void {
   const command = program
     .define("delete", "<key> [options]", "remove a key")
     .alias("del")
     .description("Removes a key. Exits with 3 if the key did not exist.")
     .argument("<key>", "the key")
+    .option("--prefix", "remove all keys that begin with <key>, if any; not atomic")
     .option("--ignore-missing", "succeed even if the key does not exist")
     .option("--context <context>", `quorum keyspace: remove ${CONTEXT_HELP}`)
-    .run(async (context, keyText: string, flags: QuorumFlags & { ignoreMissing?: true }) => {
+    .run(async (context, keyText: string, flags: DeleteFlags) => {
       const { client, call, print } = context;
       const key = toKey(keyText, context);
       const options = { ...call, ...toLevels(flags) };
+      if (flags.prefix) {
+        if (flags.context !== undefined) {
+          throw new UsageError("give --prefix or --context, not both");
+        }
+        const count = await client.deleteRange({ ...options, prefix: key });
+        return print.done(`Deleted ${counted(count, "key")}`, { count, prefix: jsonBytes(key) });
+      }
       const result =
         flags.context === undefined
           ? undefined

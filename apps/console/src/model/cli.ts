@@ -119,7 +119,8 @@ export const COMMANDS: { readonly [Name in ActionName]: (request: RequestOf<Name
       request.context === undefined
         ? onKey("cas", request, { remove: true, ...condition(request) })
         : onKey("delete", request, condition(request)),
-    deletePrefix: (request) => command("delete", [], onPrefix(request)),
+    deletePrefix: ({ keyspace, prefix }) =>
+      onKey("delete", { keyspace, key: prefix }, { prefix: true }),
     createKeyspace: ({ name, defaultTtlMs, quorum }) =>
       command("keyspace create", [name], {
         "default-ttl": duration(defaultTtlMs),
