@@ -16,7 +16,7 @@ describe.skipIf(target !== undefined).each(Object.entries(GOLDEN_STORES))(
   (name, options) => {
     test("is complete", async () => {
       const names = await readdir(join(import.meta.dirname, name));
-      for (const kind of [/^manifest$/, /\.data$/, /\.hint$/]) {
+      for (const kind of [/^manifest$/, /\.data$/, name.includes("disk-index") ? /\.run$/ : /\.hint$/]) {
         expect(names.some((file) => kind.test(file))).toBe(true);
       }
     });
@@ -25,7 +25,9 @@ describe.skipIf(target !== undefined).each(Object.entries(GOLDEN_STORES))(
       const directory = await mkdtemp(join(tmpdir(), "bitcask-golden-"));
       try {
         await cp(join(import.meta.dirname, name), directory, { recursive: true });
-        expect(await verify(directory, options)).toMatchObject({ ok: true });
+        const isOnDisk = name.includes("disk-index");
+        const { ok, index } = await verify(directory, options);
+        expect({ ok, index }).toEqual({ ok: true, index: isOnDisk ? "sound" : undefined });
         const db = await Bitcask.open(directory, options);
         const found: Record<string, string> = {};
         for await (const { key, value, expiresAtMs } of db.entries()) {
@@ -50,7 +52,9 @@ describe.skipIf(target !== undefined).each(Object.entries(GOLDEN_STORES))(
           "key-9": "value 19",
           "long-lived": "here",
         });
-        expect(db.stats().open.hintEntriesLoaded).toBeGreaterThan(0);
+        const stats = db.stats();
+        expect(isOnDisk ? stats.index?.diskBytes : stats.open.hintEntriesLoaded).toBeGreaterThan(0);
+        expect(stats.open.indexRebuilt).toBeUndefined();
         expect(db.stats().open.ignoredHints).toEqual([]);
         await db.put("key-0", "written by this release");
         await db.merge();

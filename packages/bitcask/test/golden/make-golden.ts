@@ -4,6 +4,7 @@
  */
 import { Bitcask, type BitcaskOptions, brotliCodec, deflateCodec } from "../../src/index.js";
 import { ManualClock, SeededRandom } from "../../src/testing/index.js";
+import { TINY_INDEX } from "../crash/index-modes.js";
 
 /** 2100-01-01, so that the key which carries it is there for as long as anybody cares. */
 export const FAR_FUTURE_MS = Date.UTC(2100, 0, 1);
@@ -20,13 +21,16 @@ export const GOLDEN_STORES: Readonly<Record<string, BitcaskOptions>> = {
   "v1-compressed-encrypted": { encryption: ENCRYPTION },
   "v1-hints-v2": {},
   "v1-hints-v2-encrypted": { encryption: ENCRYPTION },
+  "v1-disk-index": {},
+  "v1-disk-index-encrypted": { encryption: ENCRYPTION },
 };
 
 /** A store with every kind of record: hints, a merged file, a batch, a tombstone, expiries, a floor. */
 export async function makeGolden(name: string, directory: string): Promise<void> {
   const clock = new ManualClock();
   const ports = { clock, random: new SeededRandom(42) };
-  const common = { ...GOLDEN_STORES[name], dataFileMaxBytes: 600, autoMerge: false, ports };
+  const mode = name.includes("disk-index") && TINY_INDEX;
+  const common = { ...GOLDEN_STORES[name], ...mode, dataFileMaxBytes: 600, autoMerge: false, ports };
   const isCompressed = name.includes("compressed");
   const first = isCompressed ? { compression: { codec: deflateCodec(), minBytes: 100 } } : {};
   let db = await Bitcask.open(directory, { ...common, ...first });
