@@ -9,8 +9,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { Bitcask } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
+import type { InternalOptions } from "../../src/options.js";
+import { MemoryFileSystem } from "../../src/testing/index.js";
+import { INDEX_MODES, IndexWork } from "../crash/index-modes.js";
 import { runTape, type TapeTest, type TapReport } from "./tape-run.js";
 
 interface SuiteOptions {
@@ -21,33 +25,58 @@ interface SuiteOptions {
 const require = createRequire(import.meta.url);
 const suite = require("abstract-level/test") as (options: SuiteOptions) => void;
 
+/** Every nth database is on the real disk, and the others are in memory. */
+const REAL_DISK_STRIDE = process.env["TITAN_THOROUGH"] === "1" ? 1 : 11;
+
 const folder = mkdtempSync(join(tmpdir(), "titan-level-"));
-let databases = 0;
-let report: TapReport;
-
-beforeAll(async () => {
-  report = await runTape((test) => {
-    suite({
-      test,
-      factory: (options) => new BitcaskLevel(join(folder, String(databases++)), options),
-    });
-  });
-});
-
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test("every assertion of abstract-level's suite holds", () => {
-  const failed = report.assertions.filter(({ ok }) => !ok);
-  expect(failed).toEqual([]);
-});
+describe.each(INDEX_MODES)("with a %s index", (index) => {
+  const indexWork = new IndexWork();
+  let report: TapReport;
 
-test("none of its tests is skipped", () => {
-  expect(report.assertions.filter(({ isSkipped }) => isSkipped)).toEqual([]);
-});
+  beforeAll(async () => {
+    // The adapter passes on only public options, and the size of the memtable is not one.
+    const open = Bitcask.open.bind(Bitcask);
+    using _ = vi.spyOn(Bitcask, "open").mockImplementation(async (path, options) => {
+      const tiny: InternalOptions = { ...options, memtableEntries: 2, minSpareBytes: 0 };
+      const db = await open(path, tiny);
+      const close = db.close.bind(db);
+      db.close = () => {
+        indexWork.add(db);
+        return close();
+      };
+      return db;
+    });
+    let databases = 0;
+    // The suite checks the options that hooks receive, so these are added afterwards.
+    class Subject extends BitcaskLevel<unknown, unknown> {
+      readonly #ports =
+        databases++ % REAL_DISK_STRIDE === 0 ? {} : { fileSystem: new MemoryFileSystem() };
 
-test("all of its tests have run", () => {
-  // Those of abstract-level 3.1.1. A release that brings more, or a database that suddenly claims
-  // less in `supports`, must be looked at.
-  expect(report.tests.length).toBe(1509);
-  expect(report.assertions.length).toBe(5168);
+      protected override _open(options: Record<string, unknown>): Promise<void> {
+        return super._open({ ...options, index, ports: this.#ports });
+      }
+    }
+    const factory: SuiteOptions["factory"] = (options) =>
+      new Subject(join(folder, `${index}-${databases}`), options);
+    report = await runTape((test) => suite({ test, factory }));
+  });
+
+  test("every assertion of abstract-level's suite holds", () => {
+    const failed = report.assertions.filter(({ ok }) => !ok);
+    expect(failed).toEqual([]);
+  });
+
+  test("none of its tests is skipped", () => {
+    expect(report.assertions.filter(({ isSkipped }) => isSkipped)).toEqual([]);
+  });
+
+  test("all of its tests have run", () => {
+    // Those of abstract-level 3.1.1. A release that brings more, or a database that suddenly claims
+    // less in `supports`, must be looked at.
+    expect(report.tests.length).toBe(1509);
+    expect(report.assertions.length).toBe(5168);
+    if (index === "disk") indexWork.assertAtLeast(20);
+  });
 });
