@@ -1,6 +1,13 @@
 /** Deliberate bugs in the disk index, each with the test file and title pattern that finds it. */
 export const INDEX_BUGS = [
   {
+    name: "a run is published before its data is synced",
+    file: "src/disk-index/index-flusher.ts",
+    before: "log.syncInBackground()",
+    after: "undefined",
+    foundBy: ["test/disk-index/unsynced.test.ts", "."],
+  },
+  {
     name: "a merge input is retired before its flush",
     file: "src/merge/merge-step.ts",
     before: "if (created !== undefined) await this.#moveRecords(created);",
