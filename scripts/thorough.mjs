@@ -1,11 +1,12 @@
 /**
  * What CI runs beyond `npm test`: the long test files, the packages as users install and compile
  * them, random tests with many more cases, and clusters of real processes under faults.
+ * `--deployment` adds the tests that need root and the programs of `.ci/install`.
  */
 import { availableParallelism } from "node:os";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
-const options = process.argv.slice(2);
+const options = process.argv.slice(2).filter((option) => option !== "--deployment");
 
 /** One job for each named package, and one for all others. */
 const split = (task, names) => [
@@ -18,10 +19,14 @@ const LONG = [
   ...split("test:long", ["node", "bitcask", "sim"]),
   ["//#install-check"],
   ["//#test:docs:long"],
+  ["//#test:site"],
   ["//#pack-check"],
   ["test:kills"],
 ];
 const THOROUGH = split("test:thorough", ["node"]);
+if (process.argv.includes("--deployment")) {
+  THOROUGH.push(["//#test:kubernetes"], ["test:browser"], ["//#test:containers"]);
+}
 
 const results = [];
 const failed = () => results.some(({ code }) => code !== 0);
