@@ -196,6 +196,17 @@ describe("keys", () => {
     expect(await admin.list("", "/", 1, "carts")).toEqual([]);
   });
 
+  test("an edit does not bring back a quorum key that is gone", async () => {
+    await admin.call("createKeyspace", { name: "leases", quorum: {} });
+    const key = { keyspace: "leases", key: b64("l") };
+    await admin.call("put", { ...key, value: b64("0"), ttlMs: 3_600_000 });
+    const { context } = await admin.call("get", key);
+    await admin.call("delete", { ...key, context });
+    expect((await admin.call("put", { ...key, context, value: b64("1") })).applied).toBe(false);
+    expect((await admin.call("get", key)).entry).toBeUndefined();
+    expect((await admin.call("put", { ...key, value: b64("1") })).applied).toBe(true);
+  });
+
   test("quotas apply", async () => {
     await admin.call("createKeyspace", { name: "slow" });
     await admin.call("setQuota", { keyspace: "slow", maxRate: 1 });

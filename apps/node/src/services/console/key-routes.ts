@@ -79,6 +79,10 @@ async function writeVersion(edit: Edit, gateway: Gateway): Promise<WriteResult> 
   if (edit.context === undefined && current.found) {
     return { applied: false, revision: 0, current: toEntry(current) };
   }
+  if (edit.context !== undefined && value !== undefined && !current.found) {
+    // The key expired or was deleted during the edit. A put would bring it back without its TTL.
+    return { applied: false, revision: 0 };
+  }
   const request = { keyspace, key, quorum: { context: edit.context ?? current.versions?.context } };
   // A TTL of 0 would remove the expiry of a key that is about to expire.
   const ttlMs = edit.ttlMs ?? (current.ttlMs === undefined ? 0 : Math.max(1, current.ttlMs));
