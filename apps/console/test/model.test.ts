@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { escapeKey, fromArray, fromText, parseEscaped } from "../src/model/bytes.js";
+import { COMMANDS, toShell } from "../src/model/cli.js";
 import { fromDraft, toDraft } from "../src/model/draft.js";
 import { indentJson } from "../src/model/json.js";
 import { mergePage } from "../src/model/listing.js";
@@ -66,4 +67,11 @@ test("a refreshed page replaces only its own range", () => {
   const loaded = mergePage(undefined, "", page(["a", "b", "d"], "e"), 0);
   const { rows, next } = mergePage(loaded, "b", page(["c"], "d"), 0);
   expect([rows.map(({ path }) => path), next]).toEqual([["a", "c", "d"], "e"]);
+});
+
+test("a command names even the default endpoint", () => {
+  const commands = COMMANDS.deletePrefix({ keyspace: "default", prefix: btoa("a/") });
+  expect(toShell(commands, "127.0.0.1:7420")).toBe(
+    "titan delete a/ --prefix --endpoint 127.0.0.1:7420",
+  );
 });

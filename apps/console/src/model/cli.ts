@@ -12,13 +12,13 @@ export interface Command {
   readonly options: Options;
 }
 
-const DEFAULT_ENDPOINT = "127.0.0.1:7420";
 /** A longer value, in base64, is read from a file. */
 const MAX_INLINE_LENGTH = 8192;
 
+/** Always names the endpoint, because `TITAN_ENDPOINTS` may point to another cluster. */
 export function toShell(commands: readonly Command[], endpoint: string): string {
   const lines = commands.map(({ name, args, options }) => {
-    const flags = toFlags({ ...options, endpoint: endpoint !== DEFAULT_ENDPOINT && endpoint });
+    const flags = toFlags({ ...options, endpoint });
     const words = args.some((arg) => arg.startsWith("-"))
       ? [...flags, "--", ...args.map(quote)]
       : [...args.map(quote), ...flags];
