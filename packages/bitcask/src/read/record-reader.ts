@@ -113,8 +113,12 @@ export class RecordReader {
       return found && this.#readAndCache(copy, { ...found }, this.#fileOf(found), changes);
     }
     return this.#files.readInView(async (view) => {
-      const found = await index.findAsync();
-      if (found === undefined || this.#time.hasExpired(found.expiresAt)) return undefined;
+      const finding = index.findAsync();
+      // The entry is as of the call, so the time must be too: the key may be renewed meanwhile.
+      const calledAtMs = this.#time.now();
+      const found = await finding;
+      if (found === undefined) return undefined;
+      if (found.expiresAt <= calledAtMs && this.#time.hasExpired(found.expiresAt)) return undefined;
       return this.#readAndCache(copy, found, view.get(found.fileId), changes);
     });
   }
