@@ -73,6 +73,8 @@ async function rebuild(
   const { options, files } = target;
   const runFiles = await openRunFiles(target, manifest, []);
   files.closeWithFiles(runFiles);
+  // After a crash the manifest still names the old runs, which must then be found missing.
+  runFiles.reserveIds(manifest.indexState?.layout ?? []);
   await runFiles.removeUnnamed([]);
   const built = await rebuildIndex(target, manifest.storeId, runFiles, options.indexMemory);
   const { layout, keys, highestSequence, timeFloorMs, scan } = built;

@@ -76,8 +76,8 @@ export class RunFiles {
   static async open(options: RunFilesOptions, layout: RunLayout): Promise<RunFiles> {
     const { keys, storeId, random } = options;
     const files = new RunFiles({ ...options, sizes: sizesFor(layout, options.sizes) });
+    files.reserveIds(layout);
     for (const { id, keyId } of [{ id: 0, keyId: keys.currentKeyId }, ...layout.flat(2)]) {
-      files.#nextId = Math.max(files.#nextId, id + 1);
       if (keyId === 0 || files.#ciphers.has(keyId)) continue;
       const master = await keys.load(keyId, files.pathOf(id));
       files.#ciphers.set(keyId, new FileCipher(master, { ...WHOLE_STORE, storeId, keyId }, random));
@@ -102,6 +102,11 @@ export class RunFiles {
     const path = this.pathOf(id);
     const remedy = "reopening the store for writing rebuilds the index";
     return corruption(`the index file ${path} is damaged: ${reason}; ${remedy}`, path, offset);
+  }
+
+  /** Keeps new files from taking the names of the runs in `layout`. */
+  reserveIds(layout: RunLayout): void {
+    for (const { id } of layout.flat(2)) this.#nextId = Math.max(this.#nextId, id + 1);
   }
 
   /** Creates a file under the next unused id. */

@@ -138,3 +138,15 @@ test("a merge encrypts the runs, and later frees them of an old key", async () =
     expect(await collect(reader.values())).toHaveLength(2000);
   }
 });
+
+test("the runs of an interrupted rebuild are not mistaken for those it replaces", async () => {
+  const bench = await filled({ index: "memory" }, 100);
+  await (await bench.open(DISK)).close();
+  await bench.fileSystem.unlink(bench.path(runsOf(bench)[0] as string));
+  const onOpenProgress = ({ loadedBytes, totalBytes }: OpenProgress) => {
+    if (loadedBytes === totalBytes) bench.kill();
+  };
+  await expect(bench.open({ ...DISK, onOpenProgress })).rejects.toThrow();
+  await using db = await bench.open(DISK);
+  expect(await collect(db.keys())).toHaveLength(100);
+});
