@@ -83,7 +83,10 @@ export function Dialog({ title, isWide, isDirty, children }: DialogProps): VNode
       event.preventDefault();
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
-      element.current?.querySelector("form")?.requestSubmit();
+      // After a conflict, a second press must not confirm the overwrite.
+      element.current
+        ?.querySelector<HTMLFormElement>("form:not(:has(.destructive))")
+        ?.requestSubmit();
     }
   };
   return (

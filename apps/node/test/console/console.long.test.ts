@@ -83,6 +83,7 @@ describe("the port", () => {
     ["constructor", "{}"],
     ["deletePrefix", '{"keyspace":"default"}'],
     ["deletePrefix", '{"keyspace":"default","prefix":"#"}'],
+    ["deletePrefix", '{"keyspace":"default","prefix":""}'],
     ["put", '{"keyspace":"default","key":"YQ==","value":"","ttl":1}'],
     ["transferLeader", '{"shard":1e12,"nodeId":"a"}'],
   ])("refuses %s %s", async (name, body) => {

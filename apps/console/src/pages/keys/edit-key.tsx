@@ -43,6 +43,8 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
     const run = async (): Promise<string | undefined> => {
       // Each sibling has its own TTL, and the server does not know which one was chosen.
       const ttlMs = request.ttlMs ?? (siblings.length > 1 ? remainingMs(seen) : undefined);
+      if (request.ttlMs === undefined && ttlMs === 1)
+        throw new RangeError("This sibling has expired. Choose another expiry.");
       if ((await call("put", { ...request, ttlMs })).applied) {
         if (!snapshot) goTo({ keyspace, prefix: folderOf(key, delimiter.value), key });
         return "Saved the key";

@@ -51,7 +51,11 @@ export const KEY_ROUTES = {
     return { count: Math.min(found, PREVIEW_COUNT), isExact: found <= PREVIEW_COUNT, keys };
   }),
   deletePrefix: route(
-    { ...OF_PREFIX, cursor: bytes.prefault("") },
+    {
+      ...OF_PREFIX,
+      prefix: bytes.refine(({ length }) => length > 0, "must not be empty"),
+      cursor: bytes.prefault(""),
+    },
     async ({ prefix, ...rest }, gateway) => {
       const { deleted, cursor } = await gateway.call("deleteRange", { ...rest, range: { prefix } });
       return { deleted, cursor: toBase64(cursor) || undefined };
