@@ -19,7 +19,7 @@ import { runTape, type TapeTest, type TapReport } from "./tape-run.js";
 
 interface SuiteOptions {
   readonly test: TapeTest;
-  readonly factory: (options?: object) => BitcaskLevel<unknown, unknown>;
+  readonly factory: (options?: object) => object;
 }
 
 const require = createRequire(import.meta.url);
