@@ -42,3 +42,18 @@ test("requests that never become whole hold no more memory than is set, and dist
     },
     { maxRequestBytes: "8MiB" },
   ));
+
+test("a refused request is reset, so that its client stops sending", () =>
+  withNode(
+    async ({ node }) => {
+      const session = connect(`http://${node.address}`, { maxSessionMemory: 100 });
+      session.on("error", () => undefined);
+      const ends = Array.from({ length: 8 }, () => {
+        const stream = session.request(HEADERS);
+        return Promise.all([begun(stream), new Promise((reset) => stream.once("aborted", reset))]);
+      });
+      expect((await Promise.race(ends))[0]).toBe("8");
+      session.destroy();
+    },
+    { maxRequestBytes: "8MiB" },
+  ));

@@ -64,6 +64,8 @@ async function overload(client: TitanClient, load: (typeof LOADS)[number]): Prom
     }
   };
   await Promise.all([report(), ...Array.from({ length: writers }, write)]);
+  const seconds = Number(flags.seconds) + (performance.now() - endMs) / 1000;
+  say(`${name}: ${written.length * keys} keys in ${seconds.toFixed(1)} s, ${failed} calls failed`);
   return written;
 }
 

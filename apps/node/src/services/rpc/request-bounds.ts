@@ -1,4 +1,5 @@
 /** Interceptors of grpc-js that bound the memory of requests before any of our code sees them. */
+import type { Http2Stream } from "node:http2";
 import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
@@ -12,19 +13,36 @@ interface Decoder {
   /** The size of the message under way, and how much of it is missing. */
   readonly readMessageSize: number;
   readonly readMessageRemaining: number;
+  readPartialMessage: Buffer[];
 }
+
+interface Upload {
+  readonly call: ServerInterceptingCallInterface;
+  readonly decoder: Decoder;
+  readonly stream: Http2Stream;
+  bytes: number;
+  startedMs: number;
+  receivedMs: number;
+}
+
+/** A request that has been silent or incomplete for this long is refused before any other. */
+const SILENT_MS = 2_000;
+const INCOMPLETE_MS = 30_000;
 
 interface Internals {
   readonly decoder?: Decoder;
-  readonly stream?: { once(event: "close", listener: () => void): void };
+  readonly stream?: Http2Stream;
 }
 
 /**
  * grpc-js gathers each request until it is whole, so a client that begins many and finishes none
- * could take any amount of memory. Beyond `limitBytes` in all, the request that has waited longest
- * is refused. This reads internal fields of grpc-js; without them only the bound is lost.
+ * could take any amount of memory. Beyond `limitBytes` in all, requests are refused.
+ * This uses internal fields of grpc-js; without them only the bound is lost.
  */
-export async function boundHalfReceived(limitBytes: number): Promise<ServerInterceptor> {
+export async function boundHalfReceived(
+  limitBytes: number,
+  nowMs: () => number = () => performance.now(),
+): Promise<ServerInterceptor> {
   const refusal = await richStatus({
     status: Status.RESOURCE_EXHAUSTED,
     message:
@@ -34,22 +52,31 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
     metadata: { outcome: "not-applied" },
     retryMs: 100,
   });
-  /** Bytes by call, the one that has waited longest first. */
-  const held = new Map<ServerInterceptingCallInterface, number>();
+  /** Oldest first. */
+  const held = new Set<Upload>();
   let total = 0;
 
-  const hold = (call: ServerInterceptingCallInterface, bytes: number): void => {
-    total += bytes - (held.get(call) ?? 0);
-    held.delete(call);
-    if (bytes > 0) held.set(call, bytes);
+  const hold = (upload: Upload, bytes: number): void => {
+    upload.receivedMs = nowMs();
+    if (upload.bytes === 0) upload.startedMs = upload.receivedMs;
+    total += bytes - upload.bytes;
+    upload.bytes = bytes;
+    if (bytes > 0) held.add(upload);
+    else held.delete(upload);
   };
 
-  /** Refuses the slowest requests until the rest fit. The last one may exceed the limit. */
+  /** Refuses requests until the rest fit. The last one may exceed the limit. */
   const makeRoom = (): void => {
-    for (const [slowest] of held) {
-      if (total <= limitBytes || held.size < 2) return;
-      hold(slowest, 0);
-      slowest.sendStatus(refusal);
+    while (total > limitBytes && held.size > 1) {
+      const upload = nextToRefuse(held, nowMs());
+      hold(upload, 0);
+      // The decoder lives for as long as the client keeps the stream open.
+      upload.decoder.readPartialMessage = [];
+      upload.decoder.write = () => [];
+      const hasAnswered = upload.stream.headersSent;
+      upload.call.sendStatus(refusal);
+      // Otherwise the client sends the rest anyway. A reset could overtake a status in trailers.
+      if (!hasAnswered) setImmediate(() => upload.stream.close());
     }
   };
 
@@ -58,19 +85,38 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
     const { decoder, stream } = call as unknown as Internals;
     if (decoder === undefined || stream === undefined) return base;
     const write = decoder.write.bind(decoder);
-    let isWatched = false;
+    let upload: Upload | undefined;
     decoder.write = (data) => {
       const messages = write(data);
       const missing = decoder.readMessageRemaining;
-      if (missing === 0 && !isWatched) return messages;
-      if (!isWatched) stream.once("close", () => hold(call, 0));
-      isWatched = true;
-      hold(call, missing === 0 ? 0 : decoder.readMessageSize - missing);
+      if (upload === undefined) {
+        if (missing === 0) return messages;
+        const begun = { call, decoder, stream, bytes: 0, startedMs: 0, receivedMs: 0 };
+        stream.once("close", () => hold(begun, 0));
+        upload = begun;
+      }
+      // Each message of a stream has its own age.
+      if (messages.length > 0) hold(upload, 0);
+      if (missing > 0) hold(upload, decoder.readMessageSize - missing);
       makeRoom();
       return messages;
     };
     return base;
   };
+}
+
+/**
+ * A slow request, or else the one with the most bytes missing. HTTP/2 interleaves requests, so if
+ * progress did not count, retries would displace every request before it is whole.
+ */
+function nextToRefuse(oldestFirst: ReadonlySet<Upload>, nowMs: number): Upload {
+  let worst = oldestFirst.values().next().value as Upload;
+  if (nowMs - worst.startedMs >= INCOMPLETE_MS) return worst;
+  for (const upload of oldestFirst) {
+    if (nowMs - upload.receivedMs >= SILENT_MS) return upload;
+    if (upload.decoder.readMessageRemaining >= worst.decoder.readMessageRemaining) worst = upload;
+  }
+  return worst;
 }
 
 /** How grpc-js words it, also for a message that is too large once decompressed. */
