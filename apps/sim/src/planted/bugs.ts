@@ -236,8 +236,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "damage-stops-a-replica-for-good",
     part: "state machine",
     file: "apps/node/src/shard/store/store-errors.ts",
-    before: 'return hasCode(error, "BITCASK_CORRUPT", "BITCASK_READ_FAILED");',
-    after: "return false;",
+    before: 'hasCode(error, "BITCASK_CORRUPT", "BITCASK_READ_FAILED")',
+    after: "false",
     needs: ["damaged byte"],
     suits: ({ nodes }) => nodes >= 3,
     wasReal: true, // a7dc168
