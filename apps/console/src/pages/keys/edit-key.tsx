@@ -42,9 +42,7 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
     };
     const run = async (): Promise<string | undefined> => {
       // Each sibling has its own TTL, and the server does not know which one was chosen.
-      const ttlMs = request.ttlMs ?? (siblings.length > 1 ? remainingMs(seen) : undefined);
-      if (request.ttlMs === undefined && ttlMs === 1)
-        throw new RangeError("This sibling has expired. Choose another expiry.");
+      const ttlMs = request.ttlMs ?? (siblings.length > 1 ? siblingTtlMs(seen) : undefined);
       if ((await call("put", { ...request, ttlMs })).applied) {
         if (!snapshot) goTo({ keyspace, prefix: folderOf(key, delimiter.value), key });
         return "Saved the key";
@@ -105,6 +103,12 @@ function toTtlMs(expiry: Expiry, text: string): number | undefined {
 function remainingMs(seen: Snapshot | undefined): number {
   if (seen?.entry?.ttlMs === undefined) return 0;
   return Math.max(1, seen.entry.ttlMs - (Date.now() - seen.readAtMs));
+}
+
+function siblingTtlMs(seen: Snapshot | undefined): number {
+  const ttlMs = remainingMs(seen);
+  if (ttlMs === 1) throw new RangeError("This sibling has expired. Choose another expiry.");
+  return ttlMs;
 }
 
 /** The CLI cannot keep an expiry, so its commands restate it. */

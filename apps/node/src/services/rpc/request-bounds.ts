@@ -1,5 +1,5 @@
 /** Interceptors of grpc-js that bound the memory of requests before any of our code sees them. */
-import type { Http2Stream } from "node:http2";
+import type { ServerHttp2Stream } from "node:http2";
 import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
@@ -19,7 +19,7 @@ interface Decoder {
 interface Upload {
   readonly call: ServerInterceptingCallInterface;
   readonly decoder: Decoder;
-  readonly stream: Http2Stream;
+  readonly stream: ServerHttp2Stream;
   bytes: number;
   startedMs: number;
   receivedMs: number;
@@ -31,7 +31,7 @@ const INCOMPLETE_MS = 30_000;
 
 interface Internals {
   readonly decoder?: Decoder;
-  readonly stream?: Http2Stream;
+  readonly stream?: ServerHttp2Stream;
 }
 
 /**
@@ -67,7 +67,8 @@ export async function boundHalfReceived(
 
   /** Refuses requests until the rest fit. The last one may exceed the limit. */
   const makeRoom = (): void => {
-    while (total > limitBytes && held.size > 1) {
+    while (held.size > 1) {
+      if (total <= limitBytes) return;
       const upload = nextToRefuse(held, nowMs());
       hold(upload, 0);
       // The decoder lives for as long as the client keeps the stream open.
