@@ -28,6 +28,6 @@ test("a limit above the container's is lowered", () => {
 
 test("a limit that is too small is refused with the minimum; a small container is a warning", () => {
   for (const maxMemory of ["255MiB", "512", 0])
-    expect(settingsSchema.safeParse({ maxMemory }).error?.message).toContain("256MiB");
-  expect(memoryWarnings({}, 200 * MiB).join()).toContain("needs 256MiB");
+    expect(settingsSchema.safeParse({ maxMemory }).error?.message).toContain("384MiB");
+  expect(memoryWarnings({}, 200 * MiB).join()).toContain("needs 384MiB");
 });

@@ -3,7 +3,7 @@
 import { memoryLimit } from "@titan/platform";
 import { byteSize, choice, MiB, setting } from "./value-types.js";
 
-export const MIN_MEMORY_BYTES = 256 * MiB;
+export const MIN_MEMORY_BYTES = 384 * MiB;
 /** The runtime, the code and an idle heap. */
 const PROCESS_BYTES = 128 * MiB;
 
