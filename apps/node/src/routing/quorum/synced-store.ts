@@ -190,7 +190,7 @@ export class SyncedStore {
     try {
       return firstKeys(this.#openEngine(), range, limit);
     } catch (error) {
-      throw toKvError(error) ?? error;
+      throw this.#readFailure(error) ?? error;
     }
   }
 
@@ -285,13 +285,20 @@ export class SyncedStore {
     return this.#engine;
   }
 
+  /** After a failed sync in the background, a read can be the first to find the engine stopped. */
+  #readFailure(error: unknown): KvError | undefined {
+    const known = toKvError(error);
+    if (known?.code === "STORE_FAILED") this.#deps.onWriteFailed(error);
+    return known;
+  }
+
   /** A damaged entry is removed, so that repair can replace it. */
   #load(key: Uint8Array, name: string): Stored | undefined {
     try {
       const bytes = this.#openEngine().getSync(key);
       return bytes && decodeStored(bytes);
     } catch (error) {
-      const known = toKvError(error);
+      const known = this.#readFailure(error);
       if (known?.code !== "CORRUPT") throw known ?? error;
       void this.#stage(name, { key, before: undefined, after: undefined });
       this.#observers.get(key[0])?.onDamage(key);
