@@ -69,7 +69,11 @@ function engineOpener(
     );
     // The hash trees and counts of this process include the lost records, so repair would miss them.
     if (openedMs !== undefined)
-      failure.fail(damage, "the quorum store's index and data are damaged");
+      failure.fail(
+        damage,
+        "the quorum store's index and data are damaged",
+        "the other replicas will restore what they have",
+      );
   };
   let failedOpen: { readonly error: KvError; readonly untilMs: number } | undefined;
   return async (reopen) => {

@@ -23,6 +23,9 @@ export interface EpochsDeps {
   readonly saveMap: (map: ClusterMap) => Promise<void>;
 }
 
+/** Opening can take a whole index rebuild, and waiting calls hold slots that Raft shards need too. */
+const MAX_WAITING_CALLS = 256;
+
 type FencedHandler = (
   from: number,
   body: Uint8Array,
@@ -39,6 +42,7 @@ export class Epochs {
   readonly #store: SyncedStore;
   readonly #fetches = new Map<number, Promise<void>>();
   #savedEpoch = 0;
+  #waitingCalls = 0;
 
   constructor(deps: EpochsDeps, store: SyncedStore) {
     this.#deps = deps;
@@ -124,7 +128,16 @@ export class Epochs {
         keysOf(request).map((key) => inArea(AREA.records, key)),
       );
       if (loading !== undefined) await loading;
-      if (!this.#store.isOpen) await this.#store.open();
+      if (!this.#store.isOpen) {
+        if (this.#waitingCalls >= MAX_WAITING_CALLS)
+          throw new KvError({ code: "NOT_SERVING", message: "the node's quorum store is opening" });
+        this.#waitingCalls += 1;
+        try {
+          await this.#store.open();
+        } finally {
+          this.#waitingCalls -= 1;
+        }
+      }
       this.check(epoch);
       if (nodeOf(this.#deps.map.current, from)?.state === "left") {
         throw new KvError({ code: "CLUSTER_STATE", message: `node ${from} has left the cluster` });

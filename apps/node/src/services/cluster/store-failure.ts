@@ -34,12 +34,14 @@ export class StoreFailure {
   }
 
   /** @param what says what has failed, to the operator and to clients */
-  fail(cause: unknown, what = "a write to the disk failed"): void {
+  fail(
+    cause: unknown,
+    what = "a write to the disk failed",
+    outlook = "every acknowledged write is kept",
+  ): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    const message =
-      `${what}. No further writes are acknowledged; check the disk, then restart: ` +
-      "every acknowledged write is kept";
+    const message = `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;
     this.#logger.error({ error: cause }, message);
     this.#health?.set("not-serving");
     const refusal = new KvError({ code: "STORE_FAILED", message });

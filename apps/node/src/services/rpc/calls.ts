@@ -295,7 +295,9 @@ export class Calls {
       if (bytes === undefined) this.#admission.check();
       else this.#admission.enter(bytes, client, request);
       try {
-        const delay = work.kind === "write" ? this.#admission.memory?.pace(bytes ?? 0) : undefined;
+        // Administrative writes have no size, and may be the remedy for memory pressure.
+        const delay =
+          work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;
         const answer = await work.serve(request, withTrace(given, call), caller);
         call?.end();
