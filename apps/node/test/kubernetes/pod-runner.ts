@@ -1,6 +1,6 @@
 /**
- * Stands in for the scheduler, the kubelets and DNS. Each new pod gets a new IP address. No
- * container is restarted: a node that exits by itself fails the suite.
+ * Stands in for the scheduler, the kubelets and DNS. Each new pod gets a new IP address. A node
+ * that exits by itself fails the suite, except that a removed one is restarted once to rejoin.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -82,7 +82,11 @@ export class PodRunner {
     if (metadata.deletionTimestamp !== undefined) pod.stop("SIGTERM");
     const hasEnded = pod.exitCode !== undefined;
     if (hasEnded && !pod.isStopping && spec.restartPolicy === "Always") {
-      throw new Error(`${pod.name} exited by itself with ${pod.exitCode}`);
+      const previous = `${metadata.uid}/previous`;
+      if (pod.exitCode !== 0 || !pod.output.includes("exiting soon") || this.pods.has(previous))
+        throw new Error(`${pod.name} exited by itself with ${pod.exitCode}`);
+      this.pods.set(previous, pod).delete(metadata.uid);
+      return this.#report(pod, true);
     }
     pod.isReady = !hasEnded && !pod.isStopping && (await pod.probe("readinessProbe"));
     await this.#report(pod, hasEnded);
