@@ -3,7 +3,7 @@ import { DESCRIPTORS_BASE64, FILES, SYMBOLS } from "./gen/descriptors.js";
 
 /**
  * Full names of the services that every release serves, gRPC's health service among them. An
- * allow-list also needs `KvExtensionServiceDefinition.fullName`.
+ * allow-list also needs the `fullName` of the other `SERVICES`.
  */
 export const SERVICE_NAMES = Object.freeze([
   "titan.v1.KvService",

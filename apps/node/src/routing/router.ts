@@ -48,6 +48,7 @@ import { ShardAccess } from "./shard-access.js";
 import { ShardRequests } from "./shard-requests.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
+import { TransactionStats } from "./transactions/transaction-stats.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
 const SESSION_ID_BYTES = 16;
@@ -56,6 +57,7 @@ export class Router {
   /** Programs reach this through `RunningNode.router`. */
   readonly ranges: Pick<Replication, "take" | "deleteRange"> = this;
   readonly limits: KvLimits;
+  readonly transactionStats = new TransactionStats();
   readonly #features: FeatureGate;
   readonly #random: Random;
   readonly #table: ShardTable;

@@ -34,6 +34,8 @@ export interface UnaryCalls {
   expire: [proto.ExpireRequest, proto.ExpireResponse];
   take: [proto.TakeRequest, proto.TakeResponse];
   deleteRange: [proto.DeleteRangeRequest, proto.DeleteRangeResponse];
+  commit: [proto.CommitRequest, proto.CommitResponse];
+  getMany: [proto.GetManyRequest, proto.GetManyResponse];
   pinShards: [proto.PinShardsRequest, proto.PinShardsResponse];
   renewPins: [proto.RenewPinsRequest, proto.RenewPinsResponse];
   readPin: [proto.ReadPinRequest, proto.ReadPinResponse];

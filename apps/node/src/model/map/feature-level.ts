@@ -20,6 +20,8 @@ export const FEATURE_LEVELS = {
   exactResults: 4,
   /** The map has quorum keyspaces, and peers know their calls and failure detection probes. */
   quorum: 5,
+  /** Shards know locks and the commands of transactions, and peers know consistent reads. */
+  transactions: 6,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];

@@ -8,6 +8,7 @@ export const SERVICES = {
   cluster: codec.ClusterServiceDefinition,
   kv: codec.KvServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
+  transaction: codec.TransactionServiceDefinition,
   backup: codec.BackupServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
@@ -52,6 +53,8 @@ export type Methods = {
   readonly expire: codec.KvExtensionServiceDefinition["methods"]["expire"];
   readonly take: codec.KvExtensionServiceDefinition["methods"]["take"];
   readonly deleteRange: codec.KvExtensionServiceDefinition["methods"]["deleteRange"];
+  readonly commit: codec.TransactionServiceDefinition["methods"]["commit"];
+  readonly getMany: codec.TransactionServiceDefinition["methods"]["getMany"];
   readonly pinShards: codec.BackupServiceDefinition["methods"]["pinShards"];
   readonly renewPins: codec.BackupServiceDefinition["methods"]["renewPins"];
   readonly readPin: codec.BackupServiceDefinition["methods"]["readPin"];
@@ -70,6 +73,7 @@ export const METHODS: Methods = {
   ...codec.ClusterServiceDefinition.methods,
   ...codec.KvServiceDefinition.methods,
   ...codec.KvExtensionServiceDefinition.methods,
+  ...codec.TransactionServiceDefinition.methods,
   ...codec.BackupServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
@@ -439,6 +443,26 @@ export const CALLS = {
     keyOf: undefined,
     rangeOf: (request: codec.DeleteRangeRequest) => request.range,
   },
+  commit: {
+    service: "transaction",
+    kind: "write",
+    isUnary: true,
+    isOnKeys: true,
+    hasWriteId: true,
+    isPipelined: true,
+    keyOf: (request: codec.CommitRequest) => request.operations[0]?.operation?.value.key ?? request.reads[0]?.key ?? request.ranges[0]?.entries[0]?.key,
+    rangeOf: undefined,
+  },
+  getMany: {
+    service: "transaction",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: true,
+    hasWriteId: false,
+    isPipelined: true,
+    keyOf: (request: codec.GetManyRequest) => request.gets[0]?.key,
+    rangeOf: undefined,
+  },
   pinShards: {
     service: "backup",
     kind: "write",
@@ -506,7 +530,7 @@ export const CALLS = {
     isOnKeys: false,
     hasWriteId: false,
     isPipelined: false,
-    keyOf: undefined,
+    keyOf: (request: codec.PipelineRequest) => request.calls[0]?.commit?.operations[0]?.operation?.value.key ?? request.calls[0]?.commit?.reads[0]?.key ?? request.calls[0]?.commit?.ranges[0]?.entries[0]?.key ?? request.calls[0]?.getMany?.gets[0]?.key,
     rangeOf: undefined,
   },
   createQuorumKeyspace: {

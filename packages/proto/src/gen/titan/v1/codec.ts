@@ -5369,6 +5369,282 @@ export const DeleteRangeResponse = /* @__PURE__ */ messageType<kv.DeleteRangeRes
   readDeleteRangeResponse,
 );
 
+function writeKeyRead($w: WireWriter, $m: kv.DeepPartial<kv.KeyRead>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.revision != null && !($m.revision === 0)) $w.uint64(16, $m.revision);
+}
+
+function readKeyRead($r: WireReader, $end: number): kv.KeyRead {
+  let key: kv.KeyRead["key"] = EMPTY_BYTES;
+  let revision: kv.KeyRead["revision"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 16:
+        revision = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, revision };
+}
+
+function completeKeyRead($m: kv.DeepPartial<kv.KeyRead>): kv.KeyRead {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    revision: $m.revision ?? 0,
+  };
+}
+
+export type KeyRead = kv.KeyRead;
+export const KeyRead = /* @__PURE__ */ messageType<kv.KeyRead, kv.DeepPartial<kv.KeyRead>>(
+  completeKeyRead,
+  writeKeyRead,
+  readKeyRead,
+);
+
+function writeRangeRead($w: WireWriter, $m: kv.DeepPartial<kv.RangeRead>): void {
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { $w.open(18); writeKeyRead($w, $element); $w.close(); }
+  }
+}
+
+function readRangeRead($r: WireReader, $end: number): kv.RangeRead {
+  let range: kv.RangeRead["range"] = undefined;
+  let entries: kv.RangeRead["entries"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 18:
+        append(entries, readKeyRead($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { range, entries };
+}
+
+function completeRangeRead($m: kv.DeepPartial<kv.RangeRead>): kv.RangeRead {
+  return {
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    entries: $m.entries?.map(completeKeyRead) ?? [],
+  };
+}
+
+export type RangeRead = kv.RangeRead;
+export const RangeRead = /* @__PURE__ */ messageType<kv.RangeRead, kv.DeepPartial<kv.RangeRead>>(
+  completeRangeRead,
+  writeRangeRead,
+  readRangeRead,
+);
+
+function writeCommitRequest($w: WireWriter, $m: kv.DeepPartial<kv.CommitRequest>): void {
+  if ($m.operations != null) {
+    checkCount($m.operations);
+    for (const $element of $m.operations) { $w.open(10); writeWriteOperation($w, $element); $w.close(); }
+  }
+  if ($m.reads != null) {
+    checkCount($m.reads);
+    for (const $element of $m.reads) { $w.open(18); writeKeyRead($w, $element); $w.close(); }
+  }
+  if ($m.ranges != null) {
+    checkCount($m.ranges);
+    for (const $element of $m.ranges) { $w.open(26); writeRangeRead($w, $element); $w.close(); }
+  }
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(34, $m.keyspace);
+  if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
+}
+
+function readCommitRequest($r: WireReader, $end: number): kv.CommitRequest {
+  let operations: kv.CommitRequest["operations"] = [];
+  let reads: kv.CommitRequest["reads"] = [];
+  let ranges: kv.CommitRequest["ranges"] = [];
+  let keyspace: kv.CommitRequest["keyspace"] = "";
+  let writeId: kv.CommitRequest["writeId"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(operations, readWriteOperation($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(reads, readKeyRead($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(ranges, readRangeRead($r, $r.nestedEnd()));
+        break;
+      case 34:
+        keyspace = $r.stringVerify();
+        break;
+      case 42:
+        writeId = readWriteId($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { operations, reads, ranges, keyspace, writeId };
+}
+
+function completeCommitRequest($m: kv.DeepPartial<kv.CommitRequest>): kv.CommitRequest {
+  return {
+    operations: $m.operations?.map(completeWriteOperation) ?? [],
+    reads: $m.reads?.map(completeKeyRead) ?? [],
+    ranges: $m.ranges?.map(completeRangeRead) ?? [],
+    keyspace: $m.keyspace ?? "",
+    writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+  };
+}
+
+export type CommitRequest = kv.CommitRequest;
+export const CommitRequest = /* @__PURE__ */ messageType<kv.CommitRequest, kv.DeepPartial<kv.CommitRequest>>(
+  completeCommitRequest,
+  writeCommitRequest,
+  readCommitRequest,
+);
+
+function writeCommitResponse($w: WireWriter, $m: kv.DeepPartial<kv.CommitResponse>): void {
+  if ($m.committed != null && !($m.committed === false)) $w.bool(8, $m.committed);
+  if ($m.conflicts != null) {
+    checkCount($m.conflicts);
+    for (const $element of $m.conflicts) { $w.bytes(18, $element); }
+  }
+  if ($m.revisions != null) {
+    checkCount($m.revisions);
+    for (const $element of $m.revisions) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
+  }
+}
+
+function readCommitResponse($r: WireReader, $end: number): kv.CommitResponse {
+  let committed: kv.CommitResponse["committed"] = false;
+  let conflicts: kv.CommitResponse["conflicts"] = [];
+  let revisions: kv.CommitResponse["revisions"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        committed = $r.bool();
+        break;
+      case 18:
+        append(conflicts, $r.bytes());
+        break;
+      case 26:
+        append(revisions, readShardRevision($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { committed, conflicts, revisions };
+}
+
+function completeCommitResponse($m: kv.DeepPartial<kv.CommitResponse>): kv.CommitResponse {
+  return {
+    committed: $m.committed ?? false,
+    conflicts: $m.conflicts?.slice() ?? [],
+    revisions: $m.revisions?.map(completeShardRevision) ?? [],
+  };
+}
+
+export type CommitResponse = kv.CommitResponse;
+export const CommitResponse = /* @__PURE__ */ messageType<kv.CommitResponse, kv.DeepPartial<kv.CommitResponse>>(
+  completeCommitResponse,
+  writeCommitResponse,
+  readCommitResponse,
+);
+
+function writeGetManyRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetManyRequest>): void {
+  if ($m.gets != null) {
+    checkCount($m.gets);
+    for (const $element of $m.gets) { $w.open(10); writeGetOperation($w, $element); $w.close(); }
+  }
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+}
+
+function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
+  let gets: kv.GetManyRequest["gets"] = [];
+  let keyspace: kv.GetManyRequest["keyspace"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(gets, readGetOperation($r, $r.nestedEnd()));
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { gets, keyspace };
+}
+
+function completeGetManyRequest($m: kv.DeepPartial<kv.GetManyRequest>): kv.GetManyRequest {
+  return {
+    gets: $m.gets?.map(completeGetOperation) ?? [],
+    keyspace: $m.keyspace ?? "",
+  };
+}
+
+export type GetManyRequest = kv.GetManyRequest;
+export const GetManyRequest = /* @__PURE__ */ messageType<kv.GetManyRequest, kv.DeepPartial<kv.GetManyRequest>>(
+  completeGetManyRequest,
+  writeGetManyRequest,
+  readGetManyRequest,
+);
+
+function writeGetManyResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetManyResponse>): void {
+  if ($m.results != null) {
+    checkCount($m.results);
+    for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
+  }
+}
+
+function readGetManyResponse($r: WireReader, $end: number): kv.GetManyResponse {
+  let results: kv.GetManyResponse["results"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(results, readGetResponse($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { results };
+}
+
+function completeGetManyResponse($m: kv.DeepPartial<kv.GetManyResponse>): kv.GetManyResponse {
+  return {
+    results: $m.results?.map(completeGetResponse) ?? [],
+  };
+}
+
+export type GetManyResponse = kv.GetManyResponse;
+export const GetManyResponse = /* @__PURE__ */ messageType<kv.GetManyResponse, kv.DeepPartial<kv.GetManyResponse>>(
+  completeGetManyResponse,
+  writeGetManyResponse,
+  readGetManyResponse,
+);
+
 function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>): void {
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
   if ($m.node != null && !($m.node === 0)) $w.uint32(16, $m.node);
@@ -6227,6 +6503,8 @@ function writePipelineCall($w: WireWriter, $m: pipeline.DeepPartial<pipeline.Pip
       break;
   }
   if ($m.traceparent != null) { $w.string(82, $m.traceparent); }
+  if ($m.commit != null) { $w.open(90); writeCommitRequest($w, $m.commit); $w.close(); }
+  if ($m.getMany != null) { $w.open(98); writeGetManyRequest($w, $m.getMany); $w.close(); }
 }
 
 function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
@@ -6234,6 +6512,8 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
   let timeoutMs: pipeline.PipelineCall["timeoutMs"] = 0;
   let call: pipeline.PipelineCall["call"] = undefined;
   let traceparent: pipeline.PipelineCall["traceparent"] = undefined;
+  let commit: pipeline.PipelineCall["commit"] = undefined;
+  let getMany: pipeline.PipelineCall["getMany"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6267,12 +6547,18 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
       case 82:
         traceparent = $r.stringVerify();
         break;
+      case 90:
+        commit = readCommitRequest($r, $r.nestedEnd());
+        break;
+      case 98:
+        getMany = readGetManyRequest($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, timeoutMs, call, traceparent };
+  return { id, timeoutMs, call, traceparent, commit, getMany };
 }
 
 function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): pipeline.PipelineCall {
@@ -6300,6 +6586,8 @@ function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): 
       }
     })(),
     traceparent: $m.traceparent ?? undefined,
+    commit: $m.commit == null ? undefined : completeCommitRequest($m.commit),
+    getMany: $m.getMany == null ? undefined : completeGetManyRequest($m.getMany),
   };
 }
 
@@ -6431,11 +6719,15 @@ function writePipelineAnswer($w: WireWriter, $m: pipeline.DeepPartial<pipeline.P
       if ($m.answer.value != null) { $w.bool(80, $m.answer.value); }
       break;
   }
+  if ($m.commit != null) { $w.open(90); writeCommitResponse($w, $m.commit); $w.close(); }
+  if ($m.getMany != null) { $w.open(98); writeGetManyResponse($w, $m.getMany); $w.close(); }
 }
 
 function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnswer {
   let id: pipeline.PipelineAnswer["id"] = 0;
   let answer: pipeline.PipelineAnswer["answer"] = undefined;
+  let commit: pipeline.PipelineAnswer["commit"] = undefined;
+  let getMany: pipeline.PipelineAnswer["getMany"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6469,12 +6761,18 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
       case 80:
         answer = { $case: "tooLarge", value: $r.bool() };
         break;
+      case 90:
+        commit = readCommitResponse($r, $r.nestedEnd());
+        break;
+      case 98:
+        getMany = readGetManyResponse($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, answer };
+  return { id, answer, commit, getMany };
 }
 
 function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer>): pipeline.PipelineAnswer {
@@ -6504,6 +6802,8 @@ function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer
           return undefined;
       }
     })(),
+    commit: $m.commit == null ? undefined : completeCommitResponse($m.commit),
+    getMany: $m.getMany == null ? undefined : completeGetManyResponse($m.getMany),
   };
 }
 
@@ -7200,6 +7500,30 @@ export const KvExtensionServiceDefinition = {
   },
 } as const;
 export type KvExtensionServiceDefinition = typeof KvExtensionServiceDefinition;
+
+export const TransactionServiceDefinition = {
+  name: "TransactionService",
+  fullName: "titan.v1.TransactionService",
+  methods: {
+    commit: {
+      name: "Commit",
+      requestType: /* @__PURE__ */ onTheWire(CommitRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(CommitResponse),
+      responseStream: false,
+      options: {},
+    },
+    getMany: {
+      name: "GetMany",
+      requestType: /* @__PURE__ */ onTheWire(GetManyRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetManyResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type TransactionServiceDefinition = typeof TransactionServiceDefinition;
 
 export const BackupServiceDefinition = {
   name: "BackupService",

@@ -32,8 +32,8 @@ export const ErrorReason = {
   /** KEYSPACE_UNKNOWN - NOT_FOUND. Metadata: keyspace. */
   KEYSPACE_UNKNOWN: 6,
   /**
-   * CROSS_SHARD - FAILED_PRECONDITION. Keys of one atomic request are on several shards. A {hash tag} in keys keeps them
-   * together.
+   * CROSS_SHARD - FAILED_PRECONDITION. Keys of one atomic request are on several shards, and the cluster is below
+   * feature level 6. A {hash tag} in keys keeps them together.
    */
   CROSS_SHARD: 7,
   /** NOT_A_COUNTER - FAILED_PRECONDITION. The stored value is not a counter, or would leave its range. */

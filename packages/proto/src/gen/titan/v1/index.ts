@@ -12,6 +12,7 @@ export type { AccessServiceClient, AccessServiceImplementation } from "./access.
 export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
 export type { KvServiceClient, KvServiceImplementation } from "./kv.js";
 export type { KvExtensionServiceClient, KvExtensionServiceImplementation } from "./kv.js";
+export type { TransactionServiceClient, TransactionServiceImplementation } from "./kv.js";
 export type { BackupServiceClient, BackupServiceImplementation } from "./backup.js";
 export type { MonitoringServiceClient, MonitoringServiceImplementation } from "./monitoring.js";
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";

@@ -341,10 +341,7 @@ export interface BatchRequest {
   writeId:
     | WriteId
     | undefined;
-  /**
-   * Accept keys of several shards: then each shard's part is atomic, the whole is not. Without it such
-   * a batch is refused with ERROR_REASON_CROSS_SHARD.
-   */
+  /** Apply each shard's part separately, which is faster. Each part is atomic, but the whole is not. */
   allowNonAtomic: boolean;
   /** Only for quorum keyspaces. */
   quorum?: QuorumOptions | undefined;
@@ -497,8 +494,8 @@ export interface TxnResult {
 }
 
 /**
- * Runs `then` when every comparison holds, `otherwise` when one does not. All keys must be on one
- * shard: use a {hash tag} in the keys to keep them together.
+ * Runs `then` when every comparison holds, `otherwise` when one does not. Keys on several shards
+ * need feature level 6.
  */
 export interface TxnRequest {
   /** Conditions; none means "holds". */
@@ -519,9 +516,9 @@ export interface TxnResponse {
   succeeded: boolean;
   /** One result for each operation of the list that ran. */
   results: TxnResult[];
-  /** Revision that the transaction got. */
+  /** Revision that the transaction got on `shard`. Each result has the revision on its own shard. */
   revision: number;
-  /** Shard that holds the keys. */
+  /** Shard that holds the keys, or one of them. */
   shard: number;
 }
 
@@ -714,6 +711,62 @@ export interface DeleteRangeResponse {
   cursor: Uint8Array;
 }
 
+/** A key as a transaction has read it. */
+export interface KeyRead {
+  /** The key. */
+  key: Uint8Array;
+  /** Revision of its last change. 0: it had no value. */
+  revision: number;
+}
+
+/** A range as a transaction has read it. */
+export interface RangeRead {
+  /** The part that was read. After a scan that stopped early, it ends with the last key returned. */
+  range:
+    | KeyRange
+    | undefined;
+  /** Every key that it held, in any order. */
+  entries: KeyRead[];
+}
+
+/** Commits a transaction. Reads, ranges, their entries and operations all count towards the batch limits. */
+export interface CommitRequest {
+  /** The writes, in order. */
+  operations: WriteOperation[];
+  /** Keys that must be unchanged. */
+  reads: KeyRead[];
+  /** Ranges in which no key may have been added, changed or removed. */
+  ranges: RangeRead[];
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** Makes a retry safe. Ignored without operations. */
+  writeId: WriteId | undefined;
+}
+
+/** Response to a CommitRequest. */
+export interface CommitResponse {
+  /** Whether the reads were unchanged and the writes have been applied. */
+  committed: boolean;
+  /** If not, some of the keys that differ from what was read. */
+  conflicts: Uint8Array[];
+  /** If so, positions for ReadOptions.at_least, for the shards that were written. */
+  revisions: ShardRevision[];
+}
+
+/** Reads several keys. The batch limits apply. */
+export interface GetManyRequest {
+  /** The keys. */
+  gets: GetOperation[];
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+}
+
+/** Response to a GetManyRequest. */
+export interface GetManyResponse {
+  /** One result for each key, in order. */
+  results: GetResponse[];
+}
+
 export interface KvServiceImplementation<CallContextExt = {}> {
   /** Stores one value. Durable once answered, and linearizable except in a quorum keyspace. */
   put(request: PutRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PutResponse>>;
@@ -730,7 +783,7 @@ export interface KvServiceImplementation<CallContextExt = {}> {
   ): Promise<DeepPartial<CompareAndSetResponse>>;
   /** Adds to a counter, a value that holds a decimal number as ASCII text. */
   increment(request: IncrementRequest, context: CallContext & CallContextExt): Promise<DeepPartial<IncrementResponse>>;
-  /** Compares, then runs one of two lists of operations, as one atomic step on one shard. */
+  /** Compares, then runs one of two lists of operations, as one atomic step. */
   txn(request: TxnRequest, context: CallContext & CallContextExt): Promise<DeepPartial<TxnResponse>>;
   /** Reads keys in byte order, page by page. */
   scan(
@@ -770,7 +823,7 @@ export interface KvServiceClient<CallOptionsExt = {}> {
   ): Promise<CompareAndSetResponse>;
   /** Adds to a counter, a value that holds a decimal number as ASCII text. */
   increment(request: DeepPartial<IncrementRequest>, options?: CallOptions & CallOptionsExt): Promise<IncrementResponse>;
-  /** Compares, then runs one of two lists of operations, as one atomic step on one shard. */
+  /** Compares, then runs one of two lists of operations, as one atomic step. */
   txn(request: DeepPartial<TxnRequest>, options?: CallOptions & CallOptionsExt): Promise<TxnResponse>;
   /** Reads keys in byte order, page by page. */
   scan(request: DeepPartial<ScanRequest>, options?: CallOptions & CallOptionsExt): AsyncIterable<ScanResponse>;
@@ -810,6 +863,26 @@ export interface KvExtensionServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<DeleteRangeRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<DeleteRangeResponse>;
+}
+
+export interface TransactionServiceImplementation<CallContextExt = {}> {
+  /**
+   * Applies writes if everything that the caller has read is unchanged. A conflict is an answer, not
+   * an error. Without writes, it checks that the reads were all current at one instant.
+   */
+  commit(request: CommitRequest, context: CallContext & CallContextExt): Promise<DeepPartial<CommitResponse>>;
+  /** Reads keys as of one instant during the call. */
+  getMany(request: GetManyRequest, context: CallContext & CallContextExt): Promise<DeepPartial<GetManyResponse>>;
+}
+
+export interface TransactionServiceClient<CallOptionsExt = {}> {
+  /**
+   * Applies writes if everything that the caller has read is unchanged. A conflict is an answer, not
+   * an error. Without writes, it checks that the reads were all current at one instant.
+   */
+  commit(request: DeepPartial<CommitRequest>, options?: CallOptions & CallOptionsExt): Promise<CommitResponse>;
+  /** Reads keys as of one instant during the call. */
+  getMany(request: DeepPartial<GetManyRequest>, options?: CallOptions & CallOptionsExt): Promise<GetManyResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

@@ -6,10 +6,14 @@ import type { CallContext, CallOptions } from "nice-grpc-common";
 import type {
   BatchRequest,
   BatchResponse,
+  CommitRequest,
+  CommitResponse,
   CompareAndSetRequest,
   CompareAndSetResponse,
   DeleteRequest,
   DeleteResponse,
+  GetManyRequest,
+  GetManyResponse,
   GetRequest,
   GetResponse,
   IncrementRequest,
@@ -38,7 +42,7 @@ export interface PipelineCall {
   id: number;
   /** How long it may take from its arrival on. 0: as long as the server allows. */
   timeoutMs: number;
-  /** What is asked. One must be set. */
+  /** What is asked. One must be set, unless `commit` or `get_many` is. */
   call:
     | //
     /** As KvService.Put. */
@@ -63,7 +67,15 @@ export interface PipelineCall {
     { $case: "txn"; value: TxnRequest }
     | undefined;
   /** W3C trace context, as the `traceparent` header of a unary call has it. */
-  traceparent?: string | undefined;
+  traceparent?:
+    | string
+    | undefined;
+  /** As TransactionService.Commit. Nodes without that service answer FIELD_INVALID for the field "call". */
+  commit?:
+    | CommitRequest
+    | undefined;
+  /** As TransactionService.GetMany. */
+  getMany?: GetManyRequest | undefined;
 }
 
 /** Answers that travel together. */
@@ -115,9 +127,15 @@ export interface PipelineAnswer {
     /** Any call may fail. */
     { $case: "failure"; value: PipelineFailure }
     | //
-    /** The answer to a get is so large that it would hold others up: ask for it by KvService.Get. */
+    /** The answer to a get or get_many is so large that it would hold others up: use the unary call. */
     { $case: "tooLarge"; value: boolean }
     | undefined;
+  /** The answer to a commit, instead of `answer`. */
+  commit?:
+    | CommitResponse
+    | undefined;
+  /** The answer to a get_many, instead of `answer`. */
+  getMany?: GetManyResponse | undefined;
 }
 
 /** What a unary call's status and details would say. */
