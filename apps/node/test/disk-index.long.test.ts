@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
@@ -40,9 +40,11 @@ async function expectAllKeys(node: RunningNode): Promise<void> {
   }
 }
 
-function runsIn(directory: string): string[] {
+const runsIn = (directory: string): string[] => filesIn(directory, ".run");
+
+function filesIn(directory: string, suffix: string): string[] {
   const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  return names.filter((name) => name.endsWith(".run")).map((name) => join(directory, name));
+  return names.filter((name) => name.endsWith(suffix)).map((name) => join(directory, name));
 }
 
 test("an encrypted cluster changes its mode node by node, and a node remembers it", () =>
@@ -118,8 +120,54 @@ test("keys beyond --max-key-memory are accepted on disk, and prevent a conversio
     await expect(nodes.start({ ...options, index: "memory" })).rejects.toThrow(
       /180\d\d keys need at least 1.1MiB/,
     );
+    for (const path of runsIn(nodes.dataDir("alone"))) rmSync(path);
+    await expect(nodes.start({ ...options, index: "memory" })).rejects.toThrow(
+      "--max-key-memory is 1.0MiB",
+    );
     const again = await nodes.start(options);
     await expect
       .poll(async () => (await again.status()).store)
       .toMatchObject({ keys: 18_000, keyMemoryBytes: 0 });
+  }));
+
+test("damaged data prevents a conversion to memory, and a damaged index does not", () =>
+  withNodes(async (nodes) => {
+    const first = await nodes.start({ shards: 1, index: "disk" });
+    await fill(first);
+    await first.close();
+    for (const part of ["shards", "quorum"]) {
+      const directory = join(nodes.dataDir("alone"), part);
+      for (const path of [filesIn(directory, ".data")[0]!, filesIn(directory, "manifest")[0]!]) {
+        const bytes = readFileSync(path);
+        writeFileSync(path, "damaged");
+        await expect(nodes.start({ index: "memory" })).rejects.toMatchObject({
+          code: "NODE_CONFIG_INVALID",
+          message: expect.stringContaining(path),
+        });
+        writeFileSync(path, bytes);
+      }
+    }
+    for (const path of runsIn(nodes.dataDir("alone"))) rmSync(path);
+    await expectAllKeys(await nodes.start({ index: "memory" }));
+  }));
+
+test("a key rotation opens the stores in the mode of the same start", () =>
+  withNodes(async (nodes) => {
+    const encryptionKeyFile = nodes.dataDir("keys");
+    let node = await nodes.start({ shards: 1 });
+    await fill(node);
+    let former = "";
+    for (const [at, index] of (["disk", undefined, "memory"] as const).entries()) {
+      await node.close();
+      const key = `${at}123456789abcdef`.repeat(4);
+      writeFileSync(encryptionKeyFile, `${key}\n${former}`, { mode: 0o600 });
+      former = key;
+      const open = vi.mocked(Bitcask.open).mockClear();
+      node = await nodes.start({ encryptionKeyFile, index });
+      await expectAllKeys(node);
+      const modes = open.mock.calls.flatMap(([, options]) =>
+        options?.readOnly ? [] : [options?.index],
+      );
+      expect(new Set(modes)).toEqual(new Set([index ?? "disk"]));
+    }
   }));

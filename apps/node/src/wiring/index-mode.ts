@@ -1,7 +1,7 @@
 /** Chooses the index mode of a node's stores. Each store converts itself when it is opened. */
 
-import { Bitcask, type IndexMode } from "@titan/bitcask";
-import { type Clock, replaceFile, syncNames } from "@titan/platform";
+import { Bitcask, type IndexMode, isBitcaskError } from "@titan/bitcask";
+import { type Clock, reasonOf, replaceFile, syncNames } from "@titan/platform";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
 import type { MemoryPlan } from "../model/settings/memory-settings.js";
@@ -23,9 +23,11 @@ interface IndexModeDeps {
 /** Exists in disk mode, so that a start without `--index` does not load all keys into memory. */
 const MARKER_FILE = "disk-index";
 const MIN_BYTES_PER_KEY = 64;
+/** The lowest limit that a store accepts. */
+const MIN_KEYDIR_BYTES = 4 * MiB;
 const PROGRESS_INTERVAL_MS = 5_000;
 
-/** The caller holds the lock of the data directory. @throws NodeError if the keys cannot fit */
+/** The caller holds the lock of the data directory. @throws NodeError if the keys may not fit */
 export async function adoptIndexMode(
   wanted: IndexMode | undefined,
   deps: IndexModeDeps,
@@ -45,26 +47,48 @@ export async function adoptIndexMode(
   return wanted;
 }
 
-async function assertKeysFit({ directory, ports, shard, memory }: IndexModeDeps): Promise<void> {
-  const { fileSystem } = ports;
-  const options = storeOptions(resolveShardOptions(shard), ports);
-  const countStore = async (path: string): Promise<number> => {
-    await using db = await Bitcask.openReadOnly(path, options);
-    return db.stats().keys;
-  };
-  // A store that cannot be read counts as empty. Opening it later reports the error.
-  let keys = await countStore(directory.quorumPath).catch(() => 0);
-  for (const path of await pathsIn(fileSystem, directory.shardsPath)) {
-    if (!/[\\/]\d+$/.test(path)) continue;
-    const store = await new ShardDirectory(fileSystem, path).findStore().catch(() => undefined);
-    if (store !== undefined) keys += await countStore(store).catch(() => 0);
+async function assertKeysFit(deps: IndexModeDeps): Promise<void> {
+  const { directory, ports, memory } = deps;
+  const limit = `--max-key-memory is ${(memory.keyBytes / MiB).toFixed(1)}MiB. Raise it or keep --index disk`;
+  let keys = 0;
+  try {
+    keys += await countKeys(directory.quorumPath, deps);
+    for (const path of await pathsIn(ports.fileSystem, directory.shardsPath)) {
+      if (!/[\\/]\d+$/.test(path)) continue;
+      const store = await new ShardDirectory(ports.fileSystem, path).findStore();
+      if (store !== undefined) keys += await countKeys(store, deps);
+    }
+  } catch (error) {
+    throw refusal(
+      isBitcaskError(error) && error.code === "BITCASK_INDEX_FULL"
+        ? `this node's keys do not fit: ${limit}`
+        : `this node's keys cannot be counted (${reasonOf(error)}). Keep --index disk until the store is repaired or replaced`,
+    );
   }
   const bytes = keys * MIN_BYTES_PER_KEY;
   if (bytes <= memory.keyBytes) return;
-  throw new NodeError(
-    "NODE_CONFIG_INVALID",
-    `--index memory: this node's ${keys} keys need at least ${(bytes / MiB).toFixed(1)}MiB, and --max-key-memory is ${(memory.keyBytes / MiB).toFixed(1)}MiB. Raise it or keep --index disk; nothing was converted`,
+  throw refusal(
+    `this node's ${keys} keys need at least ${(bytes / MiB).toFixed(1)}MiB, and ${limit}`,
   );
+}
+
+/** Without a usable disk index, the keys are loaded from the data files, up to the memory limit. */
+async function countKeys(path: string, { ports, shard, memory }: IndexModeDeps): Promise<number> {
+  const options = {
+    ...storeOptions(resolveShardOptions(shard), ports),
+    maxKeydirBytes: Math.max(memory.keyBytes, MIN_KEYDIR_BYTES),
+  };
+  const count = async (index?: IndexMode): Promise<number> => {
+    await using db = await Bitcask.openReadOnly(path, { ...options, index });
+    return db.stats().keys;
+  };
+  return count().catch((error: unknown) =>
+    isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND" ? 0 : count("memory"),
+  );
+}
+
+function refusal(reason: string): NodeError {
+  return new NodeError("NODE_CONFIG_INVALID", `--index memory: ${reason}; nothing was converted`);
 }
 
 /** Logs the progress of a store that is slow to open, as in a conversion. */

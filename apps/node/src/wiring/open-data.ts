@@ -50,10 +50,19 @@ export async function openData(
   const memory = memoryPlanOf(settings);
   const cacheBytes = memory.bufferBytes;
   const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys, cacheBytes };
+  const adoptIndex = async (): Promise<ShardOptions> => {
+    const index = await adoptIndexMode(settings.index, {
+      ...deps,
+      directory: unlocked,
+      shard,
+      memory,
+    });
+    return { ...shard, store: { ...shard.store, index } };
+  };
   if (settings.autoJoin) await discardDepartedData(unlocked, deps);
   const used = await checkKeysInUse(ports.fileSystem, path, keys);
   if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
-    await reencrypt({ ...logDeps, directory: unlocked, keys, shard });
+    await reencrypt({ ...logDeps, directory: unlocked, keys, adoptIndex });
   }
   // The directory is checked first, since opening the log would add files to an unusable one.
   await unlocked.read();
@@ -75,14 +84,13 @@ export async function openData(
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = new NodeDirectory(fileSystem, path);
     if (keys !== undefined) await directory.raiseLayout();
-    const index = await adoptIndexMode(settings.index, { ...deps, directory, shard, memory });
     return {
       path,
       directory,
       log,
       logs,
       keys,
-      shard: { ...shard, store: { ...shard.store, index } },
+      shard: await adoptIndex(),
       memory,
       ports: { ...ports, fileSystem },
       close: () => directory.close().then(close),

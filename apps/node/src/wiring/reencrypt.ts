@@ -30,8 +30,13 @@ import { type OpenLogDeps, openLog } from "./open-log.js";
 interface Job extends OpenLogDeps {
   readonly directory: NodeDirectory;
   readonly keys: DataKeys;
-  readonly shard: ShardOptions;
+  /** Records the index mode, and returns the options that open the stores in it. */
+  readonly adoptIndex: () => Promise<ShardOptions>;
   readonly signal: AbortSignal;
+}
+
+interface StoreJob extends Job {
+  readonly shard: ShardOptions;
 }
 
 const COPY_BYTES = 1024 * 1024;
@@ -54,8 +59,9 @@ export async function reencrypt(job: Job): Promise<void> {
       logger.info(fields, "encrypting the existing data with a new key");
       await rewriteLog(job, used);
       await rewriteSnapshots(job);
-      const isQuorumDone = await rewriteQuorum(job);
-      if (!(await rewriteShards(job)) || !isQuorumDone) return;
+      const stores = { ...job, shard: await job.adoptIndex() };
+      const isQuorumDone = await rewriteQuorum(stores);
+      if (!(await rewriteShards(stores)) || !isQuorumDone) return;
     }
     await writeKeysInUse(fileSystem, directory.path, [keys.currentId]);
     logger.info(fields, "all data of this node is encrypted with the first key of the key file");
@@ -119,7 +125,7 @@ async function rewriteSnapshots(job: Job): Promise<void> {
   }
 }
 
-async function rewriteShards(job: Job): Promise<boolean> {
+async function rewriteShards(job: StoreJob): Promise<boolean> {
   let isComplete = true;
   for (const path of await pathsIn(job.ports.fileSystem, job.directory.shardsPath)) {
     if (job.signal.aborted) {
@@ -136,7 +142,7 @@ async function rewriteShards(job: Job): Promise<boolean> {
   return isComplete;
 }
 
-async function rewriteShard(job: Job, path: string): Promise<boolean> {
+async function rewriteShard(job: StoreJob, path: string): Promise<boolean> {
   const { fileSystem } = job.ports;
   const shard = new ShardDirectory(fileSystem, path);
   const history = fileSystem.join(path, "history");
@@ -148,7 +154,7 @@ async function rewriteShard(job: Job, path: string): Promise<boolean> {
 }
 
 /** The quorum store also holds the hints. */
-async function rewriteQuorum({ directory, ports, shard, logger }: Job): Promise<boolean> {
+async function rewriteQuorum({ directory, ports, shard, logger }: StoreJob): Promise<boolean> {
   const path = directory.quorumPath;
   if ((await ports.fileSystem.stat(path)) === undefined) return true;
   const isRewritten = await rewriteStore(() => openQuorumEngine(path, shard, ports));
