@@ -17,6 +17,7 @@ export { HoldIndex } from "./hold-index.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { isRecord } from "./json-values.js";
 export { isWithin, type KeyBounds, type KeySpan, spanOf } from "./key-span.js";
+export { KeyTurns } from "./key-turns.js";
 export {
   fromEntry,
   fromRead,
@@ -65,6 +66,29 @@ export {
   unlinkIfPresent,
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
+export type {
+  Transaction,
+  TransactionCallback,
+  TransactionEntry,
+  TransactionOptions,
+  TransactionPutOptions,
+  TransactionRange,
+} from "./transaction/api.js";
+export type {
+  BufferedWrite,
+  CommitRequest,
+  CommitResult,
+  KeyRead,
+  PageRequest,
+  RangePage,
+  RangeRead,
+  TransactionBackend,
+  TransactionCall,
+  TransactionCoding,
+  TransactionErrorCode,
+  TransactionLimits,
+} from "./transaction/backend.js";
+export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";
 export {

@@ -1,0 +1,113 @@
+/**
+ * Lets optimistic changes of contended keys run one after the other, so that n of them need about
+ * 2n attempts instead of n²/2. A turn joins the queues of all its keys at once, so turns cannot
+ * deadlock. Correctness does not depend on them, and one that lasts too long ends by itself.
+ */
+import { ChurnMap } from "./churn-map.js";
+import type { Clock } from "./ports.js";
+
+/** A turn lasts at most this long plus twice its expected duration. */
+const TURN_MS = 50;
+
+/** A turn's place in the queue of one key, which is a doubly linked list. */
+interface Place {
+  readonly turn: Turn;
+  ahead: Place | undefined;
+  behind: Place | undefined;
+}
+
+export class KeyTurns {
+  readonly #clock: Pick<Clock, "schedule">;
+  readonly #last = new ChurnMap<string, Place>();
+
+  constructor(clock: Pick<Clock, "schedule">) {
+    this.#clock = clock;
+  }
+
+  get isIdle(): boolean {
+    return this.#last.size === 0;
+  }
+
+  isContended(key: string): boolean {
+    return this.#last.has(key);
+  }
+
+  /** @param expectedMs defaults to that of the turns ahead */
+  join(keys: readonly string[], expectedMs?: number): Turn {
+    const longest = (ms: number, key: string): number =>
+      Math.max(ms, this.#last.get(key)?.turn.expectedMs ?? 0);
+    return new Turn(this.#clock, this.#last, keys, expectedMs ?? keys.reduce(longest, 0));
+  }
+}
+
+export class Turn {
+  readonly #clock: Pick<Clock, "schedule">;
+  readonly #last: ChurnMap<string, Place>;
+  readonly #places = new Map<string, Place>();
+  #blockedKeys = 0;
+  #resolve!: () => void;
+  #cancelTimer: (() => void) | undefined;
+  readonly expectedMs: number;
+  /** Also resolves if the turn is given up. */
+  readonly begun = new Promise<void>((resolve) => {
+    this.#resolve = resolve;
+  });
+
+  constructor(
+    clock: Pick<Clock, "schedule">,
+    last: ChurnMap<string, Place>,
+    keys: readonly string[],
+    expectedMs: number,
+  ) {
+    this.#clock = clock;
+    this.#last = last;
+    this.expectedMs = expectedMs;
+    for (const key of keys) {
+      if (this.#places.has(key)) continue;
+      const place: Place = { turn: this, ahead: last.get(key), behind: undefined };
+      this.#places.set(key, place);
+      last.set(key, place);
+      if (place.ahead === undefined) continue;
+      place.ahead.behind = place;
+      this.#blockedKeys += 1;
+    }
+    if (this.#blockedKeys === 0) this.renew();
+  }
+
+  /** Whether the turn was requested for `key`, even if it has ended. */
+  covers(key: string): boolean {
+    return this.#places.has(key);
+  }
+
+  get hasEnded(): boolean {
+    return this.#blockedKeys < 0;
+  }
+
+  /** Starts the time limit of a turn that is first in all its queues. */
+  renew(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#clock.schedule(TURN_MS + 2 * Math.ceil(this.expectedMs), () =>
+      this.end(),
+    );
+    this.#resolve();
+  }
+
+  /** Ends the turn, or gives up waiting for it. Idempotent. */
+  end(): void {
+    if (this.hasEnded) return;
+    this.#blockedKeys = -1;
+    this.#cancelTimer?.();
+    this.#resolve();
+    for (const [key, place] of this.#places) {
+      const { ahead, behind } = place;
+      place.ahead = undefined;
+      place.behind = undefined;
+      if (ahead !== undefined) ahead.behind = behind;
+      if (behind !== undefined) {
+        behind.ahead = ahead;
+        if (ahead === undefined && --behind.turn.#blockedKeys === 0) behind.turn.renew();
+      } else if (ahead === undefined) this.#last.delete(key);
+      else this.#last.set(key, ahead);
+    }
+  }
+}

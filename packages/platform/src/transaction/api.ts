@@ -1,0 +1,57 @@
+/** The public types of `transaction()`, shared by the store and the SDK. */
+
+export type Key = string | Uint8Array;
+
+export interface TransactionOptions {
+  /** The deadline for all attempts together. @default 5000, or the client's `timeoutMs` */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the transaction with `…_ABORTED`. */
+  readonly signal?: AbortSignal | undefined;
+  /** Fails with `…_CONFLICT` after so many runs of the callback. @default no limit */
+  readonly maxAttempts?: number | undefined;
+}
+
+/** Selects keys in byte order. Bounds may be combined; all must hold. */
+export interface TransactionRange {
+  readonly prefix?: Key | undefined;
+  readonly gt?: Key | undefined;
+  readonly gte?: Key | undefined;
+  readonly lt?: Key | undefined;
+  readonly lte?: Key | undefined;
+  readonly reverse?: boolean | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface TransactionEntry<V, K extends Key = string> {
+  readonly key: K;
+  readonly value: V;
+  /** Milliseconds left to live; absent when the key does not expire. */
+  readonly ttlMs?: number;
+}
+
+export interface TransactionPutOptions {
+  /** Milliseconds that the value lives after the commit. @default it does not expire */
+  readonly ttlMs?: number | undefined;
+}
+
+/**
+ * The argument of a transaction's callback, valid until the callback returns. Reads see the
+ * transaction's own writes and return copies. Writes are buffered until the commit.
+ */
+export interface Transaction<V = string, K extends Key = string, W = V> {
+  /** 1 in the first run of the callback, 2 after one conflict, and so on. */
+  readonly attempt: number;
+  get(key: Key): Promise<V | undefined>;
+  getMany(keys: readonly Key[]): Promise<(V | undefined)[]>;
+  /**
+   * Reads a range, with the transaction's writes as of the first `next()`. Another caller's insert,
+   * change or deletion is a conflict only in the part that the loop has reached.
+   */
+  entries(range?: TransactionRange): AsyncIterableIterator<TransactionEntry<V, K>>;
+  put(key: Key, value: W, options?: TransactionPutOptions): void;
+  delete(key: Key): void;
+}
+
+export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (
+  tx: Transaction<V, K, W>,
+) => T | PromiseLike<T>;

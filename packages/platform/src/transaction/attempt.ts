@@ -1,0 +1,279 @@
+/** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
+import { checkOptions, type OptionNames } from "../option-names.js";
+import type {
+  Key,
+  Transaction,
+  TransactionEntry,
+  TransactionPutOptions,
+  TransactionRange,
+} from "./api.js";
+import type {
+  BufferedWrite,
+  CommitRequest,
+  KeyRead,
+  PageRequest,
+  TransactionBackend,
+  TransactionCall,
+  TransactionCoding,
+  TransactionErrorFactory,
+} from "./backend.js";
+import type { NestingGuard } from "./nesting.js";
+import { RangeReader } from "./range-reader.js";
+
+const PUT_OPTIONS: OptionNames<TransactionPutOptions> = { ttlMs: true };
+const RANGE_OPTIONS: OptionNames<TransactionRange> = {
+  prefix: true,
+  gt: true,
+  gte: true,
+  lt: true,
+  lte: true,
+  reverse: true,
+  limit: true,
+};
+/** A loop over `tx` may never let the deadline's timer run, so the clock is read this often. */
+const CALLS_PER_CHECK = 64;
+
+export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
+  readonly backend: TransactionBackend<Read>;
+  readonly coding: TransactionCoding<V, K, W>;
+  readonly guard: NestingGuard;
+  readonly error: TransactionErrorFactory;
+  /** @throws if the call has ended */
+  check(): void;
+  /** Waits for contended keys, if necessary. */
+  beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined;
+}
+
+export class Attempt<V, K extends Key, W, Read extends KeyRead> {
+  readonly #owner: AttemptOwner<V, K, W, Read>;
+  readonly reads = new Map<string, Read>();
+  readonly writes = new Map<string, BufferedWrite>();
+  readonly #ranges: RangeReader<Read>[] = [];
+  #readCount = 0;
+  #readBytes = 0;
+  #writeBytes = 0;
+  #calls = 0;
+  #pendingReads = 0;
+  /** An abandoned attempt ignores late calls, whose errors would be unhandled rejections. */
+  #state: "open" | "closed" | "abandoned" = "open";
+  /** Fails the transaction even if the callback catches it. */
+  failure: { readonly error: unknown } | undefined;
+  readonly tx: Transaction<V, K, W>;
+
+  constructor(owner: AttemptOwner<V, K, W, Read>) {
+    this.#owner = owner;
+    owner.guard.active += 1;
+    this.tx = {
+      attempt: owner.attempt,
+      get: (key) => this.#track(this.#read([key], (values) => values[0])),
+      getMany: (keys) => this.#track(this.#read(keys, (values) => values)),
+      entries: (range) => this.#entries(range ?? {}),
+      put: (key, value, options) => this.#put(key, value, options),
+      delete: (key) => {
+        this.#checkOpen();
+        this.#write({ key: this.#keyBytes(key), value: undefined, ttlMs: undefined });
+      },
+    };
+  }
+
+  close(hasReturned: boolean): void {
+    if (this.#state !== "open") return;
+    this.#state = "closed";
+    if (this.#pendingReads === 0) this.#owner.guard.active -= 1;
+    else if (hasReturned) {
+      this.#state = "abandoned";
+      const message = "the transaction's callback returned during a read; await every read of tx";
+      this.#fail(this.#owner.error("TRANSACTION_MISUSED", message));
+    }
+  }
+
+  request(withWrites: boolean): CommitRequest<Read> {
+    return {
+      reads: [...this.reads.values()],
+      ranges: this.#ranges.map((range) => range.condition()).filter((one) => one !== undefined),
+      writes: withWrites ? [...this.writes.values()] : [],
+    };
+  }
+
+  #checkOpen(): void {
+    if (this.#state === "closed") {
+      const message = "the transaction has ended; use tx only until its callback returns";
+      throw this.#owner.error("TRANSACTION_MISUSED", message);
+    }
+    if (++this.#calls % CALLS_PER_CHECK === 0) this.#owner.check();
+  }
+
+  /** Counts a read as pending until just before the code that awaits it continues. */
+  #track<T>(read: Promise<T>): Promise<T> {
+    if (this.#state === "closed") return read;
+    if (this.#pendingReads++ === 0 && this.#state === "open") this.#owner.guard.active -= 1;
+    read.then(this.#onRead, this.#onRead);
+    return read;
+  }
+
+  readonly #onRead = (): void => {
+    if (--this.#pendingReads === 0 && this.#state === "open") this.#owner.guard.active += 1;
+  };
+
+  async #read<T>(keys: readonly Key[], pick: (values: (V | undefined)[]) => T): Promise<T> {
+    this.#checkOpen();
+    if (!Array.isArray(keys)) throw new TypeError("tx.getMany() requires an array of keys");
+    const owner = this.#owner;
+    const missing = new Map<string, Uint8Array>();
+    // Writes are looked up now, so that a later put does not change this read.
+    const sources: (KeyRead | string)[] = [];
+    for (const key of keys as readonly Key[]) {
+      const bytes = this.#keyBytes(key);
+      const name = nameOf(bytes);
+      const known = this.writes.get(name) ?? this.reads.get(name);
+      if (known === undefined) missing.set(name, bytes);
+      sources.push(known ?? name);
+    }
+    try {
+      const names = [...missing.keys()];
+      this.#checkReads(names.length);
+      const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
+      if (turn !== undefined) await turn;
+      const found = await (names.length > 0
+        ? owner.backend.read([...missing.values()], owner)
+        : []);
+      names.forEach((name, index) => {
+        // Of two overlapping reads of a key, the first result counts for both.
+        if (this.reads.has(name)) return;
+        this.#count(found[index] as Read);
+        this.reads.set(name, found[index] as Read);
+      });
+    } catch (error) {
+      throw this.#fail(error);
+    }
+    return pick(
+      sources.map((one) =>
+        this.#valueOf(typeof one === "string" ? (this.reads.get(one) as Read) : one),
+      ),
+    );
+  }
+
+  #entries(range: TransactionRange): AsyncIterableIterator<TransactionEntry<V, K>> {
+    this.#checkOpen();
+    checkOptions(range, RANGE_OPTIONS, "tx.entries()");
+    const { reverse = false, limit = Number.POSITIVE_INFINITY } = range;
+    if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
+    if (limit !== Number.POSITIVE_INFINITY && !(Number.isSafeInteger(limit) && limit >= 0)) {
+      throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
+    }
+    const span = this.#owner.coding.spanOf(range);
+    const rows = this.#rows(
+      span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit },
+    );
+    const next = rows.next.bind(rows);
+    rows.next = () => this.#track(next());
+    return rows;
+  }
+
+  async *#rows(range: PageRequest | undefined): AsyncIterableIterator<TransactionEntry<V, K>> {
+    this.#checkOpen();
+    if (range === undefined) return;
+    const owner = this.#owner;
+    this.#count({ key: range.from, value: range.to });
+    const reader = new RangeReader<Read>(range, this.writes.values(), {
+      scan: (page) => owner.backend.scan(page, owner),
+      count: (entry) => this.#count(entry),
+    });
+    this.#ranges.push(reader);
+    for (;;) {
+      let found: KeyRead | undefined;
+      try {
+        found = await reader.next();
+      } catch (error) {
+        throw this.#fail(error);
+      }
+      if (found === undefined) return;
+      const entry = {
+        key: owner.coding.decodeKey(new Uint8Array(found.key)),
+        value: this.#valueOf(found) as V,
+      };
+      yield found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs };
+      this.#checkOpen();
+    }
+  }
+
+  #put(key: Key, value: W, options: TransactionPutOptions | undefined): void {
+    this.#checkOpen();
+    checkOptions(options, PUT_OPTIONS, "tx.put()");
+    const ttlMs = options?.ttlMs;
+    checkPositive(ttlMs, "ttlMs");
+    const bytes = this.#owner.coding.encodeValue(value);
+    this.#write({
+      key: this.#keyBytes(key),
+      value: bytes === value ? copyOf(bytes) : bytes,
+      ttlMs,
+    });
+  }
+
+  #write(write: BufferedWrite): void {
+    const { maxWrites, maxWriteBytes } = this.#owner.backend.limits;
+    const name = nameOf(write.key);
+    const old = this.writes.get(name);
+    const bytes = this.#writeBytes + sizeOf(write) - (old === undefined ? 0 : sizeOf(old));
+    if (bytes > maxWriteBytes) throw this.#tooLarge(`writes more than ${maxWriteBytes} bytes`);
+    if (old === undefined && this.writes.size >= maxWrites) {
+      throw this.#tooLarge(`writes more than ${maxWrites} keys`);
+    }
+    this.#writeBytes = bytes;
+    this.writes.set(name, write);
+  }
+
+  #count(read: KeyRead): void {
+    this.#readCount += 1;
+    this.#readBytes += sizeOf(read);
+    this.#checkReads(0);
+  }
+
+  #checkReads(more: number): void {
+    const { maxReads, maxReadBytes } = this.#owner.backend.limits;
+    if (this.#readCount + more > maxReads) throw this.#tooLarge(`reads more than ${maxReads} keys`);
+    if (this.#readBytes > maxReadBytes)
+      throw this.#tooLarge(`reads more than ${maxReadBytes} bytes`);
+  }
+
+  #tooLarge(excess: string): unknown {
+    return this.#fail(
+      this.#owner.error("TRANSACTION_TOO_LARGE", `the transaction ${excess}; split it`),
+    );
+  }
+
+  #fail(error: unknown): unknown {
+    this.failure ??= { error };
+    return error;
+  }
+
+  #keyBytes(key: Key): Uint8Array {
+    const bytes = this.#owner.coding.encodeKey(key);
+    return bytes === key ? copyOf(bytes) : bytes;
+  }
+
+  #valueOf({ key, value }: KeyRead): V | undefined {
+    if (value === undefined) return undefined;
+    const decoded = this.#owner.coding.decodeValue(value, key);
+    // Custom codecs get a copy from `resolveValues`, so only plain bytes can be shared.
+    return decoded === value ? (new Uint8Array(value) as V) : decoded;
+  }
+}
+
+/** A key as a Latin-1 string, which can index a Map. */
+export function nameOf(key: Uint8Array): string {
+  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
+}
+
+export function checkPositive(value: number | undefined, name: string): void {
+  if (value === undefined || (Number.isSafeInteger(value) && value > 0)) return;
+  throw new RangeError(`${name} must be a positive integer: ${value}`);
+}
+
+function copyOf(bytes: Uint8Array): Uint8Array {
+  return Buffer.from(bytes);
+}
+
+function sizeOf({ key, value }: KeyRead): number {
+  return key.length + (value?.length ?? 0);
+}

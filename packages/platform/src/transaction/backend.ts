@@ -1,0 +1,103 @@
+/** What the transaction loop needs from a store or a client. */
+import type { KeySpan } from "../key-span.js";
+import type { Key, TransactionRange } from "./api.js";
+
+/** Error codes without their `BITCASK_` or `CLIENT_`. All have the outcome "not-applied". */
+export type TransactionErrorCode =
+  | "TIMEOUT"
+  | "ABORTED"
+  | "CONFLICT"
+  | "TRANSACTION_TOO_LARGE"
+  | "TRANSACTION_MISUSED";
+
+/** A key as it was read. A backend adds what it needs for validation, such as a revision. */
+export interface KeyRead {
+  readonly key: Uint8Array;
+  /** `undefined` if the key is absent. */
+  readonly value: Uint8Array | undefined;
+  readonly ttlMs?: number | undefined;
+}
+
+/** Holds if the span contains exactly these entries, unchanged. They are in ascending order. */
+export interface RangeRead<Read> extends KeySpan {
+  readonly entries: readonly Read[];
+}
+
+export interface BufferedWrite {
+  readonly key: Uint8Array;
+  /** `undefined` deletes the key. */
+  readonly value: Uint8Array | undefined;
+  readonly ttlMs: number | undefined;
+}
+
+/** Keys are distinct within `reads` and within `writes`. Ranges may overlap anything. */
+export interface CommitRequest<Read> {
+  readonly reads: readonly Read[];
+  readonly ranges: readonly RangeRead<Read>[];
+  readonly writes: readonly BufferedWrite[];
+}
+
+export type CommitResult =
+  /** The caller is answered after `durable`, but the next transaction on its keys starts now. */
+  | { readonly committed: true; readonly durable?: Promise<unknown> | undefined }
+  /** Nothing was or will be written. `keys` are those known to have changed, if any. */
+  | { readonly committed: false; readonly keys: readonly Uint8Array[] };
+
+export interface PageRequest extends KeySpan {
+  readonly reverse: boolean;
+  readonly limit: number;
+}
+
+export interface RangePage<Read> {
+  /** The first entries of the span, in the order of the scan. */
+  readonly entries: readonly Read[];
+  /** Whether more may follow. If so, `entries` is not empty. */
+  readonly hasMore: boolean;
+}
+
+/** One call of `transaction()`, over all its attempts. */
+export interface TransactionCall {
+  readonly attempt: number;
+  readonly signal: AbortSignal | undefined;
+  remainingMs(): number;
+  /** Receives the error if the deadline or the signal ends the call during a commit. */
+  onEndInCommit: ((error: unknown) => void) | undefined;
+}
+
+export interface TransactionLimits {
+  /** Keys read, including those in ranges, plus one for each range. */
+  readonly maxReads: number;
+  readonly maxReadBytes: number;
+  readonly maxWrites: number;
+  readonly maxWriteBytes: number;
+}
+
+/** Converts arguments and results, with the errors of plain calls. The loop makes all copies. */
+export interface TransactionCoding<V, K extends Key, W> {
+  encodeKey(key: Key): Uint8Array;
+  encodeValue(value: W): Uint8Array;
+  decodeKey(key: Uint8Array): K;
+  decodeValue(value: Uint8Array, key: Uint8Array): V;
+  /** @returns `undefined` if the bounds leave no key */
+  spanOf(range: TransactionRange): KeySpan | undefined;
+}
+
+export interface TransactionBackend<Read extends KeyRead> {
+  /** Distinguishes equal keys of different keyspaces. */
+  readonly keyspace: string;
+  readonly limits: TransactionLimits;
+  /** One result for each key, in order. They need not be from one moment. */
+  read(keys: readonly Uint8Array[], call: TransactionCall): Read[] | Promise<Read[]>;
+  scan(page: PageRequest, call: TransactionCall): RangePage<Read> | Promise<RangePage<Read>>;
+  /**
+   * Atomically checks all reads and applies the writes, if any. An error is final. Only the backend
+   * knows the outcome of a commit with writes, so it must observe the deadline and signal itself.
+   */
+  commit(request: CommitRequest<Read>, call: TransactionCall): CommitResult | Promise<CommitResult>;
+}
+
+export type TransactionErrorFactory = (
+  code: TransactionErrorCode,
+  message: string,
+  details?: { readonly cause?: unknown; readonly key?: Uint8Array | undefined },
+) => Error;

@@ -1,0 +1,96 @@
+/** Merges a stored range with a transaction's writes, and records how much of it was seen. */
+import { isWithin, type KeySpan } from "../key-span.js";
+import type { BufferedWrite, KeyRead, PageRequest, RangePage, RangeRead } from "./backend.js";
+
+/** Pages grow, because many loops end after a few entries. */
+const FIRST_PAGE = 32;
+const LARGEST_PAGE = 1024;
+
+interface RangeSource<Read> {
+  scan(page: PageRequest): RangePage<Read> | Promise<RangePage<Read>>;
+  /** Counts an entry against the limits. */
+  count(entry: Read): void;
+}
+
+export class RangeReader<Read extends KeyRead> {
+  readonly #range: PageRequest;
+  readonly #source: RangeSource<Read>;
+  /** The writes not yet reached; the next one is last. */
+  readonly #writes: BufferedWrite[];
+  readonly #seen: Read[] = [];
+  #page: RangePage<Read> = { entries: [], hasMore: true };
+  #at = 0;
+  #pageSize: number;
+  #left: number;
+  #reached: Uint8Array | "end" | undefined;
+
+  constructor(range: PageRequest, writes: Iterable<BufferedWrite>, source: RangeSource<Read>) {
+    this.#range = range;
+    this.#source = source;
+    this.#left = range.limit;
+    this.#pageSize = Math.min(range.limit, FIRST_PAGE);
+    this.#writes = [...writes].filter(({ key }) => isWithin(range, key));
+    this.#writes.sort((a, b) => this.#order(b, a));
+  }
+
+  /** The next entry that exists. Calls must not overlap. */
+  async next(): Promise<KeyRead | undefined> {
+    while (this.#left > 0) {
+      if (this.#at === this.#page.entries.length && this.#page.hasMore) await this.#fetch();
+      const entry = this.#advance();
+      this.#reached = entry?.key ?? "end";
+      if (entry === undefined) break;
+      if (entry.value === undefined) continue;
+      this.#left -= 1;
+      return entry;
+    }
+    return undefined;
+  }
+
+  condition(): RangeRead<Read> | undefined {
+    const reached = this.#reached;
+    if (reached === undefined) return undefined;
+    const { from, to, reverse } = this.#range;
+    const entries = reverse ? this.#seen.toReversed() : this.#seen.slice();
+    if (reached === "end") return { from, to, entries };
+    return reverse ? { from: reached, to, entries } : { from, to: keyAfter(reached), entries };
+  }
+
+  #advance(): KeyRead | undefined {
+    const stored = this.#page.entries[this.#at];
+    const written = this.#writes.at(-1);
+    if (stored === undefined) return this.#writes.pop();
+    const order = written === undefined ? -1 : this.#order(stored, written);
+    if (order <= 0) {
+      this.#source.count(stored);
+      this.#seen.push(stored);
+      this.#at += 1;
+    }
+    return order < 0 ? stored : this.#writes.pop();
+  }
+
+  async #fetch(): Promise<void> {
+    const { from, to } = this.#unread();
+    const isEmpty = to.length > 0 && Buffer.compare(from, to) >= 0;
+    this.#page = isEmpty
+      ? { entries: [], hasMore: false }
+      : await this.#source.scan({ from, to, reverse: this.#range.reverse, limit: this.#pageSize });
+    this.#at = 0;
+    this.#pageSize = Math.min(4 * this.#pageSize, LARGEST_PAGE);
+  }
+
+  #unread(): KeySpan {
+    const { from, to, reverse } = this.#range;
+    const last = this.#seen.at(-1)?.key;
+    if (last === undefined) return { from, to };
+    return reverse ? { from, to: last } : { from: keyAfter(last), to };
+  }
+
+  #order(a: KeyRead, b: KeyRead): number {
+    return this.#range.reverse ? Buffer.compare(b.key, a.key) : Buffer.compare(a.key, b.key);
+  }
+}
+
+function keyAfter(key: Uint8Array): Uint8Array {
+  return Buffer.concat([key], key.length + 1);
+}

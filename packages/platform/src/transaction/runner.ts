@@ -1,0 +1,315 @@
+/**
+ * `transaction()`, by optimistic concurrency control: run the callback, then commit its writes if
+ * all that it read is unchanged, or else run it again. It may have read values of different moments,
+ * so its exception is validated like its result. Only a definite conflict is retried.
+ */
+import { ChurnSet } from "../churn-map.js";
+import { counted } from "../format.js";
+import { KeyTurns, type Turn } from "../key-turns.js";
+import { checkOptions, type OptionNames } from "../option-names.js";
+import type { Clock, Random } from "../ports.js";
+import { isAbortSignal, onAbort } from "../shared-abort.js";
+import type { Key, TransactionCallback, TransactionOptions } from "./api.js";
+import { Attempt, type AttemptOwner, checkPositive, nameOf } from "./attempt.js";
+import type {
+  CommitRequest,
+  CommitResult,
+  KeyRead,
+  TransactionBackend,
+  TransactionCoding,
+  TransactionErrorFactory,
+} from "./backend.js";
+import { NestingGuard, type Settled } from "./nesting.js";
+
+const OPTIONS: OptionNames<TransactionOptions> = {
+  timeoutMs: true,
+  signal: true,
+  maxAttempts: true,
+};
+/** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
+const ATTEMPTS_WITHOUT_BACKOFF = 4;
+const MAX_BACKOFF_MS = 128;
+const MAX_TURN_KEYS = 1024;
+const KEYS_IN_MESSAGE = 3;
+
+export interface TransactionHost {
+  /** Appears in stack traces. */
+  readonly name: string;
+  readonly clock: Pick<Clock, "monotonicMs" | "schedule">;
+  readonly random: Random;
+  readonly timeoutMs: number;
+  readonly error: TransactionErrorFactory;
+}
+
+interface Shared extends TransactionHost {
+  readonly guard: NestingGuard;
+  readonly turns: KeyTurns;
+  readonly running: ChurnSet<{ end(error: unknown): void }>;
+}
+
+/** Runs the transactions of one store or client, including those of its views. */
+export class TransactionRunner {
+  readonly #shared: Shared;
+
+  constructor(host: TransactionHost) {
+    const guard = new NestingGuard(host.name);
+    this.#shared = { ...host, guard, turns: new KeyTurns(host.clock), running: new ChurnSet() };
+  }
+
+  /** The number of transactions that have neither committed nor failed. */
+  get size(): number {
+    return this.#shared.running.size;
+  }
+
+  run<T, V, K extends Key, W, Read extends KeyRead>(
+    backend: TransactionBackend<Read>,
+    coding: TransactionCoding<V, K, W>,
+    callback: TransactionCallback<T, V, K, W>,
+    options?: TransactionOptions,
+  ): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (typeof callback !== "function") {
+        throw new TypeError("transaction() requires a function: async (tx) => result");
+      }
+      if (this.#shared.guard.isInsideCallback()) {
+        const message = "transactions cannot be nested; pass tx to the inner function";
+        throw this.#shared.error("TRANSACTION_MISUSED", message);
+      }
+      new Call(this.#shared, backend, coding, options ?? {}, reject)
+        .run(callback)
+        .then(resolve, reject);
+    });
+  }
+
+  /** Fails all transactions, except those whose commit is under way and succeeds. */
+  stop(error: unknown): void {
+    for (const call of this.#shared.running.values()) call.end(error);
+  }
+}
+
+class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V, K, W, Read> {
+  readonly backend: TransactionBackend<Read>;
+  readonly coding: TransactionCoding<V, K, W>;
+  readonly guard: NestingGuard;
+  readonly error: TransactionErrorFactory;
+  readonly signal: AbortSignal | undefined;
+  attempt = 0;
+  onEndInCommit: ((error: unknown) => void) | undefined;
+  readonly #shared: Shared;
+  readonly #reject: (error: unknown) => void;
+  readonly #timeoutMs: number;
+  readonly #endMs: number;
+  readonly #maxAttempts: number;
+  #attemptStartMs: number;
+  #current: Attempt<V, K, W, Read> | undefined;
+  #turn: Turn | undefined;
+  /** Set while the attempt's reads have to wait for the turn. */
+  #turnWait: Promise<void> | undefined;
+  #conflicts: readonly Uint8Array[] | undefined;
+  #isCommitting = false;
+  #ended: { readonly error: unknown } | undefined;
+  #cancelDeadline: (() => void) | undefined;
+  #cancelBackoff: (() => void) | undefined;
+  #stopListening: (() => void) | undefined;
+
+  constructor(
+    shared: Shared,
+    backend: TransactionBackend<Read>,
+    coding: TransactionCoding<V, K, W>,
+    options: TransactionOptions,
+    reject: (error: unknown) => void,
+  ) {
+    checkOptions(options, OPTIONS, "transaction()");
+    const { timeoutMs, signal, maxAttempts } = options;
+    checkPositive(timeoutMs, "timeoutMs");
+    checkPositive(maxAttempts, "maxAttempts");
+    if (signal !== undefined && !isAbortSignal(signal))
+      throw new TypeError("signal must be an AbortSignal");
+    this.backend = backend;
+    this.coding = coding;
+    this.guard = shared.guard;
+    this.error = shared.error;
+    this.signal = signal;
+    this.#shared = shared;
+    this.#reject = reject;
+    this.#maxAttempts = maxAttempts ?? Number.POSITIVE_INFINITY;
+    this.#timeoutMs = timeoutMs ?? shared.timeoutMs;
+    this.#attemptStartMs = shared.clock.monotonicMs();
+    this.#endMs = this.#attemptStartMs + this.#timeoutMs;
+  }
+
+  async run<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
+    let settled: Settled<T>;
+    let result: CommitResult;
+    try {
+      this.#start();
+      for (;;) {
+        if (this.#ended !== undefined) throw this.#ended.error;
+        this.attempt += 1;
+        const attempt = new Attempt(this);
+        this.#current = attempt;
+        settled = await this.guard.invoke(() => callback(attempt.tx), attempt);
+        if (attempt.failure !== undefined) throw attempt.failure.error;
+        this.check();
+        const request = attempt.request("value" in settled);
+        const answer = this.#commit(request);
+        result = "committed" in answer ? answer : await answer;
+        if (result.committed) break;
+        this.#isCommitting = false;
+        await this.#prepareRetry(request, result.keys);
+      }
+    } finally {
+      this.#release();
+    }
+    if (result.durable !== undefined) await result.durable;
+    if ("error" in settled) throw settled.error;
+    return settled.value;
+  }
+
+  remainingMs(): number {
+    return Math.max(0, this.#endMs - this.#shared.clock.monotonicMs());
+  }
+
+  check(): void {
+    if (this.remainingMs() === 0) this.#timeOut();
+    if (this.#ended !== undefined) throw this.#ended.error;
+  }
+
+  end(error: unknown): void {
+    if (this.#ended !== undefined) return;
+    this.#ended = { error };
+    this.#release();
+    if (this.#isCommitting) this.onEndInCommit?.(error);
+    else this.#reject(error);
+  }
+
+  /** A transaction that starts with a contended key queues at once, which saves it an attempt. */
+  beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
+    const { turns, running } = this.#shared;
+    if (!isFirst || this.#turn !== undefined || turns.isIdle) return this.#turnWait;
+    const keys = names.slice(0, MAX_TURN_KEYS).map((name) => this.#turnKey(name));
+    if (!running.has(this) || !keys.some((key) => turns.isContended(key))) return undefined;
+    this.#turn = turns.join(keys);
+    this.#turnWait = this.#turn.begun.then(() => this.#onTurn());
+    return this.#turnWait;
+  }
+
+  #onTurn(): void {
+    this.#turnWait = undefined;
+    this.#attemptStartMs = this.#shared.clock.monotonicMs();
+    this.check();
+  }
+
+  #start(): void {
+    const { signal } = this;
+    this.#shared.running.add(this);
+    this.#cancelDeadline = this.#shared.clock.schedule(
+      this.#timeoutMs,
+      () => this.#timeOut(),
+      true,
+    );
+    if (signal === undefined) return;
+    this.#stopListening = onAbort(signal, () =>
+      this.end(this.error("ABORTED", "the transaction was aborted", { cause: signal.reason })),
+    );
+  }
+
+  #release(): void {
+    this.#shared.running.delete(this);
+    this.#current?.close(false);
+    this.#turn?.end();
+    this.#cancelDeadline?.();
+    this.#cancelBackoff?.();
+    this.#stopListening?.();
+  }
+
+  #commit(request: CommitRequest<Read>): CommitResult | Promise<CommitResult> {
+    const { reads, ranges, writes } = request;
+    const hasRead = reads.length + ranges.length > 0;
+    if (!hasRead && writes.length === 0) return { committed: true };
+    const keys = hasRead ? this.#keysOfOthers(writes) : [];
+    if (keys.length > 0) return { committed: false, keys };
+    this.#isCommitting = writes.length > 0;
+    return this.backend.commit(request, this);
+  }
+
+  /** The written keys that others are queued for. Overtaking them could starve them. */
+  #keysOfOthers(writes: readonly KeyRead[]): Uint8Array[] {
+    const { turns } = this.#shared;
+    if (turns.isIdle || this.attempt > 1 || this.#maxAttempts === 1) return [];
+    const isOfOthers = (key: string): boolean => turns.isContended(key) && !this.#turn?.covers(key);
+    return writes.map(({ key }) => key).filter((key) => isOfOthers(this.#turnKey(nameOf(key))));
+  }
+
+  async #prepareRetry(request: CommitRequest<Read>, changed: readonly Uint8Array[]): Promise<void> {
+    const { clock, random, turns } = this.#shared;
+    this.#conflicts = changed;
+    if (this.attempt >= this.#maxAttempts) {
+      const message = `the transaction gave up after ${this.#describeConflicts(changed)}`;
+      throw this.error("CONFLICT", message, { key: changed[0] });
+    }
+    this.check();
+    const tookMs = clock.monotonicMs() - this.#attemptStartMs;
+    const keys = contendedNames(request, changed).map((name) => this.#turnKey(name));
+    const turn = this.#turn;
+    const excess = this.attempt - ATTEMPTS_WITHOUT_BACKOFF;
+    if (
+      excess < 0 &&
+      turn?.hasEnded === false &&
+      !this.#turnWait &&
+      keys.every((key) => turn.covers(key))
+    ) {
+      turn.renew();
+    } else {
+      turn?.end();
+      if (excess >= 0) {
+        const delayMs = 1 + random.nextInt(Math.min(MAX_BACKOFF_MS, 2 ** (excess + 1)));
+        await new Promise<void>((resolve) => {
+          this.#cancelBackoff = clock.schedule(delayMs, resolve);
+        });
+        this.check();
+      }
+      this.#turn = turns.join(keys, tookMs);
+      await this.#turn.begun;
+    }
+    this.#onTurn();
+  }
+
+  #turnKey(name: string): string {
+    const { keyspace } = this.backend;
+    return keyspace === "" ? name : `${keyspace}\u0100${name}`;
+  }
+
+  #timeOut(): void {
+    const conflicts = this.#conflicts;
+    let reason = "its callback or a read did not finish";
+    if (this.#isCommitting) reason = "its commit could not start";
+    else if (this.#turnWait !== undefined) reason = "it waited for others on the same keys";
+    else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts);
+    const message = `the transaction did not commit within ${this.#timeoutMs} ms: ${reason}`;
+    this.end(this.error("TIMEOUT", message, { key: conflicts?.[0] }));
+  }
+
+  #describeConflicts(keys: readonly Uint8Array[]): string {
+    const shown = keys
+      .slice(0, KEYS_IN_MESSAGE)
+      .map((key) => JSON.stringify(Buffer.from(key.subarray(0, 64)).toString()));
+    return (
+      `${counted(this.attempt, "attempt")}, with conflicts on ${shown.join(", ") || "keys that it read"}. ` +
+      "Reduce contention, and check that the callback writes only through tx"
+    );
+  }
+}
+
+/** What a retry queues for. A range is named by both ends, since a limit moves one of them. */
+function contendedNames(
+  { reads, ranges, writes }: CommitRequest<KeyRead>,
+  changed: readonly Uint8Array[],
+): string[] {
+  // A key that is only read, such as a shared setting, must not serialize its readers needlessly.
+  const isKnown = changed.length > 0 && writes.length > 0;
+  const read = isKnown ? [] : [...reads, ...ranges.flatMap(({ entries }) => entries)];
+  const ends = ranges.flatMap(({ from, to }) => [from, to]);
+  const keys = [...changed, ...ends, ...[...writes, ...read].map(({ key }) => key)];
+  return keys.slice(0, MAX_TURN_KEYS).map(nameOf);
+}
