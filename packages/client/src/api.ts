@@ -1,6 +1,13 @@
 /** The public interface of the client. */
 
-import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
+import type {
+  Change,
+  InputOf,
+  Transaction,
+  TransactionOptions,
+  ValueOf,
+  ValuesOption,
+} from "@titan/platform";
 import type { AccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";
@@ -21,6 +28,7 @@ import type {
   CallOptions,
   CasRequest,
   CasResult,
+  ConsistentOption,
   DeleteOptions,
   Entry,
   GetOptions,
@@ -76,8 +84,11 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** As {@link TitanClient.get}, with the revision and the time left to live. */
   getEntry(key: Key, options?: GetOptions): Promise<Entry<V, K> | undefined>;
 
-  /** Reads each key separately, within one deadline. A missing key gives `undefined`. */
-  getMany(keys: readonly Key[], options?: GetOptions & DecodeOptions): Promise<(V | undefined)[]>;
+  /** Reads each key separately, or with `consistent` at one instant. Missing keys give `undefined`. */
+  getMany(
+    keys: readonly Key[],
+    options?: GetOptions & DecodeOptions & ConsistentOption,
+  ): Promise<(V | undefined)[]>;
 
   /**
    * Stores each value separately, in any order and on any shards, within one deadline. After a
@@ -89,8 +100,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;
 
   /**
-   * Applies all operations or none, in order. An empty list sends nothing. The keys must be on one
-   * shard, as those with the same `{hash tag}` are, unless `allowNonAtomic` is set.
+   * Applies all operations or none, in order and on any shards. An empty list sends nothing.
    */
   batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
 
@@ -103,10 +113,25 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Atomically does `then` if all conditions of `if` hold, and `otherwise` if one does not.
    * `client.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] })`
-   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`CROSS_SHARD`) for keys of several shards;
-   *   `CLIENT_DECODE_FAILED` for a "get", after the transaction was carried out: see its `result`
+   * @throws ClientError `CLIENT_DECODE_FAILED` for a "get", after the transaction was carried out:
+   *   see its `result`
    */
   txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
+
+  /**
+   * Runs `callback` as one strictly serializable transaction over any keys of the keyspace.
+   * `await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""))`
+   *
+   * The callback runs again if something that it read has changed, so it should have no side
+   * effects. Its writes are applied at most once, even if a response is lost.
+   * @returns what the callback returned in the run that committed
+   * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`,
+   *   `CLIENT_CONFLICT`, `CLIENT_TRANSACTION_TOO_LARGE`, `CLIENT_TRANSACTION_MISUSED`, and those of a put
+   */
+  transaction<T>(
+    callback: (tx: Transaction<V, K, W>) => T | PromiseLike<T>,
+    options?: TransactionOptions,
+  ): Promise<T>;
 
   /**
    * Adds `delta`, a safe integer, to a counter, which is a decimal number as text. A missing key

@@ -37,6 +37,12 @@ export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_PROTOCOL",
   /** A bug in the client or the server (`metadata.incident`). Please report it. */
   "CLIENT_INTERNAL",
+  /** A transaction conflicted in each of its `maxAttempts`; `key` is one that changed. */
+  "CLIENT_CONFLICT",
+  /** A transaction reads or writes too many keys or bytes. Split it. */
+  "CLIENT_TRANSACTION_TOO_LARGE",
+  /** A transaction was nested, a read was not awaited, or `tx` was used after its callback. */
+  "CLIENT_TRANSACTION_MISUSED",
 ] as const);
 
 /** See docs/reference/errors.md. */
@@ -91,7 +97,10 @@ export class ClientError extends Error {
   readonly attempts: number;
   /** After a `take` that failed with `CLIENT_DECODE_FAILED`: all that it took, as bytes. */
   declare readonly taken?: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
-  /** With `CLIENT_DECODE_FAILED`: the entry's key. A scan can resume with `gt: error.key`. */
+  /**
+   * With `CLIENT_DECODE_FAILED`: the entry's key. A scan can resume with `gt: error.key`. After a
+   * transaction's conflicts: a key that changed.
+   */
   declare readonly key?: Uint8Array;
   /** After a `txn` that was carried out but read something undecodable: its result, as bytes. */
   declare readonly result?: TxnResult<Uint8Array, Uint8Array>;

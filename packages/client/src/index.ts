@@ -5,6 +5,12 @@ export type {
   JsonValue,
   Remove,
   StandardSchema,
+  Transaction,
+  TransactionCallback,
+  TransactionEntry,
+  TransactionOptions,
+  TransactionPutOptions,
+  TransactionRange,
   ValueCodec,
 } from "@titan/platform";
 export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/platform";

@@ -9,9 +9,11 @@ import {
   resolveValues,
   SKIPPED,
   skippingErrors,
+  type TransactionCallback,
+  type TransactionOptions,
   type ValuesOption,
 } from "@titan/platform";
-import type { KeyValue, PutRequest } from "@titan/proto";
+import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
 import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
@@ -53,6 +55,7 @@ import {
 } from "./range-calls.js";
 import type { CallScope } from "./retry/call-scope.js";
 import { parseEndpoint } from "./routing/endpoint-address.js";
+import { readConsistently } from "./transaction/consistent-read.js";
 import { increment, update } from "./value-changes.js";
 import type { Shared, View } from "./view.js";
 import { LiveMirror, type Mirror, type MirrorOptions } from "./watch/mirror.js";
@@ -81,7 +84,7 @@ const READ_OPTIONS: OptionNames<api.GetOptions> = {
   hedgeAfterMs: true,
   r: true,
 };
-const GET_MANY_OPTIONS = { ...READ_OPTIONS, onError: true } as const;
+const GET_MANY_OPTIONS = { ...READ_OPTIONS, onError: true, consistent: true } as const;
 const PUT_OPTIONS: OptionNames<api.PutOptions> = {
   ...WRITE_OPTIONS,
   ...QUORUM_OPTIONS,
@@ -107,7 +110,7 @@ const VIEW_OPTIONS = { values: true, keys: true, keyspace: true } as const;
 /** A call on keys that the contract gains does not compile until api.ts has a method for it. */
 type ContractCalls<V, K extends Key> = Pick<
   api.TitanClient<V, K>,
-  Exclude<CallOnKeys, "compareAndSet">
+  Exclude<CallOnKeys, "compareAndSet" | "commit">
 >;
 
 export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, ContractCalls<V, K> {
@@ -155,18 +158,28 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async getMany(
     keys: readonly Key[],
-    options: api.GetOptions & api.DecodeOptions = {},
+    options: api.GetOptions & api.DecodeOptions & api.ConsistentOption = {},
   ): Promise<(V | undefined)[]> {
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
     const decode = skippingErrors(
       ({ key, value }: RawEntry) => this.codec.decode(value, key),
       options.onError,
     );
-    const get = async (given: Key, one: api.GetOptions) => {
-      const key = keyToBytes(given);
-      const { found, value } = (await this.read(key, one)).answer;
+    const valueOf = (key: Uint8Array, { found, value }: GetResponse): V | undefined => {
       const decoded = found ? decode({ key, value }) : undefined;
       return decoded === SKIPPED ? undefined : decoded;
+    };
+    const { consistent = false } = options;
+    if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
+    if (consistent) {
+      if (!Array.isArray(keys)) throw new TypeError("expected an array");
+      const all = Array.from(keys, keyToBytes);
+      const results = await readConsistently(this.shared, all, options);
+      return all.map((key, at) => valueOf(key, results[at] as GetResponse));
+    }
+    const get = async (given: Key, one: api.GetOptions) => {
+      const key = keyToBytes(given);
+      return valueOf(key, (await this.read(key, one)).answer);
     };
     return forMany(this.shared.caller, keys, get, options);
   }
@@ -230,6 +243,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async txn(request: api.TxnRequest<V>, options?: api.CallOptions): Promise<api.TxnResult<V, K>> {
     checkOptions(options, CALL_OPTIONS, "txn()");
     return txn(this.shared, request, options);
+  }
+
+  transaction<T>(callback: TransactionCallback<T, V, K>, options?: TransactionOptions): Promise<T> {
+    return this.shared.transactions.run(this.shared, callback, options);
   }
 
   async increment(

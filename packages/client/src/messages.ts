@@ -76,6 +76,11 @@ export function markAsResult<Result extends object>(result: Result): Result {
 /** As a condition, a result or watch event of this client stands for its revision. */
 function asCondition(given: unknown): unknown {
   if (typeof given !== "object" || given === null || !("revision" in given)) return given;
+  if ("revisions" in given && "answers" in given) {
+    throw new TypeError(
+      "a txn() across shards has a revision for each operation: pass { revision: result.revisions[index] }",
+    );
+  }
   const {
     type,
     shard,
@@ -247,10 +252,8 @@ export class MessageCodec<V, K extends Key> {
     };
   }
 
-  txnResult(
-    { succeeded, results, revision }: TxnResponse,
-    { then, otherwise }: Transaction,
-  ): TxnResult<V, K> {
+  txnResult(response: TxnResponse, { then, otherwise }: Transaction): TxnResult<V, K> {
+    const { succeeded, results, revision } = response;
     const done = succeeded ? then : otherwise;
     const answers = results.map(({ result }, index): TxnAnswer<Uint8Array, Uint8Array> => {
       switch (result?.$case) {
@@ -272,7 +275,7 @@ export class MessageCodec<V, K extends Key> {
           });
       }
     });
-    const result = { succeeded, answers, revision };
+    const result = { succeeded, answers, revision, ...revisionsOf(response) };
     try {
       const decoded = answers.map((answer) =>
         answer.type === "get"
@@ -317,6 +320,14 @@ export class MessageCodec<V, K extends Key> {
         throw new TypeError('an operation must have the type "put" or "delete"');
     }
   }
+}
+
+function revisionsOf({ results, shard }: TxnResponse): Pick<TxnResult<unknown>, "revisions"> {
+  if (results.every(({ result }) => result?.value.shard === shard)) return {};
+  const revisions = results.map(({ result }) =>
+    result?.$case === "get" ? result.value.shardRevision : (result?.value.revision ?? 0),
+  );
+  return { revisions };
 }
 
 export function toCompare(condition: KeyCondition): Compare {

@@ -50,6 +50,14 @@ export type WithQuorum<Options> = Omit<Options, "consistency"> &
 
 export type GetOptions = WithQuorum<ReadOptions>;
 
+export interface ConsistentOption {
+  /**
+   * Reads all keys as of one instant, so the result never shows half a transaction. The limits of a
+   * batch apply. @default false
+   */
+  readonly consistent?: boolean | undefined;
+}
+
 export interface WriteOptions extends CallOptions {
   /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
   readonly ttlMs?: number | undefined;
@@ -95,8 +103,8 @@ export type KeyEntry<K extends Key = string> = Omit<Entry<unknown, K>, "value">;
 
 export interface BatchOptions extends CallOptions, QuorumOptions {
   /**
-   * Allows keys of several shards. Each shard's part is atomic, but the whole is not. Otherwise
-   * such a batch fails with `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`). @default false
+   * Applies each shard's part separately, which is faster. Each part is atomic, but the whole is
+   * not. @default false
    */
   readonly allowNonAtomic?: boolean | undefined;
 }
@@ -184,6 +192,11 @@ export interface TxnResult<V, K extends Key = string> extends WriteResult {
   readonly succeeded: boolean;
   /** One for each operation of the list that was done. */
   readonly answers: readonly TxnAnswer<V, K>[];
+  /**
+   * Shards count revisions separately. If `revision` does not hold for all answers, this has the
+   * transaction's revision on the shard of each: `result.revisions?.[index] ?? result.revision`.
+   */
+  readonly revisions?: readonly number[];
 }
 
 export interface UpdateOptions extends CallOptions {

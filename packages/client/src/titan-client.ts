@@ -11,6 +11,7 @@ import { KvClient } from "./kv-client.js";
 import { type ClientOptions, type ResolvedOptions, resolveOptions } from "./options.js";
 import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
 import { Scanner } from "./scanner.js";
+import { Transactions } from "./transaction/transactions.js";
 import { createGrpcTransport } from "./transport/grpc-transport.js";
 import { Updater } from "./updater.js";
 import { type Shared } from "./view.js";
@@ -66,9 +67,11 @@ function share(options: ResolvedOptions, given: Partial<ClientPorts>): Shared {
     random: given.random ?? systemRandom,
     transport: given.transport ?? createGrpcTransport(options, clock),
   });
+  const scanner = new Scanner(caller);
   return {
     caller,
-    scanner: new Scanner(caller),
+    scanner,
+    transactions: new Transactions(caller, scanner),
     updater: new Updater(caller),
     watcher: new Watcher(caller),
     admin: createClusterAdmin(caller),

@@ -5,6 +5,7 @@ import type { Caller } from "./call/caller.js";
 import type { Key } from "./keys.js";
 import type { MessageCodec } from "./messages.js";
 import type { Scanner } from "./scanner.js";
+import type { Transactions } from "./transaction/transactions.js";
 import type { Updater } from "./updater.js";
 import type { Watcher } from "./watch/watcher.js";
 
@@ -15,6 +16,7 @@ export interface Shared {
   readonly quotas: QuotaAdmin;
   readonly caller: Caller;
   readonly scanner: Scanner;
+  readonly transactions: Transactions;
   readonly updater: Updater;
   readonly watcher: Watcher;
 }

@@ -71,11 +71,11 @@ export class Caller {
   readonly context: CallContext;
   /** The locks, leaderships and leases that are given back when the client closes. */
   readonly holdings = new Set<Holding>();
+  onClose: (() => void) | undefined;
   readonly #kinds: KeyspaceKinds;
   readonly #limiter: CallLimiter;
   readonly #scopes = new ChurnSet<CallScope>();
-  /** There are sessions only with `exactlyOnce`. */
-  readonly #sessions: SessionPool | undefined;
+  readonly #sessions = new SessionPool((scope) => this.#openSession(scope));
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -85,9 +85,6 @@ export class Caller {
     const { retry, logger } = options;
     const { clock, random } = ports;
     this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
-    this.#sessions = options.exactlyOnce
-      ? new SessionPool((scope) => this.#openSession(scope))
-      : undefined;
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
       check: (address, connection, signal) => identity.check(address, connection, signal),
@@ -149,14 +146,15 @@ export class Caller {
     options: HedgedOptions | undefined,
     target: string | undefined,
   ): Promise<Result<M>> {
-    const { isOnKeys, hasWriteId } = CALLS[method];
+    const { isOnKeys, hasWriteId, service } = CALLS[method];
     const onKeys = request as KeyspaceRequest;
-    // The default keyspace is always a Raft keyspace.
-    if (!isOnKeys || (onKeys.keyspace === "" && onKeys.quorum === undefined)) {
+    // The default keyspace is always a Raft keyspace, and the server refuses transactions elsewhere.
+    const isDefault = onKeys.keyspace === "" && onKeys.quorum === undefined;
+    if (!isOnKeys || isDefault || service === "transaction") {
       return this.#make(method, request, nature, options, { target });
     }
     const feature = nature?.needsRaftFor;
-    const needsKind = feature !== undefined || (hasWriteId && this.#sessions !== undefined);
+    const needsKind = feature !== undefined || (hasWriteId && this.options.exactlyOnce);
     return this.#kinds.call(onKeys, needsKind, options, (isQuorum, rest) => {
       if (isQuorum && feature !== undefined) throw this.#kinds.refuse(feature, onKeys.keyspace);
       return this.#make(method, request, nature, rest, { target, isQuorum });
@@ -175,7 +173,9 @@ export class Caller {
     const slowMs = isQuorum ? this.context.routes.replicas.slowMs : undefined;
     const scope = this.openScope(options, slowMs);
     const call = CALLS[method];
-    const isOnce = this.#sessions !== undefined && call.hasWriteId && !isQuorum;
+    // A commit has a write id even without `exactlyOnce`, unless it only validates reads.
+    const wantsId = method === "commit" ? nature !== READ : this.options.exactlyOnce;
+    const isOnce = wantsId && call.hasWriteId && !isQuorum;
     const key = !isQuorum && isForAnyNode(request) ? undefined : keyOf(call, request);
     const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
@@ -225,11 +225,16 @@ export class Caller {
     return this.#closing;
   }
 
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
   async #end(): Promise<void> {
+    this.onClose?.();
     for (const scope of this.#scopes.values()) scope.close();
     const { pool, routes } = this.context;
     await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
-    const sessions = this.#sessions?.end() ?? [];
+    const sessions = this.#sessions.end();
     // Without a connection the sessions are left to expire.
     if (pool.current() !== undefined && sessions.length > 0) {
       await Promise.all(sessions.map((sessionId) => this.#closeSession(sessionId)));
@@ -309,7 +314,7 @@ export class Caller {
   /** Sends a write with a write id, which makes it safe to retry after an unknown outcome. */
   async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     for (let renewals = 0; ; renewals += 1) {
-      const ticket = this.#sessions?.tryTake() ?? (await this.#takeTicket(sending));
+      const ticket = this.#sessions.tryTake() ?? (await this.#takeTicket(sending));
       try {
         sending.request = { ...sending.request, writeId: ticket.writeId };
         return await this.#send(sending);
@@ -326,7 +331,6 @@ export class Caller {
   }
 
   async #takeTicket({ scope, attempts }: Sending<Method>): Promise<WriteTicket> {
-    if (this.#sessions === undefined) throw new Error("assertion: there are sessions");
     try {
       return await this.#sessions.take(scope);
     } catch (error) {

@@ -130,6 +130,8 @@ export interface StreamTracer {
     call: StreamCall,
     open: (traceparent: string | undefined) => AsyncGenerator<Item, End>,
   ): AsyncGenerator<Item, End>;
+  /** Makes the parent span of a transaction's calls. An older copy of this package lacks it. */
+  traceTransaction?<T>(keyspace: string | undefined, run: () => Promise<T>): Promise<T>;
 }
 
 /** Opens a scan or watch, within a span if one of the interceptors makes them. */
@@ -139,10 +141,14 @@ export function tracedStream<Request extends { readonly keyspace: string }, Item
   request: Request,
   open: (request: Request) => AsyncGenerator<Item, End>,
 ): AsyncGenerator<Item, End> {
-  const tracer = interceptors.find(isStreamTracer);
+  const tracer = tracerOf(interceptors);
   if (tracer === undefined) return open(request);
   const call = { method, keyspace: request.keyspace || undefined };
   return tracer.traceStream(call, (traceparent) => open(withTraceparent(request, traceparent)));
+}
+
+export function tracerOf(interceptors: readonly Interceptor[]): StreamTracer | undefined {
+  return interceptors.find(isStreamTracer);
 }
 
 function isStreamTracer(interceptor: Interceptor): interceptor is Interceptor & StreamTracer {

@@ -1,6 +1,6 @@
 /**
- * Gives writes their ids for `exactlyOnce`. Sessions are opened on demand: one is enough until a
- * slow write holds up its window.
+ * Gives writes their ids for transactions and `exactlyOnce`. Sessions are opened on demand: one is
+ * enough until a slow write holds up its window.
  */
 import type { WriteId } from "@titan/proto";
 import type { CallScope } from "../retry/call-scope.js";

@@ -2,6 +2,7 @@
 
 import {
   type Attributes,
+  context as contexts,
   isSpanContextValid,
   type Meter,
   metrics,
@@ -13,13 +14,7 @@ import {
   trace,
 } from "@opentelemetry/api";
 import { isError, reasonOf } from "@titan/platform";
-import type {
-  CallSummary,
-  InterceptedCall,
-  Interceptor,
-  StreamCall,
-  StreamTracer,
-} from "../call/interceptors.js";
+import type { CallSummary, Interceptor, StreamTracer } from "../call/interceptors.js";
 import { isClientError } from "../errors.js";
 
 export interface OpenTelemetryOptions {
@@ -29,6 +24,11 @@ export interface OpenTelemetryOptions {
   readonly meter?: Meter | undefined;
 }
 
+interface Operation {
+  readonly method: string;
+  readonly keyspace: string | undefined;
+}
+
 const NAME = "@titan/client";
 /** Bounds that the conventions advise, in seconds. */
 const BOUNDARIES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
@@ -36,7 +36,8 @@ const BOUNDARIES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 /**
  * Makes an interceptor that gives each call a span under the active one, and counts its time in
  * `db.client.operation.duration`. Keys and values are not recorded. Nodes with `--tracing` continue
- * the trace. A scan or watch has one span while it is open, and is not in the histogram.
+ * the trace. A scan or watch has one span while it is open, and is not in the histogram. Neither
+ * is a transaction, whose span is the parent of its reads and commits.
  * `new TitanClient({ interceptors: [openTelemetry()] })`
  */
 export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
@@ -70,6 +71,19 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
 
 function streamTracer(tracer: Tracer): StreamTracer {
   return {
+    async traceTransaction(keyspace, run) {
+      const call = { method: "transaction", keyspace };
+      const span = tracer.startSpan(nameOf(call), { attributes: attributesOf(call) });
+      try {
+        return await contexts.with(trace.setSpan(contexts.active(), span), run);
+      } catch (error) {
+        // The message may name conflicting keys or come from the callback, so it is not recorded.
+        failed(span, error, typeOf(error));
+        throw error;
+      } finally {
+        span.end();
+      }
+    },
     async *traceStream(call, open) {
       const attributes = attributesOf(call);
       const span = tracer.startSpan(nameOf(call), { kind: SpanKind.CLIENT, attributes });
@@ -86,7 +100,7 @@ function streamTracer(tracer: Tracer): StreamTracer {
   };
 }
 
-function nameOf({ method, keyspace }: InterceptedCall | StreamCall): string {
+function nameOf({ method, keyspace }: Operation): string {
   return keyspace === undefined ? method : `${method} ${keyspace}`;
 }
 
@@ -98,7 +112,7 @@ function traceparentOf(span: Span): string | undefined {
   return `00-${context.traceId}-${context.spanId}-0${context.traceFlags & TraceFlags.SAMPLED}`;
 }
 
-function attributesOf({ method, keyspace }: InterceptedCall | StreamCall): Attributes {
+function attributesOf({ method, keyspace }: Operation): Attributes {
   const attributes: Attributes = { "db.system.name": "titan", "db.operation.name": method };
   if (keyspace !== undefined) attributes["db.namespace"] = keyspace;
   return attributes;
@@ -111,9 +125,8 @@ function succeeded(span: Span, { endpoint, attempts }: CallSummary): Attributes 
   return server;
 }
 
-function failed(span: Span, error: unknown): Attributes {
+function failed(span: Span, error: unknown, message: string = reasonOf(error)): Attributes {
   const type = typeOf(error);
-  const message = reasonOf(error);
   span.setStatus({ code: SpanStatusCode.ERROR, message });
   span.setAttribute("error.type", type);
   if (!isClientError(error)) return { "error.type": type };

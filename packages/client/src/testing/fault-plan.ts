@@ -4,7 +4,10 @@ import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { RpcFailure } from "../ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
 
-/** A call's name in the contract. `cas` and `lock` are `compareAndSet`, and `getMany` is `get`. */
+/**
+ * A call's name in the contract. `cas` and `lock` are `compareAndSet`, and `getMany` is `get` unless
+ * it is `consistent`. A `transaction` reads by `get` and `scan`, and ends with `commit`.
+ */
 export type TestMethod = keyof UnaryCalls | "scan" | "watch";
 
 export interface TestFailure {

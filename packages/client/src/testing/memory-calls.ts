@@ -22,16 +22,8 @@ import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import { checkCounts, needsConsensus, readVersions, writeVersion } from "./memory-quorum.js";
 import { deleteRange, take } from "./memory-ranges.js";
 import type { MemoryShard, MemoryState, MemoryStore } from "./memory-store.js";
-import { txn } from "./memory-txn.js";
-import {
-  checkKey,
-  checkPart,
-  checkTogether,
-  crossShard,
-  invalidField,
-  type Part,
-  Refusal,
-} from "./refusal.js";
+import { commit, getMany, txn } from "./memory-txn.js";
+import { checkKey, checkPart, checkTogether, invalidField, type Part, Refusal } from "./refusal.js";
 
 export type Handlers = {
   readonly [M in keyof UnaryCalls]: (
@@ -92,6 +84,8 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   batch,
   compareAndSet,
   txn,
+  commit,
+  getMany,
   take,
   deleteRange,
   openSession({ store }, { idleTimeoutMs: askedMs }) {
@@ -157,7 +151,7 @@ function writeKey<Result>(
   });
 }
 
-/** In a batch of several shards each part is done, or refused, by itself. */
+/** In a non-atomic batch, each shard's part is done, or refused, by itself. */
 function batch(state: MemoryState, request: BatchRequest): BatchResponse {
   const { store, keyspaces, limits } = state;
   const operations = request.operations.map(({ operation }, at) => {
@@ -170,18 +164,18 @@ function batch(state: MemoryState, request: BatchRequest): BatchResponse {
   checkTogether(writes, limits);
   const keys = new Set(quorum && writes.map(({ key }) => toLatin1(key)));
   if (keys.size > 1 && !request.allowNonAtomic) throw needsConsensus("an atomic batch", keyspace);
-  const parts = partsOf(operations, store);
-  if (parts.size > 1 && !request.allowNonAtomic) throw crossShard("the batch", parts.keys());
-  const revisions = [...parts].map(([shard, part]) =>
-    shard.write(request.writeId, (revision) => {
-      for (const { $case, value } of part) {
-        if (quorum) writeVersion(state, keyspace, value);
-        else if ($case === "delete") store.remove(number, value.key);
-        else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
-      }
-      return { shard: shard.number, revision: quorum ? 0 : revision };
-    }),
-  );
+  const parts = [...partsOf(operations, store)];
+  const apply = ([shard, part]: [MemoryShard, Operation[]]): ShardRevision => {
+    for (const { $case, value } of part) {
+      if (quorum) writeVersion(state, keyspace, value);
+      else if ($case === "delete") store.remove(number, value.key);
+      else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
+    }
+    return { shard: shard.number, revision: quorum ? 0 : shard.revision };
+  };
+  const revisions = request.allowNonAtomic
+    ? parts.map((part) => part[0].write(request.writeId, () => apply(part)))
+    : store.writeTogether(writes, request.writeId, () => parts.map(apply));
   return { revisions: revisions.sort((a, b) => a.shard - b.shard) };
 }
 

@@ -1,7 +1,7 @@
 /**
  * Holds a test server's keys, and its shards with their revisions, histories and sessions.
  *
- * Keys are sharded as in a cluster, so the same requests are refused with `CROSS_SHARD`.
+ * Keys are sharded as in a cluster, so revisions and watch positions are per shard.
  */
 import { SortedMap } from "@titan/platform";
 import { ChangeKind, type WriteId } from "@titan/proto";
@@ -88,6 +88,27 @@ export class MemoryStore {
     const shard = this.shards[this.#ranges.rangeOf(key)];
     if (shard === undefined) throw new Error("assertion: every key has a shard");
     return shard;
+  }
+
+  /**
+   * Does a write as the next revision of the shards of all `parts`. As in a cluster, the highest of
+   * them is the home, which remembers the write id.
+   */
+  writeTogether<Result>(
+    parts: readonly { readonly key: Uint8Array }[],
+    writeId: WriteId | undefined,
+    write: (home: MemoryShard) => Result,
+  ): Result {
+    const shards = this.shardsOf(parts);
+    const home = shards.pop() ?? (this.shards[0] as MemoryShard);
+    for (const shard of shards) shard.revision += 1;
+    return home.write(writeId, () => write(home));
+  }
+
+  /** The shards of these keys, each once and in order. */
+  shardsOf(parts: readonly { readonly key: Uint8Array }[]): MemoryShard[] {
+    const shards = new Set(parts.map(({ key }) => this.shardOf(key)));
+    return [...shards].sort((a, b) => a.number - b.number);
   }
 
   table(keyspace: number): KeyTable {

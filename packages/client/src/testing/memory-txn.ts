@@ -1,11 +1,27 @@
 /** Runs a transaction on the present state, and then commits one change for each key. */
-import { conditionHolds, fromTxnResult, type TxnStepResult, toCondition } from "@titan/platform";
-import type { TxnOperation, TxnRequest, TxnResponse } from "@titan/proto";
+import {
+  conditionHolds,
+  fromRead,
+  fromTxnResult,
+  spanOf,
+  type TxnStepResult,
+  toCondition,
+} from "@titan/platform";
+import type {
+  CommitRequest,
+  CommitResponse,
+  GetManyRequest,
+  GetManyResponse,
+  RangeRead,
+  TxnOperation,
+  TxnRequest,
+  TxnResponse,
+} from "@titan/proto";
 import { toLatin1 } from "../keys.js";
-import type { StoredEntry } from "./key-table.js";
+import type { KeyTable, StoredEntry } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import type { MemoryState, MemoryStore } from "./memory-store.js";
-import { checkTogether, crossShard, invalidField, Refusal } from "./refusal.js";
+import { checkTogether, invalidField, Refusal } from "./refusal.js";
 
 type Step = NonNullable<TxnOperation["operation"]>;
 type Seen = Omit<StoredEntry, "key" | "shard">;
@@ -22,33 +38,83 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const steps = [...then, ...otherwise].map(({ value }) => value);
   const parts = [...compares.map(({ key }) => ({ key })), ...steps];
   checkTogether(parts, limits);
-  const shards = new Set(parts.map(({ key }) => store.shardOf(key)));
-  if (shards.size > 1) throw crossShard("the transaction", shards);
-  const shard = [...shards][0] ?? store.shards[0];
-  if (shard === undefined) throw new Error("assertion: there is a shard");
-  const result = shard.write(request.writeId, (revision) => {
-    const run = new TxnRun(store, keyspace, revision);
+  const { steps: done, ...result } = store.writeTogether(parts, request.writeId, (home) => {
+    const run = new TxnRun(store, keyspace);
     const table = store.table(keyspace.number);
     const succeeded = compares.every((compare) => conditionHolds(compare, table.get(compare.key)));
-    const results = (succeeded ? then : otherwise).map((step) => run.step(step));
-    checkResponse(results, limits.maxResponseBytes);
+    const ran = (succeeded ? then : otherwise).map((step) => {
+      const { number, revision } = store.shardOf(step.value.key);
+      return { succeeded, results: [run.step(step)], revision, shard: number };
+    });
+    checkResponse(
+      ran.flatMap(({ results }) => results),
+      limits.maxResponseBytes,
+    );
     run.commit();
-    return { succeeded, results, revision };
+    return { succeeded, steps: ran, revision: home.revision, shard: home.number };
   });
-  return fromTxnResult(result, shard.number, store.nowMs());
+  const results = done.flatMap((step) => fromTxnResult(step, step.shard, store.nowMs()).results);
+  return { ...result, results };
+}
+
+export function commit(state: MemoryState, request: CommitRequest): CommitResponse {
+  const { store, keyspaces, limits } = state;
+  const { reads, ranges, writeId } = request;
+  const steps = stepsOf(request.operations, "operations");
+  const keyspace = keyspaces.get(request.keyspace);
+  const writes = steps.map(({ value }) => value);
+  const allReads = [...reads, ...ranges.flatMap(({ entries }) => entries)];
+  const parts = [...writes, ...allReads];
+  checkTogether(parts, limits, ranges.length);
+  const table = store.table(keyspace.number);
+  const decide = (): CommitResponse => {
+    const conflicts = [
+      ...allReads.filter(({ key, revision }) => (table.get(key)?.revision ?? 0) !== revision),
+      ...ranges.flatMap((range) => firstPhantom(table, range) ?? []),
+    ].map(({ key }) => key);
+    if (conflicts.length > 0) return { committed: false, conflicts, revisions: [] };
+    const run = new TxnRun(store, keyspace);
+    for (const step of steps) run.step(step);
+    run.commit();
+    const revisions = store
+      .shardsOf(writes)
+      .map(({ number, revision }) => ({ shard: number, revision }));
+    return { committed: true, conflicts, revisions };
+  };
+  return steps.length === 0 ? decide() : store.writeTogether(parts, writeId, decide);
+}
+
+function firstPhantom(table: KeyTable, { range, entries }: RangeRead): StoredEntry | undefined {
+  const span = spanOf(range);
+  const known = new Set(entries.map(({ key }) => toLatin1(key)));
+  for (const entry of span ? table.within(span, false) : []) {
+    if (!known.has(toLatin1(entry.key))) return entry;
+  }
+  return undefined;
+}
+
+export function getMany(state: MemoryState, { gets, keyspace }: GetManyRequest): GetManyResponse {
+  const { store, keyspaces, limits } = state;
+  const table = store.table(keyspaces.get(keyspace).number);
+  checkTogether(gets, limits);
+  const found = gets.map(({ key }) => ({ type: "get", key, entry: table.get(key) }) as const);
+  checkResponse(found, limits.maxResponseBytes);
+  const results = found.map(({ key, entry }) => {
+    const { number, revision } = store.shardOf(key);
+    return fromRead(entry, { shard: number, shardRevision: revision, nowMs: store.nowMs() });
+  });
+  return { results };
 }
 
 class TxnRun {
   readonly #store: MemoryStore;
   readonly #keyspace: MemoryKeyspace;
-  readonly #revision: number;
   /** What the steps so far have written. An undefined entry is a delete. */
   readonly #changes = new Map<string, { key: Uint8Array; entry: Seen | undefined }>();
 
-  constructor(store: MemoryStore, keyspace: MemoryKeyspace, revision: number) {
+  constructor(store: MemoryStore, keyspace: MemoryKeyspace) {
     this.#store = store;
     this.#keyspace = keyspace;
-    this.#revision = revision;
   }
 
   step({ $case, value: operation }: Step): TxnStepResult {
@@ -61,7 +127,11 @@ class TxnRun {
     }
     const ttlMs = operation.ttlMs || this.#keyspace.defaultTtlMs;
     const expiresAtMs = ttlMs > 0 ? this.#store.nowMs() + ttlMs : undefined;
-    const entry = { value: operation.value, revision: this.#revision, expiresAtMs };
+    const entry = {
+      value: operation.value,
+      revision: this.#store.shardOf(key).revision,
+      expiresAtMs,
+    };
     this.#changes.set(toLatin1(key), { key, entry });
     return { type: "put" };
   }

@@ -78,11 +78,10 @@ export function checkPart({ key, value, ttlMs = 0 }: Part, limits: RequestLimits
   checkTtl(ttlMs);
 }
 
-export function checkTogether(parts: readonly Part[], limits: RequestLimits): void {
+export function checkTogether(parts: readonly Part[], limits: RequestLimits, ranges = 0): void {
   const { maxBatchOperations, maxBatchBytes } = limits;
-  if (parts.length > maxBatchOperations) {
-    throw batchTooLarge("operations", parts.length, maxBatchOperations);
-  }
+  const count = parts.length + ranges;
+  if (count > maxBatchOperations) throw batchTooLarge("operations", count, maxBatchOperations);
   let bytes = 0;
   for (const part of parts) {
     checkPart(part, limits);
@@ -117,13 +116,4 @@ function batchTooLarge(unit: "operations" | "bytes", actual: number, limit: numb
   const message = `the request has at least ${actual} ${unit}, the limit is ${limit}`;
   const metadata = { limit: String(limit), actual: String(actual), unit };
   return new Refusal("BATCH_TOO_LARGE", message, metadata);
-}
-
-export function crossShard(what: string, shards: Iterable<{ readonly number: number }>): Refusal {
-  const numbers = [...shards].map(({ number }) => number).sort((a, b) => a - b);
-  const names = numbers.join(", ");
-  const message =
-    `the keys of ${what} are on several shards (${names}): use a common {hash tag}, ` +
-    'as in "{user:7}:name" and "{user:7}:mail", to keep them on one shard';
-  return new Refusal("CROSS_SHARD", message, { shards: names });
 }

@@ -20,7 +20,7 @@ export interface TestServerOptions {
    * also for retries. @default `Date` and `setTimeout`, and so a test runner's fake timers
    */
   readonly clock?: Clock | "stopped" | undefined;
-  /** As in a cluster, keys of several shards cannot be written together. @default 16 */
+  /** As in a cluster, each shard has its own revisions and order of events. @default 16 */
   readonly shards?: number | undefined;
   /** Largest key, in bytes. @default 65_535 */
   readonly maxKeyBytes?: number | undefined;

@@ -20,7 +20,10 @@ import { type Clock, type OnLeader, RpcFailure } from "../ports.js";
 import { type CallEnd, listenTo, nothing, wholeMs } from "../retry/call-scope.js";
 import { connectionLost, STATUS } from "../retry/failure-mapping.js";
 
-export type PipelinedCall = NonNullable<PipelineCall["call"]>;
+export type PipelinedCall =
+  | NonNullable<PipelineCall["call"]>
+  | { readonly $case: "commit"; readonly value: UnaryCalls["commit"][0] }
+  | { readonly $case: "getMany"; readonly value: UnaryCalls["getMany"][0] };
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
 /** The call needs a unary call: its answer is too large, or the server has no pipelines. */
@@ -203,8 +206,7 @@ export class Pipeline {
       // The call may have been abandoned while it was queued.
       if (!this.#waiting.has(waiting.id)) continue;
       waiting.isSent = true;
-      const { id, timeoutMs, call } = waiting;
-      frame.push({ id, timeoutMs, call, traceparent: traceparentOf(call.value) });
+      frame.push(toMessage(waiting));
       bytes += waiting.bytes;
     }
     this.#queue = taken === this.#queue.length ? [] : this.#queue.slice(taken);
@@ -216,7 +218,7 @@ export class Pipeline {
       for await (const { answers, stopping, leaders } of responses) {
         for (const { shard, nodeNumber } of leaders) this.#deps.onLeader(shard, nodeNumber);
         this.#hasHeard = true;
-        for (const { id, answer } of answers) this.#settle(id, answer);
+        for (const answer of answers) this.#settle(answer);
         if (stopping) this.#drain();
       }
       this.#fail(connectionLost("the server ended the stream"));
@@ -225,7 +227,7 @@ export class Pipeline {
     }
   }
 
-  #settle(id: number, answer: Answer | undefined): void {
+  #settle({ id, answer, commit, getMany }: PipelineAnswer): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) {
       this.#givenUp -= 1;
@@ -235,6 +237,8 @@ export class Pipeline {
     if (answer?.$case === "failure") waiting.reject(failureOf(answer.value));
     else if (answer?.$case === "tooLarge") waiting.reject(new UseUnaryCall("too-large"));
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
+    else if (commit && waiting.call.$case === "commit") waiting.resolve(commit);
+    else if (getMany && waiting.call.$case === "getMany") waiting.resolve(getMany);
     else waiting.reject(new Error("the response type does not match the request"));
   }
 
@@ -287,9 +291,24 @@ export class Pipeline {
   }
 }
 
+/** The calls of TransactionService have fields of their own, beside the oneof. */
+function toMessage({ id, timeoutMs, call }: Waiting): PipelineCall {
+  const traceparent = traceparentOf(call.value);
+  const message: PipelineCall = { id, timeoutMs, call: undefined, traceparent };
+  if (call.$case === "commit") message.commit = call.value;
+  else if (call.$case === "getMany") message.getMany = call.value;
+  else message.call = call;
+  return message;
+}
+
 function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): RpcFailure {
   const { status, message, reason, metadata, retryAfterMs } = failure;
   const details = Object.fromEntries(metadata.map(({ name, value }) => [name, value]));
+  // An older node sees a call that it does not know as an empty one.
+  if (reason === "FIELD_INVALID" && details["field"] === "call") {
+    const init = { status: STATUS.UNIMPLEMENTED, message: "the node does not implement this call" };
+    return new RpcFailure({ ...init, info: undefined, retryAfterMs: undefined, neverSent: true });
+  }
   return new RpcFailure({
     status,
     message,
@@ -331,7 +350,21 @@ function bytesOnTheWire({ $case, value }: PipelinedCall): number {
       }
       return sum;
     }
+    case "getMany":
+      return bytes + bytesOfKeys(value.gets);
+    case "commit": {
+      let sum = bytes + bytesOfOperations(value.operations) + bytesOfKeys(value.reads);
+      for (const { range, entries } of value.ranges) {
+        const boundBytes = range ? range.prefix.length + range.start.length + range.end.length : 0;
+        sum += OPERATION_BYTES + boundBytes + bytesOfKeys(entries);
+      }
+      return sum;
+    }
   }
+}
+
+function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
+  return items.reduce((sum, { key }) => sum + OPERATION_BYTES + key.length, 0);
 }
 
 function bytesOfOperations(operations: Operations): number {

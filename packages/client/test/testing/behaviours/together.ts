@@ -1,5 +1,5 @@
 /** Calls on several keys at one moment. */
-import { type Behaviour, endOf, gather, refused } from "./behaviour.js";
+import { type Behaviour, endOf, gather, readRefused, refused } from "./behaviour.js";
 
 /** Keys, and the shards of sixteen that they are on in every cluster. */
 const APART = ["a", "b", "c", "d"];
@@ -24,17 +24,109 @@ export const TOGETHER: readonly Behaviour[] = [
     gives: [1, "2", true, undefined],
   },
   {
-    title: "keys of several shards are no batch and no transaction",
-    async run({ client }) {
-      const puts = APART.map((key) => ({ type: "put", key, value: "1" }) as const);
-      const batch = await endOf(client.batch(puts));
-      const txn = await endOf(client.txn({ then: puts }));
-      return [batch, txn, await client.getMany(APART)];
+    title: "an atomic batch spans shards, and each key gets the revision of its shard",
+    async run({ client, prefix }) {
+      const keys = APART.map((key) => `{${key}}${prefix}`);
+      const { revisions } = await client.batch(
+        keys.map((key) => ({ type: "put", key, value: "1" })),
+      );
+      const matches = keys.map(async (key) => {
+        const [{ shard }, entry] = [await client.locate(key), await client.getEntry(key)];
+        return revisions.some((one) => one.shard === shard && one.revision === entry?.revision);
+      });
+      return [revisions.map(({ shard }) => shard).join(", "), await Promise.all(matches)];
+    },
+    gives: [APART_SHARDS.shards, [true, true, true, true]],
+  },
+  {
+    title: "a transaction spans shards, and has a revision for each operation",
+    async run({ client, prefix }) {
+      const keys = APART.map((key) => `{${key}}${prefix}`);
+      const puts = keys.map((key) => ({ type: "put", key, value: "1" }) as const);
+      const gets = keys.map((key) => ({ type: "get", key }) as const);
+      const claim = {
+        if: keys.map((key) => ({ key, exists: false })),
+        then: [...puts, ...gets],
+        otherwise: gets,
+      };
+      const [first, second] = [await client.txn(claim), await client.txn(claim)];
+      const read = [...first.answers, ...second.answers].flatMap((answer) =>
+        answer.type === "get" ? [answer.entry?.revision] : [],
+      );
+      const misuse = await client.cas("a", { expected: first, value: "2" }).catch(String);
+      return [first.succeeded, second.succeeded, read.join() === first.revisions?.join(), misuse];
     },
     gives: [
-      refused("CLIENT_FAILED_PRECONDITION", "CROSS_SHARD", APART_SHARDS),
-      refused("CLIENT_FAILED_PRECONDITION", "CROSS_SHARD", APART_SHARDS),
-      [undefined, undefined, undefined, undefined],
+      true,
+      false,
+      true,
+      "TypeError: a txn() across shards has a revision for each operation: pass { revision: result.revisions[index] }",
+    ],
+  },
+  {
+    title: "a consistent read keeps the order of its keys, and has the limits of a batch",
+    async run({ client, prefix }) {
+      const [a, b, c] = [`{a}${prefix}`, `{b}${prefix}`, `{c}${prefix}`];
+      await client.putMany([
+        { key: a, value: "" },
+        { key: b, value: "v".repeat(1_000_000) },
+      ]);
+      const lengths = async (keys: string[]) =>
+        (await client.getMany(keys, { consistent: true })).map((value) => value?.length);
+      const lists = [[], [b, c, a, a], [a, b, b, b, b, b], Array.from({ length: 10_001 }, () => a)];
+      return Promise.all(lists.map((keys) => endOf(lengths(keys))));
+    },
+    gives: [
+      [],
+      [1_000_000, undefined, 0, 0],
+      readRefused("CLIENT_RESOURCE_EXHAUSTED", "RESPONSE_TOO_LARGE", { limit: "4194304" }),
+      readRefused("CLIENT_INVALID_ARGUMENT", "BATCH_TOO_LARGE", {
+        limit: "10000",
+        actual: "10001",
+        unit: "operations",
+      }),
+    ],
+  },
+  {
+    title: "a callback runs again in a recreated keyspace, and fails in a dropped or quorum one",
+    async run({ client, prefix: name }) {
+      const db = client.keyspace(name);
+      const copyAround = (change: () => Promise<unknown>) =>
+        db
+          .transaction(async (tx) => {
+            const value = await tx.get("a");
+            if (tx.attempt === 1) await change();
+            tx.put("b", `${value}`);
+            return value;
+          })
+          .catch(({ reason, outcome }) => `${reason} ${outcome}`);
+      const drop = () => client.admin.dropKeyspace(name);
+      const create = (value: string) =>
+        client.admin.createKeyspace(name).then(() => db.put("a", value));
+      await create("old");
+      const ends = [
+        await copyAround(() => drop().then(() => create("new"))),
+        await copyAround(drop),
+      ];
+      await client.admin.createKeyspace(name, { quorum: {} });
+      const refusals = await Promise.all(
+        [
+          db.transaction((tx) => tx.get("a")),
+          db.transaction((tx) => tx.entries().next()),
+          db.transaction((tx) => tx.put("a", "1")),
+          db.getMany(["a"], { consistent: true }),
+        ].map((call) => call.catch(({ message }) => message.replace(name, "X"))),
+      );
+      await drop();
+      await create("again");
+      return [...ends, ...new Set(refusals), await copyAround(async () => {}).finally(drop)];
+    },
+    gives: [
+      "new",
+      "KEYSPACE_UNKNOWN not-applied",
+      "transaction() needs consensus, and X is a quorum keyspace: use a Raft keyspace",
+      "a consistent read needs consensus, and X is a quorum keyspace: use a Raft keyspace",
+      "again",
     ],
   },
   {

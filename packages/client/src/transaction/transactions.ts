@@ -1,0 +1,71 @@
+/** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
+import {
+  spanOf,
+  type TransactionCallback,
+  type TransactionCoding,
+  type TransactionOptions,
+  TransactionRunner,
+} from "@titan/platform";
+import { CallLimiter } from "../call/call-limiter.js";
+import type { Caller } from "../call/caller.js";
+import { tracerOf } from "../call/interceptors.js";
+import { closedError, notApplied } from "../errors.js";
+import { type Key, keyToBytes, toKeyRange } from "../keys.js";
+import type { MessageCodec } from "../messages.js";
+import type { Scanner } from "../scanner.js";
+import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
+
+/** Transactions queue for this share of `maxConcurrentScans`, and leave the rest to plain scans. */
+const SCAN_SHARE = 0.25;
+
+export class Transactions {
+  readonly #deps: BackendDeps;
+  readonly #runner: TransactionRunner;
+
+  constructor(caller: Caller, scanner: Scanner) {
+    const { clock, random } = caller.context;
+    const { timeoutMs, maxConcurrentScans, maxConcurrentCalls, maxQueuedCalls } = caller.options;
+    const scans = Math.ceil(SCAN_SHARE * maxConcurrentScans);
+    const scanSlots = new CallLimiter(scans, maxConcurrentCalls + maxQueuedCalls);
+    this.#deps = { caller, scanner, scanSlots, commitMs: 0 };
+    this.#runner = new TransactionRunner({
+      name: "client",
+      clock,
+      random,
+      timeoutMs,
+      error: (code, message, details) => notApplied(`CLIENT_${code}`, message, details),
+    });
+    caller.onClose = () => this.#runner.stop(closedError());
+  }
+
+  run<T, V, K extends Key>(
+    { codec, keyspace }: { readonly codec: MessageCodec<V, K>; readonly keyspace: string },
+    callback: TransactionCallback<T, V, K>,
+    options: TransactionOptions | undefined,
+  ): Promise<T> {
+    const { caller } = this.#deps;
+    const { interceptors, maxConcurrentCalls, maxQueuedCalls } = caller.options;
+    if (caller.isClosed) return Promise.reject(closedError());
+    if (this.#runner.size >= maxConcurrentCalls + maxQueuedCalls) {
+      const message = `${this.#runner.size} transactions are already running (maxQueuedCalls)`;
+      return Promise.reject(notApplied("CLIENT_OVERLOADED", message));
+    }
+    const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
+    const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
+    const run = (): Promise<T> => this.#runner.run(backend, codingOf(codec), callback, options);
+    return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
+  }
+}
+
+function codingOf<V, K extends Key>(codec: MessageCodec<V, K>): TransactionCoding<V, K, V> {
+  return {
+    encodeKey: keyToBytes,
+    encodeValue: (value) => codec.value(value),
+    decodeKey: (key) => codec.key(key),
+    decodeValue: (value, key) => codec.decode(value, key),
+    spanOf(bounds) {
+      const range = toKeyRange(bounds);
+      return range && spanOf(range);
+    },
+  };
+}

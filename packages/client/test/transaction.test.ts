@@ -1,0 +1,115 @@
+/** What the SDK adds to the shared transaction loop. See also examples/test/transactions.test.ts. */
+import { beforeEach, expect, test, vi } from "vitest";
+import type { Interceptor, Transaction } from "../src/index.js";
+import { createTestServer, type TestServer } from "../src/testing/index.js";
+
+let server: TestServer;
+beforeEach(() => {
+  server = createTestServer({ clock: "stopped" });
+  return () => server.close();
+});
+
+async function append(tx: Transaction): Promise<number> {
+  for (const key of ["a", "b"]) tx.put(key, `${(await tx.get(key)) ?? ""}x`);
+  return tx.attempt;
+}
+
+/** The result or error of a call, after its deadline has passed. */
+async function ended(call: Promise<unknown>): Promise<unknown> {
+  const end = call.catch((error: unknown) => error);
+  await server.advance(6_000);
+  return end;
+}
+
+const stored = () => server.client().getMany(["a", "b"], { consistent: true });
+
+test.each(["applied", "unknown", "not-applied"] as const)(
+  "a commit that fails as %s is sent again and applied once, without exactlyOnce",
+  async (outcome) => {
+    server.failNext({ method: "commit", outcome, times: 2 });
+    expect(await ended(server.client().transaction(append))).toBe(1);
+    expect(await stored()).toEqual(["x", "x"]);
+  },
+);
+
+test("the callback does not run again after an unknown outcome", async () => {
+  const callback = vi.fn(append);
+  server.failNext({ method: "commit", outcome: "applied", times: Infinity });
+  expect(await ended(server.client().transaction(callback))).toMatchObject({ outcome: "unknown" });
+  expect([callback.mock.calls.length, await stored()]).toEqual([1, ["x", "x"]]);
+});
+
+test("an expired session is replaced, unless the commit may have been applied in it", async () => {
+  const client = server.client();
+  await client.transaction(append);
+  await server.advance(3_600_000);
+  expect(await client.transaction(append)).toBe(1);
+  server.failNext({ method: "commit", outcome: "applied" });
+  server.failNext({ method: "commit", reason: "SESSION_EXPIRED" });
+  expect(await ended(client.transaction(append))).toMatchObject({ outcome: "unknown" });
+  expect(await stored()).toEqual(["xxx", "xxx"]);
+});
+
+test("a cross-shard txn with a lost response gets its first result", async () => {
+  server.failNext({ method: "txn", outcome: "applied" });
+  const then = ["a", "b"].map((key) => ({ type: "put", key, value: "x" }) as const);
+  const call = server
+    .client({ exactlyOnce: true })
+    .txn({ if: [{ key: "a", exists: false }], then });
+  expect(await ended(call)).toMatchObject({ succeeded: true });
+});
+
+test("interceptors see each request, and only a commit with writes needs a session", async () => {
+  const methods: string[] = [];
+  const record: Interceptor = ({ method }, next) => next().finally(() => methods.push(method));
+  const client = server.client({ interceptors: [record] });
+  server.failNext({ method: "openSession", reason: "INTERNAL" });
+  await client.transaction((tx) => tx.getMany(["a", "b"]));
+  expect(methods).toEqual(["get", "get", "commit"]);
+  await expect(client.transaction(append)).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test("an unreachable or old cluster is named as the cause", async () => {
+  server.failNext({ method: "commit", reason: "NOT_IMPLEMENTED" });
+  await expect(server.client().transaction(append)).rejects.toThrow("needs feature level 6");
+  server.stop();
+  const error = await ended(server.client().transaction(append));
+  expect(error).toMatchObject({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied" });
+});
+
+test("callers that queue for a key until their deadline all learn their outcome", async () => {
+  const client = server.client({ timeoutMs: 1_000 });
+  server.delay(23);
+  const calls = Array.from({ length: 30 }, () =>
+    client.transaction(append).then(
+      () => "applied",
+      ({ code, outcome }) => `${code} ${outcome}`,
+    ),
+  );
+  const ends = (await ended(Promise.all(calls))) as string[];
+  server.delay(0);
+  expect(new Set(ends)).toEqual(new Set(["applied", "CLIENT_TIMEOUT not-applied"]));
+  expect((await stored())[0]).toHaveLength(ends.filter((end) => end === "applied").length);
+});
+
+test("closing the client ends running and later transactions", async () => {
+  const client = server.client();
+  const running = client.transaction(() => new Promise(() => {})).catch((error) => error);
+  await client.close();
+  const closed = { code: "CLIENT_CLOSED", outcome: "not-applied" };
+  expect([await running, await ended(client.transaction(() => 1))]).toMatchObject([closed, closed]);
+});
+
+test("range reads queue instead of exceeding maxConcurrentScans", async () => {
+  const client = server.client({ maxConcurrentScans: 2 });
+  const calls = Array.from({ length: 20 }, () => client.transaction((tx) => tx.entries().next()));
+  expect(await Promise.all(calls)).toHaveLength(20);
+});
+
+test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
+  "a consistent read refuses %o",
+  async (options) => {
+    const call = server.client().getMany(["a"], { consistent: true, ...(options as object) });
+    await expect(call).rejects.toThrow(TypeError);
+  },
+);
