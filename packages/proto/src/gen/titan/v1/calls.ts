@@ -461,7 +461,7 @@ export const CALLS = {
     hasWriteId: false,
     isPipelined: true,
     keyOf: (request: codec.GetManyRequest) => request.gets[0]?.key,
-    rangeOf: undefined,
+    rangeOf: (request: codec.GetManyRequest) => request.ranges,
   },
   pinShards: {
     service: "backup",

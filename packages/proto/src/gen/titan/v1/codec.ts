@@ -5573,11 +5573,16 @@ function writeGetManyRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetManyReques
     for (const $element of $m.gets) { $w.open(10); writeGetOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.ranges != null) {
+    checkCount($m.ranges);
+    for (const $element of $m.ranges) { $w.open(26); writeKeyRange($w, $element); $w.close(); }
+  }
 }
 
 function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
   let gets: kv.GetManyRequest["gets"] = [];
   let keyspace: kv.GetManyRequest["keyspace"] = "";
+  let ranges: kv.GetManyRequest["ranges"] = [];
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5587,18 +5592,22 @@ function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
       case 18:
         keyspace = $r.stringVerify();
         break;
+      case 26:
+        append(ranges, readKeyRange($r, $r.nestedEnd()));
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { gets, keyspace };
+  return { gets, keyspace, ranges };
 }
 
 function completeGetManyRequest($m: kv.DeepPartial<kv.GetManyRequest>): kv.GetManyRequest {
   return {
     gets: $m.gets?.map(completeGetOperation) ?? [],
     keyspace: $m.keyspace ?? "",
+    ranges: $m.ranges?.map(completeKeyRange) ?? [],
   };
 }
 
@@ -5614,27 +5623,33 @@ function writeGetManyResponse($w: WireWriter, $m: kv.DeepPartial<kv.GetManyRespo
     checkCount($m.results);
     for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
   }
+  if ($m.rangesDiffer != null && !($m.rangesDiffer === false)) $w.bool(16, $m.rangesDiffer);
 }
 
 function readGetManyResponse($r: WireReader, $end: number): kv.GetManyResponse {
   let results: kv.GetManyResponse["results"] = [];
+  let rangesDiffer: kv.GetManyResponse["rangesDiffer"] = false;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(results, readGetResponse($r, $r.nestedEnd()));
         break;
+      case 16:
+        rangesDiffer = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { results };
+  return { results, rangesDiffer };
 }
 
 function completeGetManyResponse($m: kv.DeepPartial<kv.GetManyResponse>): kv.GetManyResponse {
   return {
     results: $m.results?.map(completeGetResponse) ?? [],
+    rangesDiffer: $m.rangesDiffer ?? false,
   };
 }
 

@@ -759,12 +759,16 @@ export interface GetManyRequest {
   gets: GetOperation[];
   /** Keyspace; empty means "default". */
   keyspace: string;
+  /** Each range must hold exactly those keys of `gets` that lie within it, at the same instant. */
+  ranges: KeyRange[];
 }
 
 /** Response to a GetManyRequest. */
 export interface GetManyResponse {
   /** One result for each key, in order. */
   results: GetResponse[];
+  /** A range holds other keys than expected. There are no results. */
+  rangesDiffer: boolean;
 }
 
 export interface KvServiceImplementation<CallContextExt = {}> {
