@@ -17,7 +17,7 @@ import {
 } from "./call-arguments.js";
 import { createCoding, RAW_CODING, type ViewOptions } from "./coding.js";
 import type { Entry, KeyedEntry } from "./entries.js";
-import { notApplied, rejection, storeClosed } from "./errors.js";
+import { rejection, storeClosed, storeReadOnly } from "./errors.js";
 import { streamBackup } from "./maintenance/backup.js";
 import {
   type CheckpointOptions,
@@ -37,6 +37,7 @@ import {
   type WriteOptions,
 } from "./options.js";
 import type { RecordReader } from "./read/record-reader.js";
+import { FrozenView } from "./read/scan.js";
 import { Snapshot } from "./read/snapshot.js";
 import type { CreateView, OpenBitcask } from "./signatures.js";
 import type { BitcaskStats } from "./stats.js";
@@ -66,7 +67,10 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   readonly #copies = new Set<Promise<unknown>>();
 
   private constructor(directory: string, store: Store) {
-    const changes = new Changes(store, () => void this.#writable());
+    const changes = new Changes(
+      store,
+      (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
+    );
     super(changes, RAW_CODING);
     this.#changes = changes;
     this.directory = directory;
@@ -206,7 +210,15 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     try {
       const { reader, options: limits } = this.#readable();
       for (const key of keys) checkKey(key, limits.maxKeyBytes);
-      return reader.getMany(keys, toOnDamage(options));
+      const onDamage = toOnDamage(options);
+      if (options.consistent !== true) return reader.getMany(keys, onDamage);
+      const view = new FrozenView(this.#store);
+      try {
+        return reader.at(view).getMany(keys, onDamage);
+      } finally {
+        // All lookups are done, and reads under way pin their files.
+        view.release();
+      }
     } catch (error) {
       return rejection(error);
     }
@@ -321,7 +333,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
 
   /**
    * Completes queued writes, syncs, records the clean end and releases the directory. Idempotent.
-   * It waits for each `deleteRange` under way, and for each `update` up to its `timeoutMs`.
+   * It waits for each `deleteRange`, and for each `update` and `transaction` up to its `timeoutMs`.
    * @throws BitcaskError the error that stopped the store, such as `BITCASK_WRITE_FAILED` or
    *   `BITCASK_SYNC_FAILED`; everything is released all the same
    */
@@ -340,8 +352,8 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     await this.#store.close();
   }
 
-  #readable(): Store {
-    if (this.#closing !== undefined) throw storeClosed();
+  #readable(outcome?: "not-applied"): Store {
+    if (this.#closing !== undefined) throw storeClosed(outcome);
     this.#store.health.assertSound();
     return this.#store;
   }
@@ -354,9 +366,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
 
   #writable(): Store {
     if (this.#closing !== undefined) throw storeClosed("not-applied");
-    if (this.#store.isReadOnly) {
-      throw notApplied("BITCASK_READ_ONLY", "the store is open in read-only mode");
-    }
+    if (this.#store.isReadOnly) throw storeReadOnly();
     this.#store.health.assertSound();
     return this.#store;
   }

@@ -32,7 +32,7 @@ export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   limit: true,
   onDamage: true,
 };
-const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true };
+const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true, consistent: true };
 /** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
 const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
   type: true,
@@ -45,6 +45,8 @@ const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "pu
 /** @throws TypeError for other options of `getMany`, or a wrong type */
 export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
   checkOptions(options, READ_OPTIONS, "getMany");
+  if (typeof (options.consistent ?? false) !== "boolean")
+    throw new TypeError("consistent must be true or false");
   return checkOnDamage(options);
 }
 

@@ -66,10 +66,18 @@ export type BitcaskErrorCode =
   | "BITCASK_DECODE_FAILED"
   /** `increment` found no decimal integer, or the sum is beyond ±(2^53 - 1). Nothing happened. */
   | "BITCASK_NOT_A_COUNTER"
-  /** `update` did not complete within `timeoutMs`. Nothing was written. */
+  /** `update` or `transaction` did not complete within `timeoutMs`. Nothing was written. */
   | "BITCASK_TIMEOUT"
-  /** The `signal` of an `update` or a `take` fired. Nothing happened. */
+  /** The `signal` of a call fired. Nothing happened. */
   | "BITCASK_ABORTED"
+  /** A transaction conflicted in each of its `maxAttempts`. Nothing was written. */
+  | "BITCASK_CONFLICT"
+  /** A transaction read or wrote too many keys or bytes. Nothing was written; split it. */
+  | "BITCASK_TRANSACTION_TOO_LARGE"
+  /** A transaction was nested, a read was not awaited, or `tx` was used after its callback. */
+  | "BITCASK_TRANSACTION_MISUSED"
+  /** A watch exceeded `maxBufferedBytes`, or was given `from`. Watch again with `initial`. */
+  | "BITCASK_COMPACTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"
   /** Scans are not available with `ordered: false`. */
@@ -153,6 +161,10 @@ export function asNotApplied(error: unknown): unknown {
 /** @param outcome is set for writes; reads have none */
 export function storeClosed(outcome?: WriteOutcome): BitcaskError {
   return new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed", outcome });
+}
+
+export function storeReadOnly(): BitcaskError {
+  return notApplied("BITCASK_READ_ONLY", "the store is open in read-only mode");
 }
 
 /** The error for bytes on disk that are not what was written. */

@@ -8,6 +8,7 @@ import { BitcaskError, type WriteOutcome } from "./errors.js";
 
 export class Health {
   #failure: BitcaskError | undefined;
+  onPoisoned: ((failure: BitcaskError) => void) | undefined;
 
   get isPoisoned(): boolean {
     return this.#failure !== undefined;
@@ -16,6 +17,7 @@ export class Health {
   /** Stops the store. The first failure stays the one reported. */
   poison(failure: BitcaskError): BitcaskError {
     this.#failure ??= failure;
+    this.onPoisoned?.(this.#failure);
     return this.#failure;
   }
 

@@ -21,6 +21,11 @@ export {
   SystemClock,
   SystemRandom,
   stringValues,
+  type Transaction,
+  type TransactionCallback,
+  type TransactionEntry,
+  type TransactionPutOptions,
+  type TransactionRange,
   type Uptime,
   type ValueCodec,
   type ValueOf,
@@ -37,6 +42,7 @@ export type {
   IncrementResult,
   PutEntry,
   TakeOptions,
+  TransactionOptions,
   TxnCompare,
   TxnOperation,
   TxnRequest,
@@ -97,3 +103,4 @@ export type {
   WriteStats,
 } from "./stats.js";
 export type { TypedBitcask, TypedSnapshot } from "./typed-bitcask.js";
+export type { KeyWatchEvent, Watch, WatchEvent, WatchOptions, WatchPosition } from "./watch/api.js";

@@ -213,6 +213,11 @@ export interface RecordEncoding {
 /** Options of reads of many keys. */
 export interface ReadOptions {
   /**
+   * Also judges the expiry of all keys at one moment. Writes never come between the keys of a call,
+   * even without this. @default false
+   */
+  readonly consistent?: boolean | undefined;
+  /**
    * Called for each value that cannot be read, with an error that names `key`, `file` and `offset`.
    * That value comes as `undefined`. @default the call fails with the first such error
    */

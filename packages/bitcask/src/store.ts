@@ -22,6 +22,7 @@ import type { StoreParts } from "./store-parts.js";
 import { unlessFull } from "./system/io-errors.js";
 import type { StoreTime } from "./time/store-time.js";
 import { withCorrection } from "./time/time-record.js";
+import { ChangeFeed } from "./watch/change-feed.js";
 import { WriteApplier } from "./write/write-applier.js";
 import { WriteQueue } from "./write/write-queue.js";
 
@@ -43,6 +44,7 @@ export class Store {
   readonly time: StoreTime;
   readonly reader: RecordReader;
   readonly scans = new Scans(this);
+  readonly feed = new ChangeFeed();
   readonly queue: WriteQueue;
   readonly merger: Merger;
   /** Present in a writable store with a disk index. */
@@ -64,14 +66,19 @@ export class Store {
     this.time = time;
     this.#cache = createCache(parts);
     this.reader = new RecordReader(parts, this.#cache, new ReadSlab(options));
-    const applier = new WriteApplier(parts, this.#cache);
+    const applier = new WriteApplier(parts, this.feed, this.#cache);
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);
     if (diskIndex !== undefined && !this.isReadOnly) {
       this.flusher = new IndexFlusher(parts, diskIndex, this.queue);
       this.queue.setGate(new IndexGate(diskIndex, this.flusher, options.clock));
     }
-    this.merger = new Merger({ ...parts, queue: this.queue, flusher: this.flusher });
+    this.merger = new Merger({
+      ...parts,
+      queue: this.queue,
+      flusher: this.flusher,
+      feed: this.feed,
+    });
     this.#saver = new ImageSaver(parts, this.queue);
     this.merger.onMerged = (created) => this.#saver.noteMerge(created);
     log.onAppend = (records, bytes) => {
@@ -82,6 +89,7 @@ export class Store {
     applier.onExpiring = (expiresAt) => this.merger.sweep.expect(expiresAt);
     this.queue.onIndexFull = () => this.merger.sweep.hurry();
     if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
+    health.onPoisoned = (failure) => this.feed.close(failure);
     this.#firstSequence = log.upcomingSequence;
     time.onClaimCorrected = (byMs) => this.#correctExpiries(byMs);
     if (!this.isReadOnly) time.onWallSet = () => this.#recordTime();
@@ -145,6 +153,7 @@ export class Store {
       // No group is under way or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
+      this.feed.close(storeClosed());
       await this.parts.log.disk.settle();
       this.queue.stop();
       // Calls that were still queued may have read values.

@@ -3,7 +3,11 @@ import {
   ChurnSet,
   type ConditionContext,
   checkOptions,
+  KeyTurns,
   type OptionNames,
+  type TransactionCallback,
+  type TransactionCoding,
+  type TransactionRunner,
   takeDecodable,
 } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
@@ -12,6 +16,8 @@ import type { Key, StoredEntry, TxnResult } from "../entries.js";
 import { notApplied } from "../errors.js";
 import type { PutOptions, WriteOptions } from "../options.js";
 import type { Store } from "../store.js";
+import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/api.js";
+import { StoreWatch } from "../watch/store-watch.js";
 import { type ByteEntry, LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
 import type {
@@ -22,6 +28,7 @@ import type {
   IncrementResult,
   PutEntry,
   TakeOptions,
+  TransactionOptions,
   TxnRequest,
   UpdateOptions,
   WriteOperation,
@@ -29,8 +36,15 @@ import type {
 import { increment, setExpiry } from "./single-key.js";
 import { Takes } from "./takes.js";
 import { casTransaction, transact } from "./transaction.js";
-import { KeyTurns, Update } from "./update.js";
+import { createRunner, StoreBackend, transactionCoding } from "./transaction-backend.js";
+import { Update } from "./update.js";
 
+const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
+  timeoutMs: true,
+  signal: true,
+  maxAttempts: true,
+  sync: true,
+};
 const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
   key: true,
   value: true,
@@ -48,12 +62,14 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   readonly #changes: Changes;
   readonly #coding: Coding<V, K, W>;
   readonly #conditionContext: ConditionContext;
+  readonly #transactionCoding: TransactionCoding<V, K, W>;
 
   protected constructor(changes: Changes, coding: Coding<V, K, W>) {
     this.#changes = changes;
     this.#coding = coding;
     const encode = (value: W) => coding.encode(value);
     this.#conditionContext = { codec: coding.codec, hasRevisions: false, encode };
+    this.#transactionCoding = transactionCoding(coding, changes.store.options);
   }
 
   abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;
@@ -86,6 +102,48 @@ export abstract class AtomicCalls<V, K extends Key, W> {
     return this.#changes.run(({ state, turns }) =>
       new Update(state, this.#coding, key, change, options).run(turns),
     );
+  }
+
+  /**
+   * Runs `callback` as a serializable transaction over any keys, and returns its result once its
+   * writes are stored as one batch. It runs again if anything that it read has changed, so it should
+   * have no effects except through `tx`. In a read-only store it may only read.
+   * @throws what `callback` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
+   *   `BITCASK_CONFLICT`, `BITCASK_TRANSACTION_TOO_LARGE`, `BITCASK_TRANSACTION_MISUSED`. Nothing is
+   *   written in these cases.
+   */
+  transaction<T>(
+    callback: TransactionCallback<T, V, K, W>,
+    options?: TransactionOptions,
+  ): Promise<T> {
+    return this.#changes.run(({ state, transactions }) => {
+      checkOptions(options, TRANSACTION_OPTIONS, "transaction()");
+      const backend = new StoreBackend(
+        state,
+        transactions,
+        toSyncMode(options, state.store.options.sync),
+      );
+      const { timeoutMs, signal, maxAttempts } = options ?? {};
+      return transactions.run(backend, this.#transactionCoding, callback, {
+        timeoutMs,
+        signal,
+        maxAttempts,
+      });
+    }, "read");
+  }
+
+  /**
+   * Yields the changes of a key or range as they become visible. It starts when the first event is
+   * requested, and keeps the process alive while it waits for one.
+   * @throws BitcaskError `BITCASK_COMPACTED`, `BITCASK_ABORTED`, `BITCASK_DECODE_FAILED`,
+   *   `BITCASK_READ_ONLY`; `BITCASK_CLOSED` after the last change of a store that was closed
+   */
+  watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
+  watch(
+    options?: WatchOptions & { readonly keysOnly?: false | undefined },
+  ): Watch<WatchEvent<V, K>>;
+  watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>> {
+    return new StoreWatch(this.#changes.store, this.#coding, options);
   }
 
   /**
@@ -186,7 +244,10 @@ interface Parts {
   readonly state: LatestState;
   readonly takes: Takes;
   readonly turns: KeyTurns;
+  readonly transactions: TransactionRunner;
 }
+
+type Access = "read" | "write";
 
 /** What a store and all its views share for atomic changes. */
 export class Changes {
@@ -194,22 +255,27 @@ export class Changes {
   readonly store: Store;
   /** Calls of several steps that are under way. Closing the store waits for them. */
   readonly #running = new ChurnSet<Promise<unknown>>();
-  readonly #assertWritable: () => void;
+  readonly #admit: (access: Access) => void;
   /** Made on first use, so that a store without atomic changes pays nothing for them. */
   #parts: Parts | undefined;
 
-  constructor(store: Store, assertWritable: () => void) {
+  constructor(store: Store, admit: (access: Access) => void) {
     this.store = store;
-    this.#assertWritable = assertWritable;
+    this.#admit = admit;
   }
 
   /** @internal Admits a call. @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_READ_ONLY` */
-  begin(): Parts {
-    this.#assertWritable();
+  begin(access: Access = "write"): Parts {
+    this.#admit(access);
     if (this.#parts === undefined) {
       const state = new LatestState(this.store);
       const turns = new KeyTurns(this.store.options.clock);
-      this.#parts = { state, takes: new Takes(state), turns };
+      this.#parts = {
+        state,
+        takes: new Takes(state),
+        turns,
+        transactions: createRunner(this.store.options),
+      };
     }
     return this.#parts;
   }
@@ -221,8 +287,8 @@ export class Changes {
   }
 
   /** @internal Admits and runs a call of several steps. */
-  async run<T>(call: (parts: Parts) => Promise<T>): Promise<T> {
-    const parts = this.begin();
+  async run<T>(call: (parts: Parts) => Promise<T>, access?: Access): Promise<T> {
+    const parts = this.begin(access);
     const { size } = this.#running;
     if (size >= this.store.options.maxQueuedWrites) {
       const message = `${size} changes are in flight (maxQueuedWrites); await earlier ones`;

@@ -28,6 +28,8 @@ export interface Version {
   readonly key: Uint8Array;
   /** In the store's time; 0 means never. */
   readonly expiresAt: number;
+  /** Versions of a key with the same identity have the same value. It outlasts the step. */
+  readonly identity?: unknown;
   /** Returns a copy of the value, blocking if it has to read the disk. */
   read(): Uint8Array;
 }
@@ -82,7 +84,7 @@ export class LatestState {
     return ++this.#idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
   }
 
-  /** Runs `step` at the call's place in the order of writes. Only a step may call `find`. */
+  /** Runs `step` at the call's place in the order of writes. */
   inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
     this.store.health.assertSound();
     return this.store.queue.inTurn(bytes, () => {
@@ -95,7 +97,7 @@ export class LatestState {
     });
   }
 
-  /** The latest version of `key`, or `undefined` if it is absent, deleted or expired. */
+  /** The latest version of `key`, unless it is absent. Call it in a step, or after `catchUp`. */
   find(key: Uint8Array, keyText = toKeyText(key)): Version | undefined {
     const { keydir, time, reader, files } = this.store;
     const write = this.queued.newest.get(keyText);
@@ -104,13 +106,14 @@ export class LatestState {
       return {
         key,
         expiresAt: write.expiresAt,
+        identity: write,
         read: () => this.queued.read(write),
       };
     }
     const location = createLocation();
     if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
     const read = () => reader.readSync(key, location, files.get(location.fileId));
-    return { key, expiresAt: location.expiresAt, read };
+    return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
   }
 
   entryOf(version: Version): ByteEntry {

@@ -7,6 +7,7 @@ import type { DiskCursor } from "../disk-index/disk-cursor.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
 import type { IndexCursor } from "../keydir/key-index.js";
+import type { ScanOptions } from "../options.js";
 import { BOUND_NAMES, toRange } from "../read/scan.js";
 import { WorkSlices } from "../work-slices.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
@@ -37,6 +38,10 @@ export function toBoundedRange(options: TakeOptions | undefined, call: string): 
   if (!options || BOUND_NAMES.every((name) => options[name] === undefined)) {
     throw new TypeError(`${call} needs prefix, gt, gte, lt or lte; { prefix: "" } means all keys`);
   }
+  return toTextRange(options);
+}
+
+export function toTextRange(options: ScanOptions): BoundedRange {
   const cursor = toRange(options) ?? { lt: "" };
   const bounds = BOUND_NAMES.map((name) => {
     const bound = cursor[name];
@@ -86,7 +91,11 @@ function openCursor({ store }: LatestState, { from, to }: TextSpan, reverse: boo
 }
 
 /** The keys of the index and those of queued puts, each once. */
-function* keysIn(state: LatestState, { from, to }: TextSpan, reverse: boolean): Generator<string> {
+export function* keysIn(
+  state: LatestState,
+  { from, to }: TextSpan,
+  reverse: boolean,
+): Generator<string> {
   const cursor = openCursor(state, { from, to }, reverse);
   try {
     const puts = state.queued.sortedPuts().within(from, to, reverse);

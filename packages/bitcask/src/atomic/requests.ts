@@ -1,6 +1,6 @@
 /** Arguments and results of atomic changes. They are those of `@titan/client` without revisions. */
 
-import type { RawEntry } from "@titan/platform";
+import type { RawEntry, TransactionOptions as SharedTransactionOptions } from "@titan/platform";
 import type { Key, StoredEntry } from "../entries.js";
 import type { BitcaskError } from "../errors.js";
 import type { PutOptions, ScanOptions, WriteOptions } from "../options.js";
@@ -115,3 +115,5 @@ export interface TakeOptions extends DeleteRangeOptions, DecodeOptions {
   /** Ends the call with `BITCASK_ABORTED`, unless it has taken something by then. */
   readonly signal?: AbortSignal | undefined;
 }
+
+export interface TransactionOptions extends SharedTransactionOptions, WriteOptions {}

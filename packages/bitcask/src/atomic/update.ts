@@ -6,11 +6,11 @@
  */
 import {
   type Change,
-  ChurnMap,
   type Clock,
   checkOptions,
   checkUntouched,
   completeUpdate,
+  type KeyTurns,
   type OptionNames,
   onAbort,
   REMOVE,
@@ -31,9 +31,7 @@ const OPTIONS: OptionNames<UpdateOptions> = {
   signal: true,
   sync: true,
 };
-const DEFAULT_TIMEOUT_MS = 5000;
-/** A turn lasts this long plus twice what the function took the last time. */
-const TURN_MS = 50;
+export const DEFAULT_TIMEOUT_MS = 5000;
 
 /** An attempt that needs no retry. Its answer is given once `stored` has resolved. */
 interface Finished<V> {
@@ -84,7 +82,7 @@ export class Update<V, W> {
       // Repeated conflicts must not keep timers and I/O from running.
       if (conflicts > 1) await turnOfEventLoop();
       const isContended = conflicts > 0 || turns.isContended(this.#keyText);
-      const turn = isContended ? turns.join(this.#keyText, TURN_MS + 2 * tookMs) : undefined;
+      const turn = isContended ? turns.join([this.#keyText], tookMs) : undefined;
       try {
         if (turn !== undefined) await this.#deadline.race(turn.begun);
         const startMs = clock.monotonicMs();
@@ -223,53 +221,5 @@ class Deadline {
             "the key kept changing, or the write queue stayed full",
         );
     return this.#failure;
-  }
-}
-
-export interface Turn {
-  readonly begun: Promise<void>;
-  /** Ends the turn, or gives up waiting for it. Idempotent. */
-  end(): void;
-}
-
-/**
- * Lets the updates of a contended key run one after the other, so that n of them need about 2n
- * attempts instead of n²/2. Correctness does not depend on it, so a turn that lasts too long ends.
- */
-export class KeyTurns {
-  readonly #clock: Clock;
-  /** For each contended key, the functions that begin its turns. The first one has been called. */
-  readonly #lines = new ChurnMap<string, Set<() => void>>();
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  isContended(keyText: string): boolean {
-    return this.#lines.has(keyText);
-  }
-
-  /** Joins the key's line. The turn ends by itself `maxMs` after it has begun. */
-  join(keyText: string, maxMs: number): Turn {
-    const line = this.#lines.get(keyText) ?? new Set();
-    this.#lines.set(keyText, line);
-    let cancelTimer: (() => void) | undefined;
-    let begin!: () => void;
-    const end = (): void => {
-      if (!line.delete(begin) || cancelTimer === undefined) return;
-      cancelTimer();
-      const [next] = line;
-      if (next === undefined) this.#lines.delete(keyText);
-      else next();
-    };
-    const begun = new Promise<void>((resolve) => {
-      begin = () => {
-        cancelTimer = this.#clock.schedule(maxMs, end);
-        resolve();
-      };
-    });
-    line.add(begin);
-    if (line.size === 1) begin();
-    return { begun, end };
   }
 }

@@ -1,6 +1,7 @@
 /** Removes expired keys from the keydir, and corrects expiries. */
 
 import type { KeyProbe } from "../tables/key-probe.js";
+import type { KeyWords } from "../tables/key-words.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { IndexExpiries } from "./key-index.js";
 import type { KeydirTables } from "./keydir-tables.js";
@@ -30,7 +31,10 @@ export class KeyExpiries implements IndexExpiries {
     this.#tables = tables;
   }
 
-  *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
+  *forget(
+    time: number,
+    onForgotten: (from: Location, key: KeyWords) => void,
+  ): Generator<void, number> {
     let expired: number[] = [];
     let earliest = Number.POSITIVE_INFINITY;
     const steps = this.#tables.records.expiries((id, expiresAt) => {
@@ -60,7 +64,7 @@ export class KeyExpiries implements IndexExpiries {
     });
   }
 
-  #forgetOne(id: number, time: number, onForgotten: (from: Location) => void): void {
+  #forgetOne(id: number, time: number, onForgotten: (from: Location, key: KeyWords) => void): void {
     const location = this.#location;
     this.#removal.trim();
     if (!this.#isHead(id)) return;
@@ -68,7 +72,7 @@ export class KeyExpiries implements IndexExpiries {
     // Since it was listed the key may have been written anew.
     if (location.expiresAt === 0 || location.expiresAt > time) return;
     this.#removal.remove(id, location.sequence);
-    onForgotten(location);
+    onForgotten(location, this.#removal.probe);
   }
 
   /** Whether the record is a key's newest. If so, its key is in the probe and was found last. */

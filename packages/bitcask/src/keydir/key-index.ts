@@ -8,10 +8,12 @@
  * all that the newest of them has seen; without any, numbers may come in any order (`set` always
  * wins; it is `load` that compares).
  */
+
 import { BitcaskError } from "../errors.js";
 import type { ScanOptions } from "../options.js";
 import type { FrozenTables } from "../tables/frozen-tables.js";
 import type { KeyInput, KeyProbe, KeySlice } from "../tables/key-probe.js";
+import type { KeyWords } from "../tables/key-words.js";
 import type { TableReader, TableWriter } from "../tables/table-image.js";
 import type { ExpiryCorrection } from "../time/time-record.js";
 import type { Location, RecordPlace } from "./location.js";
@@ -192,10 +194,14 @@ export interface IndexExpiries {
   /**
    * Removes, as `KeyIndex.forget` does, every key that expired at or before `time`. The index may be
    * used between two steps.
-   * @param onForgotten called with each key's location; the object is reused
+   * @param onForgotten called with each location, and with the key unless that is in
+   *   {@link KeyIndex.probe}; the objects are reused
    * @returns the earliest expiry that is left, Infinity for none
    */
-  forget(time: number, onForgotten: (from: Location) => void): Generator<void, number>;
+  forget(
+    time: number,
+    onForgotten: (from: Location, key?: KeyWords) => void,
+  ): Generator<void, number>;
   /** Corrects expiries, in steps. @param onChanged called with each key */
   correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void>;
 }

@@ -2,7 +2,9 @@
  * Removes expired keys from the keydir in the background. Their memory is freed, and their records
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
+
 import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { textOfWords } from "../tables/key-words.js";
 import { WorkSlices } from "../work-slices.js";
 import type { MergeParts } from "./merge-step.js";
 
@@ -17,6 +19,8 @@ const PAUSE_FACTOR = 200;
 const DISK_MS_PER_KEY = 0.1;
 /** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */
 const HURRY_FACTOR = 50;
+/** Pauses are shorter by this factor while watches wait for `expire` events. */
+const WATCHED_FACTOR = 10;
 /**
  * The time is read this often, to notice sleep and to record a wall clock that was set. After a
  * crash, the next opening would take an unrecorded jump for time that passed.
@@ -84,12 +88,14 @@ export class ExpirySweep {
     let count = 0;
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
-    const { keydir, diskIndex, files, time } = this.#parts;
-    const steps = keydir.expiries.forget(time.certainNow(), (from) => {
+    const { keydir, diskIndex, files, time, feed } = this.#parts;
+    const steps = keydir.expiries.forget(time.certainNow(), (from, key = keydir.probe) => {
       count += 1;
       files.get(from.fileId).liveBytes -= from.size;
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
+      if (!feed.isWatched) return;
+      feed.publish({ type: "expire", keyText: textOfWords(key), revision: keydir.highestSequence });
     });
     // After a failure, the keys are still due.
     let earliest = 0;
@@ -124,7 +130,8 @@ export class ExpirySweep {
     if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
     const untilExpiry = this.#earliest - this.#parts.time.certainNow();
     const nowMs = this.#clock.monotonicMs();
-    const pauseMs = nowMs < this.#hurriesUntilMs ? this.#pauseMs / HURRY_FACTOR : this.#pauseMs;
+    const usualFactor = this.#parts.feed.isWatched ? WATCHED_FACTOR : 1;
+    const pauseMs = this.#pauseMs / (nowMs < this.#hurriesUntilMs ? HURRY_FACTOR : usualFactor);
     const untilResume = this.#sweptAtMs + pauseMs - nowMs;
     const untilSweep = Math.max(1, untilExpiry, untilResume);
     const isPoll = untilSweep > CLOCK_POLL_MS;

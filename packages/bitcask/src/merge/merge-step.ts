@@ -15,6 +15,7 @@
  * is listed first, then keys are moved and flushed, and only then are the inputs removed. After a
  * crash in between, the surplus copies count as dead.
  */
+
 import { turnOfEventLoop } from "@titan/platform";
 import type { IndexFlusher } from "../disk-index/index-flusher.js";
 import { indexedFileOf, withIndexState } from "../disk-index/index-state.js";
@@ -35,6 +36,7 @@ import { createLocation } from "../keydir/key-index.js";
 import type { StoreParts } from "../store-parts.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import { KeySlice } from "../tables/key-probe.js";
+import type { ChangeFeed } from "../watch/change-feed.js";
 import { WorkSlices } from "../work-slices.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
@@ -43,6 +45,7 @@ import type { MergePace } from "./merge-pace.js";
 
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
+  readonly feed: ChangeFeed;
   readonly flusher: IndexFlusher | undefined;
 }
 
@@ -309,10 +312,13 @@ export class MergeStep implements ScanPauses {
   }
 
   #forget(key: Uint8Array, sequence: number): void {
-    const { keydir, files } = this.#parts;
+    const { keydir, files, feed } = this.#parts;
     const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
     if (isSame && keydir.forget(key, this.#found, this.#found)) {
       files.get(this.#found.fileId).liveBytes -= this.#found.size;
+      if (!feed.isWatched) return;
+      const keyText = Buffer.from(key).toString("latin1");
+      feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
     }
   }
 

@@ -26,6 +26,13 @@ const END = Symbol("end of the scan");
 export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
+interface ScannedRecord {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+  readonly sequence: number;
+  readonly expiresAt: number;
+}
+
 interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
   readonly parts: Pick<StoreParts, "diskIndex" | "options">;
   readonly reader: RecordReader;
@@ -63,6 +70,18 @@ export class Scans {
 
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
     return walkAsync(this.#walk(options, false), ({ key }) => key);
+  }
+
+  /** Entries with their sequence numbers, and their expiries in the store's time. */
+  records(options: ScanOptions, hasValues: boolean): AsyncIterableIterator<ScannedRecord> {
+    return walkAsync<ScannedRecord>(this.#walk(options, hasValues), async (row) => {
+      const { key, location } = row;
+      const { sequence, expiresAt } = location;
+      const value = hasValues
+        ? await this.#store.reader.readSoon(key, location, row.file)
+        : undefined;
+      return { key, value, sequence, expiresAt };
+    });
   }
 
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {

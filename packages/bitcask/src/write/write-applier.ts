@@ -1,5 +1,6 @@
 /** Makes written records visible: points the keydir to them, and counts live bytes. */
 
+import { asBuffer } from "../bytes.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import {
@@ -16,6 +17,7 @@ import type { StoreParts } from "../store-parts.js";
 import { KeySlice } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
+import type { ChangeFeed } from "../watch/change-feed.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Prefetching fewer keys than this does not pay. */
@@ -25,6 +27,7 @@ export class WriteApplier {
   readonly #keydir: KeyIndex;
   readonly #files: FileSet;
   readonly #time: StoreTime;
+  readonly #feed: ChangeFeed;
   readonly #cache: ValueCache | undefined;
   /** A disk index stores expiries as the records do, and corrects them on reading. */
   readonly #hasDiskIndex: boolean;
@@ -44,11 +47,16 @@ export class WriteApplier {
   /** Called for each record that is deleted or overwritten. */
   onDisplaced: (() => void) | undefined;
 
-  constructor({ keydir, diskIndex, files, time }: StoreParts, cache?: ValueCache) {
+  constructor(
+    { keydir, diskIndex, files, time }: StoreParts,
+    feed: ChangeFeed,
+    cache?: ValueCache,
+  ) {
     this.#hasDiskIndex = diskIndex !== undefined;
     this.#keydir = keydir;
     this.#files = files;
     this.#time = time;
+    this.#feed = feed;
     this.#cache = cache;
   }
 
@@ -102,9 +110,11 @@ export class WriteApplier {
       if (isOverwrite) this.#discount();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
       file.liveBytes += header.recordSize;
-      if (cache === undefined || !(isOverwrite || cache.hasExpiries)) continue;
-      this.#refresh(cache, records, at);
-      lookups += 1;
+      if (cache !== undefined && (isOverwrite || cache.hasExpiries)) {
+        this.#refresh(cache, records, at);
+        lookups += 1;
+      }
+      if (this.#feed.isWatched) this.#publishPut(records, key, isOverwrite);
     }
     cache?.noteWrites(lookups);
     return existed;
@@ -157,11 +167,35 @@ export class WriteApplier {
     this.#cache?.drop(this.#keydir.probe);
     if (was === "none") return false;
     this.#discount();
-    return !this.#time.hasExpired(this.#displaced.expiresAt);
+    const existed = !this.#time.hasExpired(this.#displaced.expiresAt);
+    if (this.#feed.isWatched) {
+      this.#feed.publish({
+        type: existed ? "delete" : "expire",
+        keyText: textOf(key),
+        revision: sequence,
+      });
+    }
+    return existed;
+  }
+
+  #publishPut(records: RecordBuffer, key: KeySlice, isOverwrite: boolean): void {
+    const { flags, valueSize, expiresAt, sequence: revision } = this.#header;
+    const keyText = textOf(key);
+    // The old value may have expired without having been swept yet.
+    if (isOverwrite && this.#time.hasExpired(this.#displaced.expiresAt)) {
+      this.#feed.publish({ type: "expire", keyText, revision });
+    }
+    const value = records.viewOf(key.start + key.length, valueSize);
+    const isCompressed = (flags & COMPRESSED) !== 0;
+    this.#feed.publish({ type: "put", keyText, revision, expiresAt, value, isCompressed });
   }
 
   #discount(): void {
     this.#files.get(this.#displaced.fileId).liveBytes -= this.#displaced.size;
     this.onDisplaced?.();
   }
+}
+
+function textOf({ bytes, start, length }: KeySlice): string {
+  return asBuffer(bytes).toString("latin1", start, start + length);
 }

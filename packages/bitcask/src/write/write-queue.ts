@@ -9,6 +9,7 @@
  * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
+import { turnOfEventLoop } from "@titan/platform";
 import { asNotApplied, type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
 import type { KeyIndex } from "../keydir/key-index.js";
@@ -167,6 +168,13 @@ export class WriteQueue {
     this.#reserveKeys(size.keys, size.keyBytes);
     this.#startPump();
     return answer;
+  }
+
+  /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
+  gather(): void {
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    void turnOfEventLoop().then(this.#begin);
   }
 
   /** Resolves when everything submitted before is durable. */

@@ -1,0 +1,221 @@
+/**
+ * The store's side of `transaction()`. Reads see queued writes, so the transactions on a hot key
+ * share group commits. Every answer waits in the write queue, and fails with the writes before it.
+ */
+import {
+  AFTER_ALL_KEYS,
+  type BufferedWrite,
+  type CommitRequest,
+  type CommitResult,
+  type KeyRead,
+  type KeySpan,
+  type PageRequest,
+  type RangePage,
+  type RangeRead,
+  type TransactionBackend,
+  type TransactionCall,
+  type TransactionCoding,
+  type TransactionLimits,
+  TransactionRunner,
+} from "@titan/platform";
+import { keyBytes, valueBytes } from "../bytes.js";
+import type { Coding } from "../coding.js";
+import type { Key } from "../entries.js";
+import { asNotApplied, BitcaskError, notApplied, storeReadOnly } from "../errors.js";
+import type { ResolvedOptions, SyncMode } from "../options.js";
+import { plainBytes } from "../write/record-buffer.js";
+import type { QueuedRecord } from "../write/write-backlog.js";
+import { fromKeyText, type LatestState, toKeyText, type Version } from "./latest-state.js";
+import { keysIn, toTextRange } from "./range-walk.js";
+import { DEFAULT_TIMEOUT_MS } from "./update.js";
+
+/** A commit checks and queues all keys without yielding to the event loop. */
+const MAX_KEYS = 100_000;
+const MIN_READ_BYTES = 128 * 1024 * 1024;
+const PAGE_BYTES = 1024 * 1024;
+const NOT_APPLIED = { outcome: "not-applied" } as const;
+
+interface StoreRead extends KeyRead {
+  readonly keyText: string;
+  readonly expiresAt: number;
+  readonly identity: unknown;
+}
+
+export function createRunner({ clock, random }: ResolvedOptions): TransactionRunner {
+  return new TransactionRunner({
+    name: "bitcask",
+    clock,
+    random,
+    timeoutMs: DEFAULT_TIMEOUT_MS,
+    error: (code, message, details) =>
+      new BitcaskError({ ...details, ...NOT_APPLIED, code: `BITCASK_${code}`, message }),
+  });
+}
+
+export function transactionCoding<V, K extends Key, W>(
+  coding: Coding<V, K, W>,
+  { maxKeyBytes, maxValueBytes }: ResolvedOptions,
+): TransactionCoding<V, K, W> {
+  return {
+    encodeKey: (key) => keyBytes(key, maxKeyBytes),
+    encodeValue: (value) => valueBytes(coding.encode(value), maxValueBytes),
+    decodeKey: (key) => coding.key(key, NOT_APPLIED),
+    decodeValue: (value, key) => coding.value(value, key, NOT_APPLIED),
+    spanOf(range) {
+      const { from, to } = toTextRange(range);
+      if (from >= to) return undefined;
+      return { from: fromKeyText(from), to: fromKeyText(to === AFTER_ALL_KEYS ? "" : to) };
+    },
+  };
+}
+
+export class StoreBackend implements TransactionBackend<StoreRead> {
+  readonly keyspace = "";
+  readonly limits: TransactionLimits;
+  readonly #state: LatestState;
+  readonly #runner: TransactionRunner;
+  readonly #sync: SyncMode;
+
+  constructor(state: LatestState, runner: TransactionRunner, sync: SyncMode) {
+    const { maxBatchBytes } = state.store.options;
+    this.#state = state;
+    this.#runner = runner;
+    this.#sync = sync;
+    this.limits = {
+      maxReads: MAX_KEYS,
+      maxReadBytes: Math.max(MIN_READ_BYTES, maxBatchBytes),
+      maxWrites: MAX_KEYS,
+      maxWriteBytes: maxBatchBytes,
+    };
+  }
+
+  read(keys: readonly Uint8Array[]): StoreRead[] {
+    return this.#reading(() =>
+      keys.map((key) => {
+        const keyText = toKeyText(key);
+        return this.#toRead(key, keyText, this.#state.find(key, keyText));
+      }),
+    );
+  }
+
+  scan(page: PageRequest): RangePage<StoreRead> {
+    return this.#reading(() => {
+      const entries: StoreRead[] = [];
+      let bytes = 0;
+      for (const [keyText, version] of this.#versions(page, page.reverse)) {
+        const entry = this.#toRead(version.key, keyText, version);
+        entries.push(entry);
+        bytes += entry.value?.length ?? 0;
+        if (entries.length === page.limit || bytes >= PAGE_BYTES) return { entries, hasMore: true };
+      }
+      return { entries, hasMore: false };
+    });
+  }
+
+  commit(
+    request: CommitRequest<StoreRead>,
+    call: TransactionCall,
+  ): CommitResult | Promise<CommitResult> {
+    const { writes } = request;
+    if (this.#state.store.isReadOnly) {
+      if (writes.length > 0) throw storeReadOnly();
+      return this.#reading(() => this.#decide(request));
+    }
+    const bytes = writes.reduce(
+      (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
+      0,
+    );
+    let hasEnded = false;
+    const result = this.#state.inTurn(bytes, (): CommitResult => {
+      call.onEndInCommit = undefined;
+      return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
+    });
+    if ("committed" in result) return result;
+    // The queue is full. Until the step runs, the call can still end without having written.
+    return new Promise((resolve, reject) => {
+      call.onEndInCommit = (error) => {
+        hasEnded = true;
+        reject(error);
+      };
+      result.then(resolve, reject);
+    });
+  }
+
+  #decide({ reads, ranges, writes }: CommitRequest<StoreRead>): CommitResult {
+    const state = this.#state;
+    const keys: Uint8Array[] = [];
+    for (const read of reads) {
+      if (!isUnchanged(read, state.find(read.key, read.keyText))) keys.push(read.key);
+    }
+    for (const range of ranges) {
+      const key = this.#firstChange(range);
+      if (key !== undefined) keys.push(key);
+    }
+    if (keys.length > 0) return { committed: false, keys };
+    if (state.store.isReadOnly) return { committed: true, durable: state.pause() };
+    // Otherwise a blocking sync would come between each transaction and the next on its keys.
+    if (writes.length > 0 && this.#runner.size > 1) state.store.queue.gather();
+    const stored = state.store.queue.append(this.#toRecords(writes), this.#sync);
+    return {
+      committed: true,
+      durable: writes.length > 0 ? stored : stored.then(() => state.pause()),
+    };
+  }
+
+  #firstChange(range: RangeRead<StoreRead>): Uint8Array | undefined {
+    let index = 0;
+    for (const [keyText, version] of this.#versions(range, false)) {
+      const read = range.entries[index++];
+      if (read === undefined || keyText < read.keyText) return version.key;
+      if (keyText !== read.keyText || !isUnchanged(read, version)) return read.key;
+    }
+    return range.entries[index]?.key;
+  }
+
+  #toRecords(writes: readonly BufferedWrite[]): QueuedRecord[] {
+    const { time, options } = this.#state.store;
+    // Keys with the same TTL expire together.
+    let nowMs: number | undefined;
+    const records = writes.map(({ key, value, ttlMs }) => {
+      if (ttlMs === undefined) return { key, value, expiresAt: 0 };
+      nowMs ??= time.now();
+      return { key, value, expiresAt: Math.min(nowMs + ttlMs, Number.MAX_SAFE_INTEGER) };
+    });
+    if (plainBytes(records) <= options.maxBatchBytes) return records;
+    const message = `the transaction writes more than ${options.maxBatchBytes} bytes; split it`;
+    throw notApplied("BITCASK_TRANSACTION_TOO_LARGE", message);
+  }
+
+  *#versions({ from, to }: KeySpan, reverse: boolean): Generator<[string, Version]> {
+    const span = { from: toKeyText(from), to: toKeyText(to) || AFTER_ALL_KEYS };
+    for (const keyText of keysIn(this.#state, span, reverse)) {
+      const version = this.#state.find(fromKeyText(keyText), keyText);
+      if (version !== undefined) yield [keyText, version];
+    }
+  }
+
+  /** Reads do not wait for a full queue: the commit does, and notices the writes they missed. */
+  #reading<T>(read: () => T): T {
+    try {
+      this.#state.store.assertReadable();
+      this.#state.queued.catchUp();
+      return read();
+    } catch (error) {
+      throw asNotApplied(error);
+    }
+  }
+
+  #toRead(key: Uint8Array, keyText: string, version: Version | undefined): StoreRead {
+    const value = version?.read();
+    const expiresAt = version?.expiresAt ?? 0;
+    const ttlMs =
+      expiresAt === 0 ? undefined : Math.max(1, expiresAt - this.#state.store.time.now());
+    return { key, keyText, value, expiresAt, ttlMs, identity: version?.identity };
+  }
+}
+
+function isUnchanged(read: StoreRead, now: Version | undefined): boolean {
+  if (now === undefined) return read.value === undefined;
+  if (read.value === undefined || read.expiresAt !== now.expiresAt) return false;
+  return read.identity === now.identity || Buffer.compare(read.value, now.read()) === 0;
+}

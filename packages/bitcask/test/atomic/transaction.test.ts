@@ -1,0 +1,310 @@
+import assert from "node:assert/strict";
+import { setImmediate as tick } from "node:timers/promises";
+import { describe, expect, test } from "vitest";
+import { deflateCodec, type Transaction, type TransactionRange } from "../../src/index.js";
+import type { InternalOptions } from "../../src/options.js";
+import { SeededRandom } from "../../src/testing/index.js";
+import { Bench, collect, text } from "../behaviour/bench-store.js";
+
+type Tx = Transaction<number>;
+const never = (): Promise<never> => new Promise(() => {});
+const refusal = (code: string): object => ({ code: `BITCASK_${code}`, outcome: "not-applied" });
+const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(Array.from({ length }, (_, index) => run(index)));
+
+async function open(options: InternalOptions = {}) {
+  const bench = new Bench();
+  const raw = await bench.open(options);
+  return { bench, raw, db: raw.view<number>({ values: "json" }) };
+}
+
+async function add(tx: Tx, key = "n", delta = 1): Promise<number> {
+  const value = ((await tx.get(key)) ?? 0) + delta;
+  tx.put(key, value);
+  return value;
+}
+
+/** Runs the clock until `work` has settled. */
+async function withTime<T>(bench: Bench, work: Promise<T>): Promise<T> {
+  const done = Promise.allSettled([work]);
+  while ((await Promise.race([done, tick()])) === undefined) bench.clock.advance(1);
+  return work;
+}
+
+describe.each<[string, InternalOptions]>([
+  ["a memory index", {}],
+  ["a disk index", { index: "disk" }],
+  ["a full queue", { maxQueuedBytes: 100 }],
+  [
+    "encryption",
+    { encryption: { keyId: 1, key: Buffer.alloc(32, 1) }, compression: { codec: deflateCodec() } },
+  ],
+])("with %s", (_, options) => {
+  test("transfers keep the total in every read, and after a power cut", async () => {
+    const { bench, db } = await open(options);
+    const random = new SeededRandom(1);
+    const total = async (tx: Tx): Promise<void> =>
+      assert.equal(
+        (await collect(tx.entries())).reduce((sum, { value }) => sum + value, 0),
+        0,
+      );
+    const transfer = async (from: number, to: number): Promise<void> =>
+      db.transaction(async (tx) => {
+        await add(tx, `a${from}`, -7);
+        if (from === 0) await tick();
+        await add(tx, `a${to}`, 7);
+      });
+    const caller = async (): Promise<void> => {
+      for (let round = 0; round < 5; round++) {
+        await transfer(random.nextInt(6), random.nextInt(6));
+        await db.transaction(total);
+      }
+    };
+    await withTime(bench, times(16, caller));
+    const before = await collect(db.entries());
+    bench.cutPower();
+    expect(await collect((await bench.open(options)).view({ values: "json" }).entries())).toEqual(
+      before,
+    );
+  });
+
+  test("concurrent inserts cannot exceed a limit on a range", async () => {
+    const { bench, db } = await open(options);
+    const book = (index: number): Promise<void> =>
+      db.transaction(async (tx) => {
+        if ((await collect(tx.entries({ prefix: "seat/" }))).length < 3) tx.put(`seat/${index}`, 1);
+      });
+    await withTime(bench, times(30, book));
+    expect([...db.keysSync()]).toHaveLength(3);
+  });
+
+  test("ranges merge stored, queued and own writes", async () => {
+    const { db } = await open(options);
+    const random = new SeededRandom(2);
+    const key = (): string => String(random.nextInt(200));
+    for (let round = 0; round < 20; round++) {
+      const queued = times(10, (value) => Promise.all([db.put(key(), value), db.delete(key())]));
+      const bounds = [
+        {},
+        { prefix: "1" },
+        { gt: key(), lte: key() },
+        { gte: key() },
+        { lt: key() },
+      ];
+      const range = { ...bounds[round % 5], reverse: round % 2 === 0, limit: random.nextInt(90) };
+      const seen = await db.transaction((tx) => {
+        for (let count = 0; count < 10; count++) {
+          tx.put(key(), count);
+          tx.delete(key());
+        }
+        return collect(tx.entries(range));
+      });
+      await queued;
+      assert.deepEqual(seen, await collect(db.entries(range)));
+    }
+  });
+});
+
+test("100 callers on one key need two attempts each, and share syncs", async () => {
+  const { db } = await open();
+  const before = db.stats().writes.syncs;
+  const answers = await times(100, () => db.transaction((tx) => add(tx), { maxAttempts: 2 }));
+  expect(new Set(answers).size).toBe(100);
+  expect(db.getSync("n")).toBe(100);
+  expect(db.stats().writes.syncs - before).toBeLessThan(10);
+});
+
+test.each<[TransactionRange, string, number]>([
+  [{}, "a", 2],
+  [{}, "b", 2],
+  [{}, "c", 1],
+  [{}, "d", 1],
+  [{ reverse: true }, "e", 2],
+  [{ reverse: true }, "d", 2],
+  [{ reverse: true }, "c", 1],
+  [{ prefix: "x" }, "x1", 2],
+  [{ prefix: "x" }, "y", 1],
+  [{ limit: 0 }, "a", 1],
+])("after the first entry of %j, a write of %s gives %i attempts", async (range, key, attempts) => {
+  const { db } = await open();
+  await Promise.all([db.put("b", 0), db.put("d", 0)]);
+  const result = db.transaction(async (tx) => {
+    await tx.entries(range).next();
+    if (tx.attempt === 1) await db.put(key, 1);
+    return tx.attempt;
+  });
+  expect(await result).toBe(attempts);
+});
+
+test("an exception discards the writes, and counts only if its reads are current", async () => {
+  const { db } = await open();
+  const result = db.transaction(async (tx) => {
+    const value = await add(tx);
+    if (tx.attempt === 1) await db.put("n", 5);
+    throw new Error(`saw ${value}`);
+  });
+  await expect(result).rejects.toThrow("saw 6");
+  expect(db.getSync("n")).toBe(5);
+});
+
+test("expiry is a conflict, and a TTL starts at the commit", async () => {
+  const { bench, db } = await open();
+  await db.put("n", 1, { ttlMs: 10 });
+  await db.transaction(async (tx) => {
+    tx.put("count", (await collect(tx.entries())).length, { ttlMs: 30 });
+    bench.clock.advance(20);
+  });
+  expect(db.getEntrySync("count")).toEqual({ key: "count", value: 0, ttlMs: 30 });
+});
+
+test("buffers and values are copied", async () => {
+  const { raw } = await open();
+  await raw.put("stored", "old");
+  await raw.transaction(async (tx) => {
+    const bytes = Buffer.from("own");
+    tx.put(bytes, bytes);
+    bytes.fill(0);
+    for (const value of await tx.getMany(["own", "stored"])) value?.fill(0);
+    for await (const { key, value } of tx.entries()) for (const one of [key, value]) one.fill(0);
+    expect((await tx.getMany(["own", "stored"])).map(text)).toEqual(["own", "old"]);
+  });
+  expect(text(raw.getSync("own"))).toBe("own");
+});
+
+test.each<[string, (tx: Tx) => Promise<unknown> | undefined]>([
+  ["at once", () => undefined],
+  ["after a read", (tx) => tx.get("n")],
+  ["after a scan", (tx) => collect(tx.entries())],
+  ["after other work", () => tick()],
+])("nesting %s is refused, except on another store", async (_, before) => {
+  const [{ db, raw }, other] = [await open(), await open()];
+  const outer = db.transaction(async (tx) => {
+    const wait = before(tx);
+    if (wait) await wait;
+    await Promise.all([other.db.transaction(add), raw.transaction((inner) => inner.put("n", "1"))]);
+  });
+  await expect(outer).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
+  expect([db.getSync("n"), await other.db.transaction(add)]).toEqual([undefined, 2]);
+});
+
+test("a returned inner transaction is refused too", async () => {
+  const { db } = await open();
+  const outer = db.transaction((tx) => tx.get("a").then(() => db.transaction(add)));
+  await expect(outer).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
+});
+
+test("tx cannot be used afterwards, and an unawaited read commits nothing", async () => {
+  const { db } = await open();
+  const [kept, rows] = await db.transaction((tx) => [tx, tx.entries()] as const);
+  expect(() => kept.put("n", 1)).toThrow("has ended");
+  await expect(kept.get("n")).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
+  await expect(rows.next()).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
+  const half = db.transaction(async (tx) => {
+    await add(tx, "a", -1);
+    void add(tx, "b", 1);
+  });
+  await expect(half).rejects.toMatchObject(refusal("TRANSACTION_MISUSED"));
+  expect([...db.keysSync()]).toEqual([]);
+});
+
+test("a callback that hangs in its turn delays others briefly, and times out", async () => {
+  const { bench, db } = await open();
+  const first = db.transaction(add);
+  const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
+    timeoutMs: 200,
+  });
+  expect(await withTime(bench, Promise.all([first, db.transaction(add)]))).toEqual([1, 2]);
+  await expect(withTime(bench, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
+});
+
+test("writing through db instead of tx ends with an error that names the key", async () => {
+  const { bench, db } = await open();
+  const wrong = async (tx: Tx): Promise<void> => db.put("n", await add(tx));
+  await expect(db.transaction(wrong, { maxAttempts: 2 })).rejects.toMatchObject(
+    refusal("CONFLICT"),
+  );
+  await expect(withTime(bench, db.transaction(wrong, { timeoutMs: 100 }))).rejects.toThrow(
+    /"n".*only through tx/,
+  );
+});
+
+test("a signal ends a callback, or a commit that waits for the queue", async () => {
+  const { db } = await open({ maxQueuedBytes: 10 });
+  await expect(db.transaction(never, { signal: AbortSignal.abort() })).rejects.toMatchObject(
+    refusal("ABORTED"),
+  );
+  const controller = new AbortController();
+  const puts = times(3, (index) => db.raw.put(`k${index}`, Buffer.alloc(1_100_000)));
+  const calls = [never, add].map((run) => db.transaction(run, { signal: controller.signal }));
+  for (let step = 0; step < 10; step++) await Promise.resolve();
+  expect(db.stats().writes.queuedWrites).toBe(4);
+  controller.abort();
+  await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(refusal("ABORTED"))));
+  await Promise.all([puts, db.sync()]);
+  expect(db.getSync("n")).toBeUndefined();
+});
+
+test("an exceeded limit fails the transaction even if it is caught", async () => {
+  const { raw } = await open({ maxBatchBytes: 1000 });
+  const large = raw.transaction((tx) => {
+    tx.put("a", "1");
+    expect(() => tx.put("b", "x".repeat(1000))).toThrow("1000 bytes");
+  });
+  await expect(large).rejects.toMatchObject(refusal("TRANSACTION_TOO_LARGE"));
+  await expect(raw.transaction((tx) => tx.put("b", "x".repeat(990)))).rejects.toMatchObject(
+    refusal("TRANSACTION_TOO_LARGE"),
+  );
+  expect(raw.stats().keys).toBe(0);
+});
+
+test("after a failed sync nothing is rerun, and no result rests on the lost write", async () => {
+  const { bench, db } = await open({ blockingSyncs: false });
+  bench.fileSystem.faults.add({ fault: { type: "error", code: "EIO" }, kind: "sync" });
+  let runs = 0;
+  const writer = db.transaction((tx) => tx.put("n", ++runs));
+  const reader = db.transaction((tx) => tx.get("n"));
+  expect(await Promise.allSettled([writer, reader])).toMatchObject([
+    { reason: { code: "BITCASK_SYNC_FAILED", outcome: "unknown" } },
+    { reason: { code: "BITCASK_SYNC_FAILED" } },
+  ]);
+  expect(runs).toBe(1);
+});
+
+test("a value that the full disk refuses is not returned", async () => {
+  const { bench, db } = await open();
+  bench.fileSystem.faults.add({ fault: { type: "error", code: "ENOSPC" }, kind: "write" });
+  const put = expect(db.put("n", 1)).rejects.toMatchObject(refusal("DISK_FULL"));
+  const seen: unknown[] = [];
+  await db.transaction(async (tx) => {
+    seen.push(await tx.get("n"));
+    await put;
+  });
+  expect(seen).toEqual([1, undefined]);
+});
+
+test("close waits for transactions, and a read-only store allows those that read", async () => {
+  const { bench, raw, db } = await open();
+  await Promise.all([
+    times(5, () => db.transaction((tx) => tick().then(() => add(tx)))),
+    raw.close(),
+  ]);
+  await expect(db.transaction(add)).rejects.toMatchObject(refusal("CLOSED"));
+  const reader = (await bench.open({ readOnly: true })).view<number>({ values: "json" });
+  expect(await reader.transaction((tx) => collect(tx.entries()))).toEqual([{ key: "n", value: 5 }]);
+  await expect(reader.transaction(add)).rejects.toMatchObject(refusal("READ_ONLY"));
+});
+
+test.each(["memory", "disk"] as const)(
+  "a consistent getMany judges expiry once (%s)",
+  async (index) => {
+    const { bench, raw } = await open({ index });
+    const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);
+    await raw.putMany(
+      keys.map((key) => ({ key, value: key === "k0" ? "x".repeat(70_000) : "" })),
+      { ttlMs: 10 },
+    );
+    let nowMs = bench.clock.monotonicMs();
+    bench.clock.monotonicMs = () => nowMs++;
+    expect(await raw.view().getMany(keys, { consistent: true })).not.toContain(undefined);
+  },
+);
