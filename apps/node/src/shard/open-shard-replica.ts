@@ -7,11 +7,16 @@ import type { KvError } from "../model/kv/kv-error.js";
 import { groupOfShard } from "../model/map/cluster-map.js";
 import {
   checkLimits,
+  Deadline,
   type RequestScope,
   timedOut,
   unlessCancelled,
 } from "../model/request-scope.js";
 import { sleep } from "../model/waiting.js";
+import { keysFootprint, partFootprint } from "./commands/footprints.js";
+import { evaluate } from "./commands/part-vote.js";
+import { LockWaits } from "./lock-waits.js";
+import { LockedReads } from "./locked-reads.js";
 import { ReadBarrier } from "./read-barrier.js";
 import { assertRunning, damageOf, isDamage, toShardError } from "./replica-errors.js";
 import type { ShardChecksum } from "./shard-checksums.js";
@@ -36,6 +41,7 @@ import { ShardUpkeeper } from "./shard-upkeep.js";
 import type { ShardUsage } from "./state/shard-usage.js";
 import { removeShardDirectory } from "./store/shard-directory.js";
 import type { StoreStats, StoreView } from "./store/shard-store.js";
+import type { LockStats, Part, PreparedSummary, Vote } from "./transaction-types.js";
 
 interface ShardReplicaInit
   extends Omit<ShardMachineDeps, "options" | "lostBy">,
@@ -86,6 +92,7 @@ export async function openShardReplica(
 
 /** A page ends after the revision that reaches one of these bounds. */
 const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
+const LINEARIZABLE: Freshness = { type: "linearizable" };
 const UPKEEP_LIMITS: RequestScope = { timeoutMs: 5_000 };
 
 export class OpenShardReplica implements ShardReplica {
@@ -98,6 +105,8 @@ export class OpenShardReplica implements ShardReplica {
   readonly #barrier: ReadBarrier;
   readonly #proposer: ShardProposer;
   readonly #upkeep: ShardUpkeeper;
+  readonly #waits: LockWaits;
+  readonly #lockedReads: LockedReads;
   /** Damage detected by a read. */
   #damage: KvError | undefined;
   /** Counts the writes, keys read and scan pages that were requested of this replica. */
@@ -111,14 +120,16 @@ export class OpenShardReplica implements ShardReplica {
     this.#machine = machine;
     this.#clock = new ShardClock(init.time, machine.nowMs);
     this.#barrier = new ReadBarrier(group, machine, init.ports.clock);
-    this.#proposer = new ShardProposer(init, group, machine, this.#clock);
+    this.#waits = new LockWaits(machine, init.ports.clock);
+    this.#lockedReads = new LockedReads(group, machine, this.#waits);
+    this.#proposer = new ShardProposer(init, group, machine, this.#clock, this.#waits);
     this.#upkeep = new ShardUpkeeper({
       clock: init.ports.clock,
       now: () => this.#clock.nowMs(),
       isLeader: () => this.isLeader,
       earliestDueMs: () => nextUpkeepMs(machine, this.#clock),
       keyspacesToClear: () =>
-        (init.droppedKeyspaces?.() ?? []).filter((keyspace) => this.holdsKeyspace(keyspace)),
+        (init.droppedKeyspaces?.() ?? []).filter((keyspace) => this.#hasKeys(keyspace)),
       propose: (command) => this.propose(command, UPKEEP_LIMITS),
     });
     machine.onChange(() => {
@@ -175,6 +186,7 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<readonly ReadEntry[]> {
     this.requests += keys.length;
     this.#assertState();
+    const deadline = new Deadline(this.#init.ports.clock, limits);
     const loading = this.#machine.prefetch(keyspace, keys);
     if (loading !== undefined) await loading;
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
@@ -182,7 +194,12 @@ export class OpenShardReplica implements ShardReplica {
       await this.#waitForExpiry(limits);
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      return this.#readStore(() => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs()));
+      const read = (): ReadEntry[] => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs());
+      if (!this.#lockedReads.concerns(freshness)) return read();
+      const footprint = keysFootprint(keyspace, keys, false);
+      return await this.#lockedReads.whenFree(footprint, freshness, deadline, read);
+    } catch (error) {
+      throw this.#recordError(error);
     } finally {
       step?.end();
     }
@@ -196,6 +213,7 @@ export class OpenShardReplica implements ShardReplica {
   ): Promise<ShardPage> {
     this.requests += 1;
     this.#assertState();
+    const deadline = new Deadline(this.#init.ports.clock, limits);
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
       await this.#waitForExpiry(limits);
@@ -203,7 +221,11 @@ export class OpenShardReplica implements ShardReplica {
     const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      const page = await readPage(this.#machine, range, size, pause, this.#clock.nowMs());
+      const read = () => readPage(this.#machine, range, size, pause, this.#clock.nowMs());
+      const isFree = !this.#lockedReads.concerns(freshness);
+      const page = await (isFree
+        ? read()
+        : this.#lockedReads.page(range, freshness, deadline, read));
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };
     } catch (error) {
       throw this.#recordError(error);
@@ -212,11 +234,55 @@ export class OpenShardReplica implements ShardReplica {
     }
   }
 
+  async inspect(part: Part, limits: RequestScope): Promise<Vote> {
+    const machine = this.#machine;
+    const deadline = new Deadline(this.#init.ports.clock, limits);
+    const keys = [...part.compares, ...part.then].map(({ key }) => key);
+    await machine.prefetch(part.keyspace, keys);
+    await this.#catchUp(limits);
+    const vote = await this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
+      this.#readStore(() => evaluate(machine.db, machine.state, part)),
+    );
+    return { ...vote, nowMs: Math.max(vote.nowMs, this.#clock.nowMs()) };
+  }
+
+  async validate(part: Part, revision: number, limits: RequestScope): Promise<boolean> {
+    await this.#catchUp(limits);
+    return this.#readStore(() => this.#lockedReads.isUnchanged(partFootprint(part), revision));
+  }
+
+  isLocked(keyspace: number, key: Uint8Array): boolean {
+    const { hasLocks, prepared, nowMs } = this.#machine;
+    return hasLocks && prepared?.blocks(keysFootprint(keyspace, [key], false), nowMs) === true;
+  }
+
+  preparedParts(): PreparedSummary[] {
+    const parts = this.#machine.prepared?.all() ?? [];
+    return parts.map(({ id, ticket, home, keyspace, atMs, patienceMs }) => {
+      const ageMs = Math.max(0, this.#clock.nowMs() - atMs);
+      return { id: Buffer.from(id, "latin1"), ticket, home, keyspace, ageMs, patienceMs };
+    });
+  }
+
+  lockStats(): LockStats {
+    const machine = this.#machine;
+    const parts = this.preparedParts();
+    const isOpen = machine.prepared !== undefined;
+    return {
+      prepared: parts.length,
+      oldestMs: parts[0]?.ageMs ?? 0,
+      oldestHome: parts[0]?.home,
+      lockedKeys: machine.prepared?.lockedKeys ?? 0,
+      isGateClosed: isOpen && machine.state.transactions.isGateClosed(this.#clock.nowMs()),
+      ...this.#waits.counts,
+    };
+  }
+
   async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
     assertRunning(this.group, this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
-      await this.#barrier.pass({ type: "linearizable" }, limits);
+      await this.#barrier.pass(LINEARIZABLE, limits);
       return { type: "changes", changes: [], progress: machine.revision };
     }
     checkLimits(limits);
@@ -269,6 +335,11 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   holdsKeyspace(keyspace: number): boolean {
+    const parts = this.#machine.prepared?.all() ?? [];
+    return this.#hasKeys(keyspace) || parts.some((part) => part.keyspace === keyspace);
+  }
+
+  #hasKeys(keyspace: number): boolean {
     return this.#readStore(() => {
       const [first] = this.#machine.db.keysSync({ prefix: keyspacePrefix(keyspace) });
       return first !== undefined;
@@ -299,6 +370,14 @@ export class OpenShardReplica implements ShardReplica {
   async #end(closing: Promise<void>): Promise<void> {
     this.#machine.giveUpWaiting();
     await closing;
+  }
+
+  async #catchUp(limits: RequestScope): Promise<void> {
+    this.requests += 1;
+    this.#assertState();
+    const passing = this.#barrier.pass(LINEARIZABLE, limits);
+    await traced(limits, "raft.read", this.shard, passing);
+    if (isOverdue(this.#machine, this.#clock)) await this.#waitForExpiry(limits);
   }
 
   #waitForExpiry(limits: RequestScope): Promise<void> {

@@ -70,6 +70,16 @@ export function memoryFull(): KvError {
   return new KvError({ code: "INDEX_FULL", message });
 }
 
+export function lockTimeout(): KvError {
+  const message =
+    "a transaction kept a key locked until the deadline; if this persists, run titan doctor";
+  return new KvError({ code: "TIMED_OUT", message, metadata: { locked: "true" } });
+}
+
+export function isLockTimeout(error: unknown): boolean {
+  return error instanceof KvError && error.metadata["locked"] === "true";
+}
+
 export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }

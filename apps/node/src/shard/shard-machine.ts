@@ -139,6 +139,19 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#require().state.holds;
   }
 
+  /** Only commands may change it. @throws KvError `NOT_SERVING` */
+  get state(): ShardState {
+    return this.#require().state;
+  }
+
+  get prepared(): ShardState["prepared"] | undefined {
+    return this.#opened?.state.prepared;
+  }
+
+  get hasLocks(): boolean {
+    return this.#opened !== undefined && this.#opened.state.prepared.size > 0;
+  }
+
   /** Every command up to here shows in reads, and none after. */
   get appliedIndex(): number {
     return this.#appliedIndex;

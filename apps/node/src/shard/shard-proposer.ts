@@ -9,11 +9,15 @@ import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { waitFor } from "../model/waiting.js";
 import {
   COMMAND_HEADER_BYTES,
+  decodeResult,
   hasTrait,
   mayAddKeys,
   stampCommand,
   writesNothing,
 } from "./commands/command-codec.js";
+import { isLockedResult } from "./commands/command-runner.js";
+import { LockQueue } from "./lock-queue.js";
+import type { LockWaits } from "./lock-waits.js";
 import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
 import { type ShardClock, waitsForTime } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
@@ -49,12 +53,27 @@ export class ShardProposer {
   readonly #group: RaftGroup;
   readonly #machine: ShardMachine;
   readonly #clock: ShardClock;
+  readonly #queue: LockQueue;
 
-  constructor(init: ProposerInit, group: RaftGroup, machine: ShardMachine, clock: ShardClock) {
+  constructor(
+    init: ProposerInit,
+    group: RaftGroup,
+    machine: ShardMachine,
+    clock: ShardClock,
+    waits: LockWaits,
+  ) {
     this.#init = init;
     this.#group = group;
     this.#machine = machine;
     this.#clock = clock;
+    this.#queue = new LockQueue({
+      machine,
+      waits,
+      clock: init.ports.clock,
+      refusal: () =>
+        group.role === "leader" && !machine.refusal ? undefined : notLeader(undefined),
+      send: (command, limits) => this.#admit(command, limits),
+    });
   }
 
   propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
@@ -65,6 +84,11 @@ export class ShardProposer {
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
     if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
+    if (this.#queue.concerns(command)) return this.#queue.propose(command, limits);
+    return unlessCancelled(this.#admit(command, limits), limits, "unknown");
+  }
+
+  #admit(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     const overLimit = this.#memoryRefusal(command) ?? this.#init.refusalOf?.(command);
     if (overLimit !== undefined) return Promise.reject(overLimit);
     const { quotas, shard } = this.#init;
@@ -72,7 +96,7 @@ export class ShardProposer {
       quotas === undefined || quotas.isEmpty
         ? this.#submit(command, limits)
         : quotas.admitWrite(shard, command, limits, (left) => this.#submit(command, left));
-    return unlessCancelled(traced(limits, "raft.propose", shard, result), limits, "unknown");
+    return traced(limits, "raft.propose", shard, result);
   }
 
   async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
@@ -98,6 +122,8 @@ export class ShardProposer {
       ({ result }) => {
         // An empty result means that the replica lost its state; the others applied the command.
         if (result.length === 0) throw lostAnswer(this.#machine.loss);
+        // This refusal is not final, so it is thrown here, where routers retry.
+        if (isLockedResult(result)) decodeResult(result);
         return result;
       },
       (error: unknown) => {

@@ -2,6 +2,7 @@
 
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
 export type Freshness =
   | { readonly type: "linearizable" }
@@ -115,6 +116,14 @@ export interface ShardReplica {
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call
    */
   changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory>;
+  /** The first pass of a consistent read: evaluates a part without writes, linearizably. */
+  inspect(part: Part, limits: RequestScope): Promise<Vote>;
+  /** The second pass: whether all that the part reads is as at `revision`, with no write pending. */
+  validate(part: Part, revision: number, limits: RequestScope): Promise<boolean>;
+  /** Whether a linearizable read of the key would have to wait, as far as this replica knows. */
+  isLocked(keyspace: number, key: Uint8Array): boolean;
+  /** The oldest first. */
+  preparedParts(): readonly PreparedSummary[];
   status(): ShardStatus;
 }
 

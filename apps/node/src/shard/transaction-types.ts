@@ -32,8 +32,8 @@ export interface BranchResults {
 
 /** A part's evaluation on one state of its shard. */
 export interface Vote {
-  /** The first key that fails a condition; undefined if all conditions hold. */
-  readonly failedKey: Uint8Array | undefined;
+  /** The first keys that fail a condition; empty if all conditions hold. */
+  readonly failedKeys: readonly Uint8Array[];
   readonly ifTrue: BranchResults;
   readonly ifFalse: BranchResults;
   readonly revision: Revision;
@@ -91,7 +91,7 @@ export type DecideResult = { readonly type: "decide" } & (
       /** The attempt that committed. With a write id, it may be an earlier one. */
       readonly id: Uint8Array;
       readonly succeeded: boolean;
-      readonly failedKey: Uint8Array | undefined;
+      readonly failedKeys: readonly Uint8Array[];
       readonly results: readonly TxnStepResult<Entry>[];
       readonly revision: Revision;
       readonly nowMs: number;
@@ -114,6 +114,14 @@ export interface Resolve {
 export interface Finish {
   readonly type: "finish";
   readonly parts: readonly { readonly ticket: number; readonly verdict: Verdict }[];
+}
+
+/** A write id never keeps a finish from running. It only repeats the first result with a commit. */
+export interface FinishResult {
+  readonly type: "finish";
+  /** The number of parts that this command found and committed. */
+  readonly applied: number;
+  readonly revision: Revision;
 }
 
 /** Refuses prepares for `closeMs`, or with 0 reopens the gate of this id. */
@@ -149,6 +157,7 @@ export interface LockStats {
   readonly oldestMs: number;
   readonly oldestHome: number | undefined;
   readonly lockedKeys: number;
+  readonly isGateClosed: boolean;
   /** The calls that wait for a lock at this replica. */
   readonly waiting: number;
   /** Since the replica was opened: the calls that had to wait, and those that gave up. */

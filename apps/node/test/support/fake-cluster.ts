@@ -118,6 +118,12 @@ export class FakeShard {
       case "drop-keyspace":
       case "raise-revision":
       case "checksum":
+      case "prepare":
+      case "decide":
+      case "finish":
+      case "resolve":
+      case "gate":
+      case "backup-cut":
         return {
           type: "refused",
           code: "NOT_A_COUNTER",
@@ -171,6 +177,22 @@ export class FakeReplica implements ShardReplica {
     this.#state = state;
     this.shard = state.shard;
     this.node = node;
+  }
+
+  inspect(): never {
+    throw new Error("the fake has no transactions");
+  }
+
+  validate(): never {
+    throw new Error("the fake has no transactions");
+  }
+
+  isLocked(): boolean {
+    return false;
+  }
+
+  preparedParts(): [] {
+    return [];
   }
 
   get isLeader(): boolean {

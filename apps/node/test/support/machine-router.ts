@@ -75,6 +75,10 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
       return readPage(bench.machine, range, page, () => Promise.resolve(), controls.nowMs);
     },
     read: unused,
+    inspect: unused,
+    validate: unused,
+    isLocked: () => false,
+    preparedParts: () => [],
     changes: unused,
     status: unused,
   };

@@ -92,6 +92,12 @@ export class ModelShard {
       case "close-session":
       case "raise-revision":
       case "checksum":
+      case "prepare":
+      case "decide":
+      case "finish":
+      case "resolve":
+      case "gate":
+      case "backup-cut":
         throw new Error(`the model knows no ${body.type}`);
     }
   }

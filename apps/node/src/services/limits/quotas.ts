@@ -11,7 +11,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { MapKeyspace, MapShard, Quota } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { keyspaceOfRecord } from "../../routing/quorum/store-keys.js";
-import { type CommandBody, decodeCommand } from "../../shard/commands/command-codec.js";
+import { type CommandBody, decodeCommand, keyWriteIn } from "../../shard/commands/command-codec.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
 import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
@@ -113,7 +113,8 @@ export class Quotas {
     limits: RequestScope,
     send: GatedWrite["send"],
   ): Promise<Uint8Array> {
-    const { body } = decodeCommand(command);
+    const given = decodeCommand(command).body;
+    const body = keyWriteIn(given) ?? given;
     const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
     const limited = this.#byNumber.get(keyspace);
     if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);

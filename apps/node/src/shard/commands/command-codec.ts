@@ -11,11 +11,12 @@ import { toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import type { BodyIn, CommandDefinition, ResultIn, ShardRefusal, WriteId } from "./definition.js";
 import { readMetadata, writeMetadata } from "./fields.js";
-import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT } from "./key-writes.js";
+import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT, type ShardWrite } from "./key-writes.js";
 import { RANGE_COMMANDS } from "./range-commands.js";
+import { TRANSACTION_COMMANDS } from "./transaction-commands.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
-const COMMANDS = { ...KEY_WRITES, ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };
+const COMMANDS = { ...KEY_WRITES, ...RANGE_COMMANDS, ...TRANSACTION_COMMANDS, ...UPKEEP_COMMANDS };
 
 export type CommandBody = BodyIn<typeof COMMANDS>;
 export type ShardAnswer = ResultIn<typeof COMMANDS>;
@@ -53,7 +54,10 @@ export function definitionOf(type: CommandBody["type"]): Definition {
 }
 
 /** Whether an encoded command has a trait, as its kind alone says. */
-export function hasTrait(command: Uint8Array, trait: "freesSpace" | "walksKeys"): boolean {
+export function hasTrait(
+  command: Uint8Array,
+  trait: "freesSpace" | "walksKeys" | "takesLocks",
+): boolean {
   const kind = command[KIND_AT] ?? REFUSED;
   return kind !== PUT.kind && BY_KIND[kind]?.[trait] === true;
 }
@@ -212,35 +216,41 @@ export function mayAddKeys(command: Uint8Array, has: (storeKey: Uint8Array) => b
 
 function keysPut(command: Uint8Array): readonly Uint8Array[] {
   if (hasTrait(command, "freesSpace")) return [];
-  const { body } = decodeCommand(command);
-  if (!isKeyWrite(body)) return [];
+  const body = keyWriteIn(decodeCommand(command).body);
+  if (body === undefined) return [];
   return keyWriteOf(body)
     .keysPut(body)
     .map((key) => toStoreKey(body.keyspace, key));
 }
 
-/** The store keys that a command names. */
-export function keysNamedBy(command: Uint8Array): Uint8Array[] {
+/** The write to named keys that a command may lead to, for admission. */
+export function keyWriteIn(body: CommandBody | undefined): ShardWrite | undefined {
+  if (body === undefined || isKeyWrite(body)) return body;
+  return "compares" in body ? { ...body, type: "txn" } : undefined;
+}
+
+/** @returns undefined for a malformed command, which the replicas refuse */
+export function bodyOf(command: Uint8Array): CommandBody | undefined {
   try {
-    const { body } = decodeCommand(command);
-    if (!isKeyWrite(body)) return [];
-    const storeKeyOf = ({ key }: { readonly key: Uint8Array }) => toStoreKey(body.keyspace, key);
-    if (body.type === "batch") return body.operations.map(storeKeyOf);
-    if (body.type !== "txn") return [storeKeyOf(body)];
-    return [...body.compares, ...body.then, ...body.otherwise].map(storeKeyOf);
+    return decodeCommand(command).body;
   } catch (error) {
-    if (error instanceof MalformedBytes) return []; // The replicas refuse it.
+    if (error instanceof MalformedBytes) return undefined;
     throw error;
   }
 }
 
+/** The store keys that a command names. */
+export function keysNamedBy(command: Uint8Array): Uint8Array[] {
+  const body = keyWriteIn(bodyOf(command));
+  if (body === undefined) return [];
+  const storeKeyOf = ({ key }: { readonly key: Uint8Array }) => toStoreKey(body.keyspace, key);
+  if (body.type === "batch") return body.operations.map(storeKeyOf);
+  if (body.type !== "txn") return [storeKeyOf(body)];
+  return [...body.compares, ...body.then, ...body.otherwise].map(storeKeyOf);
+}
+
 /** See {@link CommandDefinition.startsTimer}. */
 export function startsTimer(command: Uint8Array): boolean {
-  try {
-    const { body } = decodeCommand(command);
-    return definitionOf(body.type).startsTimer(body);
-  } catch (error) {
-    if (error instanceof MalformedBytes) return false; // The replicas refuse it.
-    throw error;
-  }
+  const body = bodyOf(command);
+  return body !== undefined && definitionOf(body.type).startsTimer(body);
 }

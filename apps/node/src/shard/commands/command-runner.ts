@@ -3,30 +3,41 @@
 import { ByteReader } from "@titan/platform";
 import type { ShardState } from "../state/shard-state.js";
 import {
+  bodyOf,
   type CommandBody,
   type CommandHead,
   decodeResult,
   encodePutResult,
   encodeResult,
+  hasTrait,
   readBody,
   readHead,
   type ShardAnswer,
 } from "./command-codec.js";
 import {
   type PhasedCommand,
+  refusal,
   type ShardParts,
   type StoreCommand,
   toRefusal,
   type WriteId,
 } from "./definition.js";
 import { readStoreKey } from "./fields.js";
+import { footprintOf } from "./footprints.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
 import { RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
+import { isAbortedResult, TRANSACTION_COMMANDS } from "./transaction-commands.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
-const STORE_COMMANDS = { ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };
+const STORE_COMMANDS = { ...RANGE_COMMANDS, ...TRANSACTION_COMMANDS, ...UPKEEP_COMMANDS };
 const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];
+/** Only a leader that did not know of the lock yet proposes such a command. Routers try again. */
+const LOCKED = encodeResult(refusal("NOT_SERVING", "a transaction has locked a key of this write"));
+
+export function isLockedResult(result: Uint8Array): boolean {
+  return result.length === LOCKED.length && Buffer.compare(result, LOCKED) === 0;
+}
 
 export class CommandRunner {
   readonly #shard: ShardParts;
@@ -62,17 +73,34 @@ export class CommandRunner {
       return encodeResult(toRefusal(error));
     }
     this.#state.begin(index, head.atMs);
+    if (this.#state.prepared.size > 0 && this.#meetsLock(data)) {
+      this.#state.transactions.noteEffect(this.#state.revision, "locked");
+      return LOCKED;
+    }
     if (head.writeId !== undefined) return this.#runOnce(head.writeId, head.kind, reader);
     return this.#apply(head.kind, reader);
+  }
+
+  /** A prepare checks the locks itself, since it may hold them. */
+  #meetsLock(data: Uint8Array): boolean {
+    const body = hasTrait(data, "takesLocks") ? undefined : bodyOf(data);
+    const footprint = body && footprintOf(body);
+    return footprint !== undefined && this.#state.prepared.blocks(footprint, this.#state.nowMs());
   }
 
   /** Applies a write with an id the first time, and repeats its answer afterwards. */
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
     const verdict = this.#sessions.check(this.#state, writeId);
+    if (kind === TRANSACTION_COMMANDS.finish.kind && verdict.kind !== "fresh") {
+      // Locks are released whatever the session says.
+      const answer = this.#apply(kind, reader);
+      return verdict.kind === "again" && verdict.answer[0] === kind ? verdict.answer : answer;
+    }
     if (verdict.kind === "again") return this.#resume(writeId, kind, verdict.answer, reader);
     if (verdict.kind === "refused") return encodeResult(verdict.refusal);
     const answer = this.#apply(kind, reader);
-    this.#sessions.keep(this.#state, writeId, answer);
+    if (isAbortedResult(answer)) this.#sessions.skip(this.#state, writeId);
+    else this.#sessions.keep(this.#state, writeId, answer);
     return answer;
   }
 

@@ -23,6 +23,8 @@ export interface CommandDefinition<Body, Result> {
   readonly freesSpace: boolean;
   /** It walks keys in order, which costs more the more of them are buffered. */
   readonly walksKeys?: true;
+  /** It may lock its keys until a later command. */
+  readonly takesLocks?: true;
   /** Applying it twice is as good as once, so it may be retried without a write id. */
   readonly isIdempotent?: true;
   writeBody(writer: ByteWriter, body: Body): void;

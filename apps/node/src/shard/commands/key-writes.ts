@@ -71,7 +71,7 @@ type Written<Type> = {
 type Existed<Type> = Written<Type> & { readonly existed: boolean };
 
 /** Replicas check only the contract's bounds, since settings may differ between nodes. */
-const CONTRACT: KvLimits = {
+export const CONTRACT: KvLimits = {
   keyBytes: MAX_KEY_BYTES,
   valueBytes: Infinity,
   batchBytes: Infinity,

@@ -187,6 +187,12 @@ export class SessionTable {
     while (this.#answers > MAX_ANSWERS || this.#answerBytes > MAX_ANSWERS_BYTES) this.#evict(state);
   }
 
+  /** In place of {@link SessionTable.keep}, leaves the id of a fresh write unused. */
+  skip(state: ShardState, { sessionId }: WriteId): void {
+    const session = this.#sessions.get(toMapKey(sessionId));
+    if (session !== undefined) putSession(state, session);
+  }
+
   /** Ends some of those that have been idle for too long. @returns whether there are more */
   endIdle(state: ShardState): boolean {
     if (this.#earliestIdleMs > state.nowMs()) return false;

@@ -167,6 +167,10 @@ function expireKeys(db: StoreReader, state: ShardState): boolean {
       state.noteEarliestExpiry(expiresAtMs);
       return false;
     }
+    if (state.prepared.isLocked(storeKey)) {
+      state.deferExpiry(expiresAtMs);
+      continue;
+    }
     if (isStepFull(removed, bytes)) {
       state.noteEarliestExpiry(expiresAtMs);
       return true;
@@ -177,5 +181,6 @@ function expireKeys(db: StoreReader, state: ShardState): boolean {
     removed += 1;
     bytes += key.length;
   }
+  state.noteEarliestExpiry(Infinity);
   return false;
 }

@@ -10,14 +10,17 @@ import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type Entry, toRevision } from "../../model/kv/requests.js";
 import { sleep } from "../../model/waiting.js";
+import { applyChanges, writesOf } from "../commands/branch-run.js";
 import { decodeCommand, hasTrait } from "../commands/command-codec.js";
 import type { WritableState } from "../commands/definition.js";
 import { applyWrite, isKeyWrite, type ShardWrite } from "../commands/key-writes.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "../state/change-history.js";
-import { removalsAt } from "../state/removal-journal.js";
+import { type Removal, removalsAt } from "../state/removal-journal.js";
 import { encodeStoredRecord, liveEntry, revisionOf } from "../state/stored-record.js";
 import { readShardHead } from "../state/system-keys.js";
+import { effectAt } from "../state/transaction-records.js";
 import type { StoreView } from "../store/shard-store.js";
+import type { Branch, Finish, Part } from "../transaction-types.js";
 
 const INDEX_BYTES = 8;
 
@@ -146,6 +149,8 @@ class PastState implements WritableState {
   #floor: number;
   /** What the replayed commands have left under each key; undefined after a removal. */
   readonly #left = new Map<string, Uint8Array | undefined>();
+  /** The replayed prepares by ticket; undefined once finished. */
+  readonly #parts = new Map<number, Part | undefined>();
   #changes: Change[] = [];
   #nowMs = 0;
   revision = toRevision(0);
@@ -162,6 +167,12 @@ class PastState implements WritableState {
     try {
       const { body, atMs, writeId } = decodeCommand(data);
       this.#nowMs = Math.max(this.#nowMs, atMs);
+      if (body.type === "prepare") this.#parts.set(index, body);
+      if (body.type === "finish") return this.#finish(body);
+      const effect = effectAt(index, this.#lookup);
+      if (effect === "unknown") throw new Unknowable();
+      if (effect === "locked") return [];
+      if (body.type === "decide") return effect ? this.#commit([[body, effect]]) : [];
       if ("range" in body) return this.#findRemoved();
       if (!isKeyWrite(body)) {
         // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
@@ -210,10 +221,41 @@ class PastState implements WritableState {
     }
   }
 
-  #findRemoved(): readonly Change[] {
+  #finish({ parts }: Finish): readonly Change[] {
+    const commits: [Part, Branch][] = [];
+    let isKnown = true;
+    for (const { ticket, verdict } of parts) {
+      if (verdict === "then" || verdict === "otherwise") {
+        const part = this.#parts.get(ticket);
+        if (part !== undefined) commits.push([part, verdict]);
+        isKnown &&= this.#parts.has(ticket);
+      }
+      this.#parts.set(ticket, undefined);
+    }
+    if (!isKnown) throw new Unknowable();
+    return this.#commit(commits);
+  }
+
+  #commit(commits: readonly (readonly [Part, Branch])[]): readonly Change[] {
+    let removed: ReadonlySet<string> | undefined;
+    const wasRemoved = (storeKey: Uint8Array): boolean => {
+      removed ??= new Set(this.#removals().map((removal) => toMapKey(removal.storeKey)));
+      return removed.has(toMapKey(storeKey));
+    };
+    for (const [part, branch] of commits) {
+      applyChanges(this, writesOf(part.keyspace, part[branch]), wasRemoved);
+    }
+    return this.#changes;
+  }
+
+  #removals(): readonly Removal[] {
     const removals = removalsAt(this.revision, this.#lookup);
     if (removals === undefined) throw new Unknowable();
-    for (const { storeKey, kind } of removals) this.remove(storeKey, kind);
+    return removals;
+  }
+
+  #findRemoved(): readonly Change[] {
+    for (const { storeKey, kind } of this.#removals()) this.remove(storeKey, kind);
     return this.#changes;
   }
 

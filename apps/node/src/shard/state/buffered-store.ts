@@ -131,6 +131,11 @@ export class BufferedStore implements StoreReader {
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }
 
+  /** Removes a system record that was set only once. If it is still buffered, it is never written. */
+  retract(key: Uint8Array): void {
+    if (!this.#buffer.delete(toMapKey(key))) this.set(key, null);
+  }
+
   /** Notes that all commands up to `head` are buffered. It must follow `set` without a wait. */
   advance(head: ShardHead): void {
     this.#head = head;

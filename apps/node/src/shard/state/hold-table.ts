@@ -11,7 +11,7 @@ import { toMapKey } from "../../model/kv/keyspace.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { ShardRange } from "../shard-replica.js";
 import type { StoreReader } from "../store/shard-store.js";
-import { storeRange } from "./buffered-store.js";
+import { spanOf } from "./lock-index.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
 
 /** Most holds of one shard, which bounds their memory. */
@@ -84,11 +84,7 @@ export class HoldTable {
 
   /** The store keys of a range that are not held at `nowMs`, in the range's order. */
   *freeKeys(range: ShardRange, nowMs: number): Generator<Buffer> {
-    const { gt, gte = NOTHING, lt } = storeRange(range);
-    const span = {
-      from: gt ? `${toMapKey(gt)}\0` : toMapKey(gte),
-      to: lt ? toMapKey(lt) : AFTER_ALL_KEYS,
-    };
+    const span = spanOf(range);
     const { reverse } = range;
     const keysIn = (part: TextSpan) => this.#namesIn(part, reverse);
     this.#held.expire(nowMs);

@@ -7,9 +7,11 @@ import { isLoss } from "../store/store-errors.js";
 import type { BufferedStore } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
 import { HoldTable } from "./hold-table.js";
+import { PreparedTable } from "./prepared-table.js";
 import { RemovalJournal } from "./removal-journal.js";
 import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
 import { dueOf, EXPIRY_PREFIX, expiryKey, type ShardHead } from "./system-keys.js";
+import { TransactionRecords } from "./transaction-records.js";
 
 const NOTHING = new Uint8Array(0);
 const NO_EXPIRY = Infinity;
@@ -17,6 +19,8 @@ const NO_EXPIRY = Infinity;
 export class ShardState {
   readonly holds: HoldTable;
   readonly removals: RemovalJournal;
+  readonly prepared: PreparedTable;
+  readonly transactions: TransactionRecords;
   readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
   readonly #isAlone: () => boolean;
@@ -26,6 +30,7 @@ export class ShardState {
   #nowMs: number;
   #expiring: number;
   #earliestExpiryMs: number;
+  #deferredExpiryMs = NO_EXPIRY;
 
   /**
    * @param head where the store stands
@@ -35,6 +40,8 @@ export class ShardState {
     this.#db = db;
     this.holds = new HoldTable(db, this);
     this.removals = new RemovalJournal(db, this);
+    this.prepared = new PreparedTable(db);
+    this.transactions = new TransactionRecords(db, this);
     this.#isAlone = isAlone;
     this.#history = history;
     this.#index = head.index;
@@ -63,14 +70,20 @@ export class ShardState {
     return this.#nowMs;
   }
 
-  /** The number of records for expiries, holds and recent removals. */
+  /** The number of records for expiries, holds, recent removals and transactions. */
   get ownRecords(): number {
-    return this.#expiring + this.holds.size + this.removals.size;
+    const { holds, removals, prepared, transactions } = this;
+    return this.#expiring + holds.size + removals.size + prepared.records + transactions.size;
   }
 
-  /** No key expires before this; Infinity when none does. */
+  /** No unlocked key expires before this; Infinity when none does. */
   get earliestExpiryMs(): number {
     return this.#earliestExpiryMs;
+  }
+
+  /** Whether keys may have expired that are still in the store. */
+  get hasDueKeys(): boolean {
+    return Math.min(this.#earliestExpiryMs, this.#deferredExpiryMs) <= this.#nowMs;
   }
 
   get head(): ShardHead {
@@ -166,6 +179,17 @@ export class ShardState {
   /** Records the earliest expiry that a walk of the index has found. */
   noteEarliestExpiry(earliestMs: number): void {
     this.#earliestExpiryMs = earliestMs;
+  }
+
+  /** Notes that a due key stays in the store because it is locked. */
+  deferExpiry(expiresAtMs: number): void {
+    this.#deferredExpiryMs = Math.min(this.#deferredExpiryMs, expiresAtMs);
+  }
+
+  /** Must be called whenever locks are released. */
+  resumeExpiry(): void {
+    this.#earliestExpiryMs = Math.min(this.#earliestExpiryMs, this.#deferredExpiryMs);
+    this.#deferredExpiryMs = NO_EXPIRY;
   }
 
   /** Removes a key's entry from the index of expiries, before the key is written. */

@@ -30,6 +30,8 @@ const SLICE = { keys: 512, bytes: 1024 * 1024 };
 export class ShardUsage {
   readonly #store: CountedStore;
   readonly #counts = new Map<number, Count>();
+  /** Prepared writes count as applied, since nothing may refuse them later. */
+  pending: { readonly size: number; growthOf(keyspace: number): Usage } | undefined;
 
   constructor(store: CountedStore) {
     this.#store = store;
@@ -47,7 +49,10 @@ export class ShardUsage {
   }
 
   of(keyspace: number): Readonly<Count> | undefined {
-    return this.#counts.get(keyspace);
+    const count = this.#counts.get(keyspace);
+    if (count === undefined || !this.pending?.size) return count;
+    const { keys, bytes } = this.pending.growthOf(keyspace);
+    return { keys: count.keys + keys, bytes: count.bytes + bytes, cursor: count.cursor };
   }
 
   /** Bytes of a key and its value; 0 if it is absent or unreadable. */

@@ -7,6 +7,8 @@
  *     4  expiry     the time in ms (8 bytes, big-endian), the store key
  *     5  hold       its end and the store key, as in an expiry
  *     6  removals   slot (1 byte)
+ *     7  prepared   ticket (8 bytes, big-endian), chunk (2 bytes, big-endian)
+ *     8  other records about transactions: a number (4 bytes, big-endian)
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -19,6 +21,8 @@ const ANSWER = 3;
 const EXPIRY = 4;
 const HOLD = 5;
 const REMOVALS = 6;
+const PREPARED = 7;
+const TRANSACTION = 8;
 const PREFIX_BYTES = 3;
 const TIME_BYTES = 8;
 const TWO_TO_32 = 0x1_0000_0000;
@@ -32,6 +36,8 @@ export const ANSWER_PREFIX = prefixOf(ANSWER);
 export const EXPIRY_PREFIX = prefixOf(EXPIRY);
 export const HOLD_PREFIX = prefixOf(HOLD);
 export const REMOVALS_PREFIX = prefixOf(REMOVALS);
+export const PREPARED_PREFIX = prefixOf(PREPARED);
+export const TRANSACTION_PREFIX = prefixOf(TRANSACTION);
 
 /** Gathers writes of such records for the store's next batch. */
 export interface RecordWriter {
@@ -83,6 +89,19 @@ export function holdKey(untilMs: number, storeKey: Uint8Array): Buffer {
 
 export function removalsKey(slot: number): Buffer {
   return Buffer.concat([REMOVALS_PREFIX, Uint8Array.of(slot)]);
+}
+
+export function preparedKey(ticket: number, chunk: number): Buffer {
+  const key = expiryKey(ticket, Uint8Array.of(chunk >>> 8, chunk & 0xff));
+  key.set(PREPARED_PREFIX);
+  return key;
+}
+
+export function transactionKey(number: number): Buffer {
+  const key = Buffer.allocUnsafe(PREFIX_BYTES + 4);
+  key.set(TRANSACTION_PREFIX);
+  key.writeUInt32BE(number, PREFIX_BYTES);
+  return key;
 }
 
 /** The parts of a key of {@link expiryKey} or {@link holdKey}. */

@@ -1,0 +1,97 @@
+/** Runs the steps of a transaction's branch without changing the state. */
+
+import type { TxnStepResult } from "@titan/platform";
+import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Entry, TxnOperation } from "../../model/kv/requests.js";
+import type { Change } from "../state/prepared-table.js";
+import type { BranchResults } from "../transaction-types.js";
+import { expiryAfter, type WritableState } from "./definition.js";
+
+export type ReadableState = Pick<WritableState, "revision" | "nowMs" | "entry">;
+
+interface BranchRun extends BranchResults {
+  readonly changes: readonly Change[];
+}
+
+/** Bytes that an entry takes in an answer beside its value; an upper bound. */
+const RESULT_OVERHEAD_BYTES = 48;
+export const EMPTY_BRANCH: BranchRun = { bytes: 0, results: [], changes: [] };
+
+/** A branch that reads more than `responseBytes` has no results and no changes. */
+export function runBranch(
+  state: ReadableState,
+  { keyspace, responseBytes }: { readonly keyspace: number; readonly responseBytes: number },
+  steps: readonly TxnOperation[],
+): BranchRun {
+  if (steps.length === 0) return EMPTY_BRANCH;
+  const changes = new Map<string, Change>();
+  const results: TxnStepResult<Entry>[] = [];
+  let bytes = 0;
+  for (const step of steps) {
+    const storeKey = toStoreKey(keyspace, step.key);
+    const name = toMapKey(storeKey);
+    if (step.type === "put") {
+      changes.set(name, { storeKey, value: step.value, ttlMs: step.ttlMs });
+      results.push({ type: "put" });
+      continue;
+    }
+    const own = changes.get(name);
+    const entry = own === undefined ? state.entry(storeKey) : entryAfter(state, own);
+    if (step.type === "delete") {
+      if (entry !== undefined) changes.set(name, { storeKey, value: undefined, ttlMs: 0 });
+      results.push({ type: "delete", existed: entry !== undefined });
+      continue;
+    }
+    bytes += RESULT_OVERHEAD_BYTES + (entry?.value.length ?? 0);
+    if (bytes > responseBytes) return { ...EMPTY_BRANCH, bytes };
+    results.push({ type: "get", entry });
+  }
+  return { bytes, results, changes: [...changes.values()] };
+}
+
+/** The last write of each key. The order depends on no state, so a replay finds the same one. */
+export function writesOf(keyspace: number, steps: readonly TxnOperation[]): Change[] {
+  const changes = new Map<string, Change>();
+  for (const step of steps) {
+    if (step.type === "get") continue;
+    const storeKey = toStoreKey(keyspace, step.key);
+    const { value, ttlMs } = step.type === "put" ? step : { value: undefined, ttlMs: 0 };
+    changes.set(toMapKey(storeKey), { storeKey, value, ttlMs });
+  }
+  return [...changes.values()];
+}
+
+function entryAfter(state: ReadableState, { value, ttlMs }: Change): Entry | undefined {
+  if (value === undefined) return undefined;
+  const expiresAtMs = ttlMs > 0 ? state.nowMs() + ttlMs : undefined;
+  return { value, revision: state.revision, expiresAtMs };
+}
+
+/** @throws KvError `RESPONSE_TOO_LARGE` */
+export function checkResponse(bytes: number, limit: number): void {
+  if (bytes <= limit) return;
+  throw new KvError({
+    code: "RESPONSE_TOO_LARGE",
+    message: `the values read are more than ${limit} bytes together`,
+    metadata: { limit: String(limit) },
+  });
+}
+
+/** @returns the store keys that were removed */
+export function applyChanges(
+  state: WritableState,
+  changes: readonly Change[],
+  exists = (storeKey: Uint8Array): boolean => state.exists(storeKey),
+): Uint8Array[] {
+  const removed: Uint8Array[] = [];
+  for (const { storeKey, value, ttlMs } of changes) {
+    if (value !== undefined) state.put(storeKey, value, expiryAfter(state, ttlMs));
+    // The key may have existed only within the transaction.
+    else if (exists(storeKey)) {
+      state.remove(storeKey, "delete");
+      removed.push(storeKey);
+    }
+  }
+  return removed;
+}

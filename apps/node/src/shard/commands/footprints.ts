@@ -1,0 +1,48 @@
+/** The keys and ranges that commands and reads use, for comparison with the locks. */
+
+import type { TxnOperation } from "../../model/kv/requests.js";
+import type { ShardRange } from "../shard-replica.js";
+import { type Footprint, joinSpans, lockName, spanOf } from "../state/lock-index.js";
+import type { Part } from "../transaction-types.js";
+import type { CommandBody } from "./command-codec.js";
+
+/** @returns undefined for a command that no lock delays */
+export function footprintOf(body: CommandBody): Footprint | undefined {
+  if ("key" in body) return keysFootprint(body.keyspace, [body.key], true);
+  if ("compares" in body) return partFootprint(body);
+  if ("range" in body) return rangeFootprint(body.range, true);
+  if (body.type !== "batch") return undefined;
+  const keys = body.operations.map(({ key }) => key);
+  return keysFootprint(body.keyspace, keys, true);
+}
+
+export function keysFootprint(
+  keyspace: number,
+  given: readonly Uint8Array[],
+  isWritten: boolean,
+): Footprint {
+  const keys = new Map<string, boolean>();
+  for (const key of given) keys.set(lockName(keyspace, key), isWritten);
+  return { keys, spans: [], writesSpans: false };
+}
+
+export function rangeFootprint(range: ShardRange, writesSpans: boolean): Footprint {
+  return { keys: new Map(), spans: [spanOf(range)], writesSpans };
+}
+
+/** The branch is not known yet, so the writes of both count. */
+export function partFootprint(part: Omit<Part, "ranges"> & Partial<Part>): Footprint {
+  const { keyspace, ranges = [] } = part;
+  const keys = new Map<string, boolean>();
+  for (const { key } of part.compares) keys.set(lockName(keyspace, key), false);
+  const addStep = ({ type, key }: TxnOperation): void => {
+    const name = lockName(keyspace, key);
+    keys.set(name, type !== "get" || keys.get(name) === true);
+  };
+  part.then.forEach(addStep);
+  part.otherwise.forEach(addStep);
+  const spans = ranges.map(({ from, to }) =>
+    spanOf({ keyspace, from, to, afterFrom: false, reverse: false }),
+  );
+  return { keys, spans: spans.length === 0 ? spans : joinSpans(spans), writesSpans: false };
+}

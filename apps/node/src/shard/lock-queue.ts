@@ -1,0 +1,171 @@
+/**
+ * Keeps a leader from proposing commands that would meet a lock, and proposes them in order of
+ * arrival once the keys are free. Safety does not depend on it: replicas check the locks again.
+ *
+ * A prepare never overtakes a command that it conflicts with, so new locks starve no one. Other
+ * commands take no locks and may overtake, except that plain writes of one key keep their order.
+ */
+
+import { ChurnSet } from "@titan/platform";
+import { toStoreKey } from "../model/kv/keyspace.js";
+import type { KvError } from "../model/kv/kv-error.js";
+import { Deadline, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import type { Timers } from "../model/waiting.js";
+import { bodyOf, type CommandBody, encodeResult, hasTrait } from "./commands/command-codec.js";
+import { footprintOf } from "./commands/footprints.js";
+import { isKeyWrite } from "./commands/key-writes.js";
+import type { LockWaits } from "./lock-waits.js";
+import { lockTimeout } from "./replica-errors.js";
+import type { ShardMachine } from "./shard-machine.js";
+import { type Footprint, LockIndex } from "./state/lock-index.js";
+import { revisionOf } from "./state/stored-record.js";
+import type { Prepare } from "./transaction-types.js";
+
+interface LockQueueDeps {
+  readonly machine: ShardMachine;
+  readonly clock: Timers;
+  readonly waits: LockWaits;
+  /** Why this replica cannot propose any more, if it cannot. */
+  readonly refusal: () => KvError | undefined;
+  /** Proposes in the order of its calls, and settles only once the proposal has. */
+  readonly send: (command: Uint8Array, limits: RequestScope) => Promise<Uint8Array>;
+}
+
+/** A command that waits, or a prepare on its way through the log. */
+interface Claim {
+  readonly command: Uint8Array;
+  readonly body: CommandBody;
+  readonly footprint: Footprint;
+  readonly arrival: number;
+  isSent: boolean;
+}
+
+interface Waiter {
+  readonly claim: Claim;
+  /** Stops waiting, and proposes the command unless there is an error. */
+  readonly end: (error?: KvError) => void;
+}
+
+/** How soon waiters notice a loss of leadership. */
+const POLL_MS = 100;
+
+export class LockQueue {
+  readonly #deps: LockQueueDeps;
+  readonly #claims = new LockIndex<Claim>();
+  readonly #waiters = new ChurnSet<Waiter>();
+  #arrivals = 0;
+  #isDue = false;
+  #isPolling = false;
+
+  constructor(deps: LockQueueDeps) {
+    this.#deps = deps;
+    deps.waits.onUnlock(() => this.#releaseSoon());
+  }
+
+  /** If not, the command can be proposed without being decoded. */
+  concerns(command: Uint8Array): boolean {
+    return this.#deps.machine.hasLocks || !this.#claims.isEmpty || hasTrait(command, "takesLocks");
+  }
+
+  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    const body = bodyOf(command);
+    const footprint = body && footprintOf(body);
+    if (body === undefined || footprint === undefined) {
+      return unlessCancelled(this.#deps.send(command, limits), limits, "unknown");
+    }
+    this.#arrivals += 1;
+    const claim = { command, body, footprint, arrival: this.#arrivals, isSent: false };
+    if (!this.#isBlocked(claim)) return this.#send(claim, limits, body.type === "prepare");
+    if (body.type !== "prepare" || body.mayWait) return this.#wait(claim, limits);
+    return Promise.resolve(encodeResult({ type: "prepare", status: "locked" }));
+  }
+
+  #isBlocked({ body, footprint, arrival }: Claim): boolean {
+    const { prepared, nowMs } = this.#deps.machine;
+    const isPrepare = body.type === "prepare";
+    if (isPrepare && prepared?.withId(body.id) !== undefined) return false;
+    if (prepared?.blocks(footprint, nowMs) === true) return true;
+    return this.#claims.some(footprint, (other, isWritten) => {
+      if (!isWritten || other.isSent) return isWritten;
+      return other.arrival < arrival && (isPrepare || isKeyWrite(other.body));
+    });
+  }
+
+  #send(claim: Claim, limits: RequestScope, willLock: boolean): Promise<Uint8Array> {
+    const result = this.#deps.send(claim.command, limits);
+    if (willLock) {
+      claim.isSent = true;
+      this.#claims.add(claim);
+      const drop = (): void => {
+        this.#claims.remove(claim);
+        this.#releaseSoon();
+      };
+      result.then(drop, drop);
+    }
+    return unlessCancelled(result, limits, "unknown");
+  }
+
+  #wait(claim: Claim, limits: RequestScope): Promise<Uint8Array> {
+    const { clock, waits, machine } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    const { body, command } = claim;
+    // Of many transactions on one key, most have lost by now. They need not take turns to fail.
+    const send = async (): Promise<Uint8Array> =>
+      this.#send(claim, deadline.limits(), body.type === "prepare" && !isOutdated(machine, body));
+    return new Promise((resolve, reject) => {
+      const stop = waits.begin(command.length, limits, () => {
+        waiter.end(lockTimeout());
+        this.#releaseSoon();
+      });
+      const waiter: Waiter = {
+        claim,
+        end: (error) => {
+          stop();
+          this.#waiters.delete(waiter);
+          this.#claims.remove(claim);
+          if (error === undefined && deadline.leftMs > 0) resolve(send());
+          else reject(error ?? lockTimeout());
+        },
+      };
+      this.#waiters.add(waiter);
+      this.#claims.add(claim);
+      this.#poll();
+    });
+  }
+
+  #releaseSoon(): void {
+    if (this.#isDue || this.#waiters.size === 0) return;
+    this.#isDue = true;
+    queueMicrotask(() => {
+      this.#isDue = false;
+      const refusal = this.#deps.refusal();
+      for (const { claim, end } of this.#waiters.values()) {
+        if (refusal !== undefined || !this.#isBlocked(claim)) end(refusal);
+      }
+    });
+  }
+
+  #poll(): void {
+    if (this.#isPolling || this.#waiters.size === 0) return;
+    this.#isPolling = true;
+    this.#deps.clock.schedule(POLL_MS, () => {
+      this.#isPolling = false;
+      this.#releaseSoon();
+      this.#poll();
+    });
+  }
+}
+
+/** Whether a prepare will certainly lock nothing, because a revision that it expects has passed. */
+function isOutdated(machine: ShardMachine, { skipIfFalse, keyspace, compares }: Prepare): boolean {
+  if (!skipIfFalse) return false;
+  try {
+    return compares.some((compare) => {
+      if (compare.type !== "revision" || compare.operator !== "equal") return false;
+      const stored = machine.db.getSync(toStoreKey(keyspace, compare.key));
+      return stored !== undefined && compare.revision > 0 && revisionOf(stored) > compare.revision;
+    });
+  } catch {
+    return false; // The command reports an unreadable value.
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Reads beside prepared transactions. A part may have committed already, so a read of
+ * a key that it writes waits for it. A part that is prepared after the read began commits later
+ * too, so the read ignores it and cannot starve.
+ */
+
+import type { RaftGroup } from "@titan/raft";
+import { toMapKey } from "../model/kv/keyspace.js";
+import { isStepFull } from "../model/kv/limits.js";
+import type { Deadline } from "../model/request-scope.js";
+import { rangeFootprint } from "./commands/footprints.js";
+import type { LockWaits } from "./lock-waits.js";
+import { lockTimeout } from "./replica-errors.js";
+import type { ShardMachine } from "./shard-machine.js";
+import type { Freshness, ShardPage, ShardRange } from "./shard-replica.js";
+import { covers, type Footprint, lockName } from "./state/lock-index.js";
+import { dueOf, EXPIRY_PREFIX } from "./state/system-keys.js";
+
+/** A follower asks for prompt commit notices for this long. Most locks last milliseconds. */
+const EXPECTING_MS = 500;
+const ALL_CHANGES = { changes: Infinity, bytes: Infinity } as const;
+
+export class LockedReads {
+  readonly #group: RaftGroup;
+  readonly #machine: ShardMachine;
+  readonly #waits: LockWaits;
+
+  constructor(group: RaftGroup, machine: ShardMachine, waits: LockWaits) {
+    this.#group = group;
+    this.#machine = machine;
+    this.#waits = waits;
+  }
+
+  concerns(freshness: Freshness): boolean {
+    return this.#machine.hasLocks && this.#horizon(freshness) > 0;
+  }
+
+  /** Calls `read` in a turn in which no lock is in its way. */
+  async whenFree<Result>(
+    footprint: Footprint,
+    freshness: Freshness,
+    deadline: Deadline,
+    read: () => Result,
+  ): Promise<Result> {
+    const revision = this.#horizon(freshness);
+    while (this.#isBlocked(footprint, revision)) await this.#wait(footprint, revision, deadline);
+    return read();
+  }
+
+  /** Reads a page, and waits only for the locks in the part of the range that it covers. */
+  async page(
+    range: ShardRange,
+    freshness: Freshness,
+    deadline: Deadline,
+    read: () => Promise<ShardPage>,
+  ): Promise<ShardPage> {
+    const machine = this.#machine;
+    const revision = this.#horizon(freshness);
+    const whole = rangeFootprint(range, false);
+    for (;;) {
+      // Locks may be released while a long page is read from the state that had them.
+      const locks = machine.prepared?.blockersOf(whole, machine.nowMs, revision);
+      const page = await read();
+      const covered = rangeFootprint(coveredBy(page, range), false);
+      if (locks?.(covered) !== true) return page;
+      if (this.#isBlocked(covered, revision)) await this.#wait(covered, revision, deadline);
+    }
+  }
+
+  /** Whether all of `footprint` is as it was at `revision`, with no write pending. */
+  isUnchanged(footprint: Footprint, revision: number): boolean {
+    const machine = this.#machine;
+    if (this.#isBlocked(footprint, Infinity) || this.#mayHaveExpired(footprint)) return false;
+    if (machine.latestChange <= revision) return true;
+    // Revisions of keys would miss one that was created and deleted in between.
+    const history = machine.history.read(revision, machine.revision, ALL_CHANGES, () => undefined);
+    if (history.type === "compacted") return false;
+    return !history.changes.some(({ keyspace, key }) => covers(footprint, lockName(keyspace, key)));
+  }
+
+  /** A key disappears when it is due, but the history shows that only once it is removed. */
+  #mayHaveExpired(footprint: Footprint): boolean {
+    const { db, nowMs, state } = this.#machine;
+    if (!state.hasDueKeys) return false;
+    let count = 0;
+    for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) {
+      const { expiresAtMs, storeKey } = dueOf(key);
+      if (expiresAtMs > nowMs) break;
+      count += 1;
+      if (isStepFull(count, 0) || covers(footprint, toMapKey(storeKey))) return true;
+    }
+    return false;
+  }
+
+  /** The last ticket to wait for. A commit is acknowledged with its tickets as positions. */
+  #horizon(freshness: Freshness): number {
+    return freshness.type === "stale" ? freshness.atLeast : this.#machine.revision;
+  }
+
+  #isBlocked(footprint: Footprint, through: number): boolean {
+    const { prepared, nowMs } = this.#machine;
+    return prepared?.blocks(footprint, nowMs, through) === true;
+  }
+
+  #wait(footprint: Footprint, through: number, deadline: Deadline): Promise<void> {
+    this.#group.expectCommits(EXPECTING_MS);
+    return new Promise((resolve, reject) => {
+      const stop = this.#waits.begin(0, deadline.limits(), () => {
+        end();
+        reject(lockTimeout());
+      });
+      const unsubscribe = this.#waits.onUnlock(() => {
+        if (this.#isBlocked(footprint, through)) return;
+        end();
+        resolve();
+      });
+      const end = (): void => {
+        stop();
+        unsubscribe();
+      };
+    });
+  }
+}
+
+function coveredBy({ entries, isMore }: ShardPage, range: ShardRange): ShardRange {
+  const last = entries.at(-1)?.key;
+  if (!isMore || last === undefined) return range;
+  if (range.reverse) return { ...range, from: last, afterFrom: false };
+  return { ...range, to: Buffer.concat([last, Uint8Array.of(0)]) };
+}

@@ -1,0 +1,126 @@
+/** Finds conflicts between the keys and ranges that commands use. */
+
+import { AFTER_ALL_KEYS, ChurnMap, ChurnSet, type TextSpan } from "@titan/platform";
+import { toMapKey } from "../../model/kv/keyspace.js";
+import type { ShardRange } from "../shard-replica.js";
+import { storeRange } from "./buffered-store.js";
+
+/** What a command reads and writes. Keys and spans are store keys as `toMapKey` names them. */
+export interface Footprint {
+  /** Whether each key may be written. */
+  readonly keys: ReadonlyMap<string, boolean>;
+  readonly spans: readonly TextSpan[];
+  readonly writesSpans: boolean;
+}
+
+/** @param isWritten whether either side writes what both use */
+type Conflicts<Owner> = (owner: Owner, isWritten: boolean) => boolean;
+
+export function lockName(keyspace: number, key: Uint8Array): string {
+  return String.fromCharCode(keyspace >>> 8, keyspace & 0xff) + toMapKey(key);
+}
+
+export function spanOf(range: ShardRange): TextSpan {
+  const from = lockName(range.keyspace, range.from);
+  const { lt } = storeRange(range);
+  return { from: range.afterFrom ? `${from}\0` : from, to: lt ? toMapKey(lt) : AFTER_ALL_KEYS };
+}
+
+export function covers({ keys, spans }: Footprint, name: string): boolean {
+  return keys.has(name) || isInAny(spans, name);
+}
+
+export class LockIndex<Owner extends { readonly footprint: Footprint }> {
+  readonly #byKey = new ChurnMap<string, Owner[]>();
+  readonly #withSpans = new ChurnSet<Owner>();
+
+  get keys(): number {
+    return this.#byKey.size;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byKey.size === 0 && this.#withSpans.size === 0;
+  }
+
+  add(owner: Owner): void {
+    const { keys, spans } = owner.footprint;
+    for (const name of keys.keys()) {
+      const owners = this.#byKey.get(name);
+      if (owners === undefined) this.#byKey.set(name, [owner]);
+      else owners.push(owner);
+    }
+    if (spans.length > 0) this.#withSpans.add(owner);
+  }
+
+  /** The owner must have been added. */
+  remove(owner: Owner): void {
+    for (const name of owner.footprint.keys.keys()) {
+      const owners = this.#byKey.get(name) ?? [];
+      if (owners.length > 1) owners.splice(owners.indexOf(owner), 1);
+      else this.#byKey.delete(name);
+    }
+    this.#withSpans.delete(owner);
+  }
+
+  /** Whether `conflicts` holds for any owner that overlaps `footprint`. */
+  some(footprint: Footprint, conflicts: Conflicts<Owner>): boolean {
+    const { keys, spans, writesSpans } = footprint;
+    for (const [name, writes] of keys) {
+      if (this.#someAt(name, writes, conflicts)) return true;
+    }
+    for (const name of spans.length > 0 ? this.#byKey.keys() : []) {
+      if (isInAny(spans, name) && this.#someAt(name, writesSpans, conflicts)) return true;
+    }
+    if (this.#withSpans.size === 0) return false;
+    return this.#withSpans.values().some((owner) => spansConflict(owner, footprint, conflicts));
+  }
+
+  #someAt(name: string, writes: boolean, conflicts: Conflicts<Owner>): boolean {
+    const owners = this.#byKey.get(name);
+    if (owners === undefined) return false;
+    return owners.some((one) => conflicts(one, writes || one.footprint.keys.get(name) === true));
+  }
+}
+
+function spansConflict<Owner extends { readonly footprint: Footprint }>(
+  owner: Owner,
+  other: Footprint,
+  conflicts: Conflicts<Owner>,
+): boolean {
+  const { spans, writesSpans } = owner.footprint;
+  for (const [name, writes] of other.keys) {
+    if (isInAny(spans, name) && conflicts(owner, writes || writesSpans)) return true;
+  }
+  return (
+    conflicts(owner, writesSpans || other.writesSpans) &&
+    other.spans.some(({ from, to }) => (spans[firstEndingAfter(spans, from)]?.from ?? to) < to)
+  );
+}
+
+/** Sorts spans and joins those that overlap, as a footprint requires. */
+export function joinSpans(spans: readonly TextSpan[]): TextSpan[] {
+  const joined: { from: string; to: string }[] = [];
+  for (const { from, to } of spans.toSorted((a, b) => (a.from < b.from ? -1 : 1))) {
+    if (from >= to) continue;
+    const last = joined.at(-1);
+    if (last === undefined || last.to < from) joined.push({ from, to });
+    else if (last.to < to) last.to = to;
+  }
+  return joined;
+}
+
+function isInAny(spans: readonly TextSpan[], name: string): boolean {
+  const span = spans[firstEndingAfter(spans, name)];
+  return span !== undefined && span.from <= name;
+}
+
+function firstEndingAfter(spans: readonly TextSpan[], name: string): number {
+  let low = 0;
+  let high = spans.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((spans[middle] as TextSpan).to > name) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

@@ -1,0 +1,264 @@
+/** The prepared parts of transactions and their locks. Each part is in the store and in memory. */
+
+import { ByteReader, ByteWriter, ChurnMap } from "@titan/platform";
+import { KEYSPACE_PREFIX_BYTES, toMapKey } from "../../model/kv/keyspace.js";
+import type { BufferedStore } from "./buffered-store.js";
+import { type Footprint, LockIndex } from "./lock-index.js";
+import type { Usage } from "./shard-usage.js";
+import { PREPARED_PREFIX, preparedKey } from "./system-keys.js";
+
+/** The bounds are constants, since all replicas must judge alike. */
+export const MAX_PREPARED = 4096;
+const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
+/** A part may be larger than the store's largest value, so it is split into records of this size. */
+const CHUNK_BYTES = 1024 * 1024;
+const VERSION = 1;
+
+/** What a write leaves under a key. Without a `value` it removes the key. */
+export interface Change {
+  readonly storeKey: Uint8Array;
+  readonly value: Uint8Array | undefined;
+  readonly ttlMs: number;
+}
+
+interface PartHead {
+  /** The attempt's id, as `toMapKey` names it. */
+  readonly id: string;
+  readonly ticket: number;
+  readonly home: number;
+  readonly keyspace: number;
+  readonly atMs: number;
+  readonly patienceMs: number;
+  /** The first expiry of an entry that the part has read; 0 for none. */
+  readonly expiresAtMs: number;
+  readonly footprint: Footprint;
+}
+
+export interface PreparedPart extends PartHead {
+  readonly record: Uint8Array;
+  /** The offset of the branches in `record`. */
+  readonly changesAt: number;
+  growth: Usage | undefined;
+}
+
+export class PreparedTable {
+  readonly #db: BufferedStore;
+  /** In ascending order. */
+  readonly #byTicket = new ChurnMap<number, PreparedPart>();
+  readonly #byId = new ChurnMap<string, PreparedPart>();
+  readonly #locks = new LockIndex<PreparedPart>();
+  #bytes = 0;
+  /** The number of records in the store. */
+  records = 0;
+  /** Counts the parts that were removed, so that waiters know when to look again. */
+  removals = 0;
+
+  constructor(db: BufferedStore) {
+    this.#db = db;
+    db.usage.pending = this;
+    const parts: Uint8Array[][] = [];
+    for (const { key, value } of db.entriesSync({ prefix: PREPARED_PREFIX })) {
+      if (isFirstChunk(key)) parts.push([]);
+      parts.at(-1)?.push(value);
+    }
+    for (const chunks of parts) this.#index(decodePart(Buffer.concat(chunks)));
+  }
+
+  get size(): number {
+    return this.#byTicket.size;
+  }
+
+  get lockedKeys(): number {
+    return this.#locks.keys;
+  }
+
+  get isFull(): boolean {
+    return this.size >= MAX_PREPARED || this.#bytes >= MAX_PREPARED_BYTES;
+  }
+
+  /** The oldest first. */
+  all(): PreparedPart[] {
+    return this.#byTicket.values();
+  }
+
+  withId(id: Uint8Array): PreparedPart | undefined {
+    return this.#byId.get(toMapKey(id));
+  }
+
+  /**
+   * Whether a part locks any of `footprint`. Once an entry that a part has read is due to expire,
+   * the part blocks readers too: they would see the entry gone before the part has committed.
+   * @param through ignores the writes of parts with a later ticket
+   */
+  blocks(footprint: Footprint, nowMs: number, through = Infinity): boolean {
+    return this.#locks.some(footprint, conflictAt(nowMs, through));
+  }
+
+  /** Captures {@link PreparedTable.blocks} as of now, for any subset of `footprint`. */
+  blockersOf(footprint: Footprint, nowMs: number, through: number): (part: Footprint) => boolean {
+    const conflicts = conflictAt(nowMs, through);
+    const parts = new Set<PreparedPart>();
+    this.#locks.some(footprint, (part, isWritten) => {
+      if (conflicts(part, isWritten)) parts.add(part);
+      return false;
+    });
+    const locks = new LockIndex<PreparedPart>();
+    for (const part of parts) locks.add(part);
+    return (subset) => locks.some(subset, conflicts);
+  }
+
+  isLocked(storeKey: Uint8Array): boolean {
+    if (this.size === 0) return false;
+    const keys = new Map([[toMapKey(storeKey), true]]);
+    return this.blocks({ keys, spans: [], writesSpans: false }, 0);
+  }
+
+  add(head: PartHead, ifTrue: readonly Change[], ifFalse: readonly Change[]): void {
+    const writer = new ByteWriter();
+    writeHead(writer, head);
+    const changesAt = writer.length;
+    writeChanges(writer, ifTrue);
+    writeChanges(writer, ifFalse);
+    const record = writer.finish();
+    for (let chunk = 0; chunk < chunksOf(record); chunk += 1) {
+      const value = record.subarray(chunk * CHUNK_BYTES, (chunk + 1) * CHUNK_BYTES);
+      this.#db.set(preparedKey(head.ticket, chunk), value);
+    }
+    this.#index({ record, changesAt, growth: undefined, ...head });
+  }
+
+  remove(ticket: number): PreparedPart | undefined {
+    const part = this.#byTicket.get(ticket);
+    if (part === undefined) return undefined;
+    const chunks = chunksOf(part.record);
+    for (let chunk = 0; chunk < chunks; chunk += 1) this.#db.retract(preparedKey(ticket, chunk));
+    this.#byTicket.delete(ticket);
+    this.#byId.delete(part.id);
+    this.#locks.remove(part);
+    this.#bytes -= part.record.length;
+    this.records -= chunks;
+    this.removals += 1;
+    return part;
+  }
+
+  /** What the parts may still add to a keyspace. */
+  growthOf(keyspace: number): Usage {
+    const total = { keys: 0, bytes: 0 };
+    for (const part of this.all()) {
+      if (part.keyspace !== keyspace) continue;
+      // The part's keys are locked, so their sizes do not change.
+      part.growth ??= this.#largestGrowth(part);
+      total.keys += part.growth.keys;
+      total.bytes += part.growth.bytes;
+    }
+    return total;
+  }
+
+  #largestGrowth(part: PreparedPart): Usage {
+    const largest = { keys: 0, bytes: 0 };
+    for (const succeeded of [true, false]) {
+      let keys = 0;
+      let bytes = 0;
+      for (const { storeKey, value } of changesOf(part, succeeded)) {
+        const before = this.#db.usage.sizeOf(storeKey);
+        const after = value ? storeKey.length - KEYSPACE_PREFIX_BYTES + value.length : 0;
+        keys += Math.sign(after) - Math.sign(before);
+        bytes += after - before;
+      }
+      largest.keys = Math.max(largest.keys, keys);
+      largest.bytes = Math.max(largest.bytes, bytes);
+    }
+    return largest;
+  }
+
+  #index(part: PreparedPart): void {
+    this.#byTicket.set(part.ticket, part);
+    this.#byId.set(part.id, part);
+    this.#locks.add(part);
+    this.#bytes += part.record.length;
+    this.records += chunksOf(part.record);
+  }
+}
+
+export function changesOf({ record, changesAt }: PreparedPart, succeeded: boolean): Change[] {
+  const reader = new ByteReader(record, changesAt);
+  const ifTrue = readChanges(reader);
+  return succeeded ? ifTrue : readChanges(reader);
+}
+
+function conflictAt(nowMs: number, through: number) {
+  return ({ ticket, expiresAtMs }: PreparedPart, isWritten: boolean): boolean =>
+    (isWritten && ticket <= through) || (expiresAtMs > 0 && expiresAtMs <= nowMs);
+}
+
+function isFirstChunk(key: Uint8Array): boolean {
+  return key.at(-1) === 0 && key.at(-2) === 0;
+}
+
+function chunksOf(record: Uint8Array): number {
+  return Math.ceil(record.length / CHUNK_BYTES);
+}
+
+function writeHead(writer: ByteWriter, head: PartHead): void {
+  const { keys, spans } = head.footprint;
+  writer.u8(VERSION);
+  writer.text(head.id);
+  writer.varint(head.ticket);
+  writer.varint(head.home);
+  writer.varint(head.keyspace);
+  writer.varint(head.atMs);
+  writer.varint(head.patienceMs);
+  writer.varint(head.expiresAtMs);
+  writer.varint(keys.size);
+  for (const [name, isWritten] of keys) {
+    writer.text(name);
+    writer.flag(isWritten);
+  }
+  writer.varint(spans.length);
+  for (const { from, to } of spans) {
+    writer.text(from);
+    writer.text(to);
+  }
+}
+
+function decodePart(record: Uint8Array): PreparedPart {
+  const reader = new ByteReader(record);
+  const version = reader.u8();
+  if (version !== VERSION) throw new Error(`a prepared part has unknown version ${version}`);
+  const list = <Item>(read: () => Item): Item[] => Array.from({ length: reader.count(2) }, read);
+  const head: PartHead = {
+    id: reader.text(),
+    ticket: reader.varint(),
+    home: reader.varint(),
+    keyspace: reader.varint(),
+    atMs: reader.varint(),
+    patienceMs: reader.varint(),
+    expiresAtMs: reader.varint(),
+    footprint: {
+      keys: new Map(list(() => [reader.text(), reader.flag()] as const)),
+      spans: list(() => ({ from: reader.text(), to: reader.text() })),
+      writesSpans: false,
+    },
+  };
+  return { record, changesAt: record.length - reader.remaining, growth: undefined, ...head };
+}
+
+function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {
+  writer.varint(changes.length);
+  for (const { storeKey, value, ttlMs } of changes) {
+    writer.sizedBytes(storeKey);
+    writer.flag(value !== undefined);
+    if (value !== undefined) writer.sizedBytes(value);
+    writer.varint(ttlMs);
+  }
+}
+
+function readChanges(reader: ByteReader): Change[] {
+  const changes: Change[] = [];
+  for (let left = reader.varint(); left > 0; left -= 1) {
+    const storeKey = reader.sizedBytes();
+    const value = reader.flag() ? reader.sizedBytes() : undefined;
+    changes.push({ storeKey, value, ttlMs: reader.varint() });
+  }
+  return changes;
+}

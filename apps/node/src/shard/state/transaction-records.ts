@@ -1,0 +1,192 @@
+/**
+ * A shard's small records about transactions, other than prepared parts. Each is a list of numbers
+ * that is overwritten in place, so the write buffer merges the updates of many transactions.
+ */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
+import type { StoreReader } from "../store/shard-store.js";
+import type { Participant, PartName, Verdict } from "../transaction-types.js";
+import type { Lookup } from "./change-history.js";
+import { type RecordWriter, TRANSACTION_PREFIX, transactionKey } from "./system-keys.js";
+
+const VERSION = 1;
+
+/** The numbers of the records. */
+const LAST_COMMIT = 0;
+const GATES = 1;
+const CUTS = 2;
+const FIRST_EFFECTS = 256;
+const FIRST_VERDICTS = 512;
+
+/** Most verdicts for one shard's parts. They pile up only behind a part that awaits recovery. */
+const MAX_VERDICTS = 4096;
+const MAX_GATES = 16;
+const MAX_CUTS = 32;
+
+/** What a command did, where a replay of the log could not tell. */
+const EFFECTS = [undefined, "locked", "then", "otherwise"] as const;
+type Effect = (typeof EFFECTS)[number];
+/** Two bits each. The pages cover twice the longest replay. */
+const EFFECTS_PER_WORD = 14;
+const WORDS_PER_PAGE = 10;
+const EFFECT_PAGES = 60;
+
+interface Named {
+  readonly id: Uint8Array;
+  readonly values: readonly number[];
+}
+
+export class TransactionRecords {
+  readonly #writer: RecordWriter;
+  readonly #records = new Map<number, readonly number[]>();
+
+  constructor(db: StoreReader, writer: RecordWriter) {
+    this.#writer = writer;
+    for (const { key, value } of db.entriesSync({ prefix: TRANSACTION_PREFIX })) {
+      this.#records.set(Buffer.from(key).readUInt32BE(TRANSACTION_PREFIX.length), decode(value));
+    }
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  get lastCommit(): number {
+    return this.#get(LAST_COMMIT)[0] ?? 0;
+  }
+
+  noteCommit(revision: number): void {
+    this.#set(LAST_COMMIT, [revision]);
+  }
+
+  /** @returns undefined if the part may still commit */
+  verdictOf({ shard, ticket }: PartName): Verdict | undefined {
+    const [finished = 0, fence = 0, ...commits] = this.#get(FIRST_VERDICTS + shard);
+    if (ticket <= finished) return "forgotten";
+    for (let at = 0; at < commits.length; at += 2) {
+      if (commits[at] === ticket) return commits[at + 1] === 1 ? "then" : "otherwise";
+    }
+    return ticket <= fence ? "abort" : undefined;
+  }
+
+  /** Aborts an undecided part. One number records that, so all older undecided ones abort too. */
+  abort({ shard, ticket }: PartName): void {
+    const [finished = 0, , ...commits] = this.#get(FIRST_VERDICTS + shard);
+    this.#set(FIRST_VERDICTS + shard, [finished, ticket, ...commits]);
+  }
+
+  hasRoomFor({ shard, finishedThrough }: Participant): boolean {
+    const record = this.#get(FIRST_VERDICTS + shard);
+    if (record.length <= 2 * MAX_VERDICTS) return true;
+    return commitsAfter(record, finishedThrough).length < 2 * MAX_VERDICTS;
+  }
+
+  /** Records a verdict, and forgets those that the participant has finished. */
+  commit({ shard, ticket, finishedThrough }: Participant, succeeded: boolean): void {
+    const record = this.#get(FIRST_VERDICTS + shard);
+    const finished = Math.max(record[0] ?? 0, finishedThrough);
+    const kept = commitsAfter(record, finished);
+    const fence = record[1] ?? 0;
+    this.#set(FIRST_VERDICTS + shard, [finished, fence, ...kept, ticket, Number(succeeded)]);
+  }
+
+  isGateClosed(nowMs: number): boolean {
+    return this.#named(GATES).some(({ values: [untilMs = 0] }) => untilMs > nowMs);
+  }
+
+  /** Must precede each prepare, so that a backup learns that its gate has lapsed. */
+  dropGates(): void {
+    if (this.#records.delete(GATES)) this.#writer.removeRecord(transactionKey(GATES));
+  }
+
+  /** @param untilMs 0 reopens the gate @returns whether the id had a gate */
+  setGate(id: Uint8Array, untilMs: number): boolean {
+    const gates = this.#named(GATES);
+    const next = gates.filter((gate) => Buffer.compare(gate.id, id) !== 0);
+    const wasClosed = next.length < gates.length;
+    if (untilMs > 0) next.push({ id, values: [untilMs] });
+    this.#setNamed(GATES, next.slice(-MAX_GATES));
+    return wasClosed;
+  }
+
+  /** Keeps the first list that is not empty for each id. @returns the list that is kept */
+  keepCut(id: Uint8Array, values: readonly number[]): readonly number[] {
+    const cuts = this.#named(CUTS);
+    const known = cuts.find((cut) => Buffer.compare(cut.id, id) === 0);
+    if (known !== undefined) return known.values;
+    if (values.length > 0) this.#setNamed(CUTS, [...cuts, { id, values }].slice(-MAX_CUTS));
+    return values;
+  }
+
+  noteEffect(revision: number, effect: Effect): void {
+    const { number, page, word, shift } = placeOfEffect(revision);
+    const known = this.#get(number);
+    const record = known[0] === page ? [...known] : [page];
+    while (record.length <= word) record.push(0);
+    record[word] = (record[word] ?? 0) | (EFFECTS.indexOf(effect) << shift);
+    this.#set(number, record);
+  }
+
+  #named(number: number): Named[] {
+    const rest = [...this.#get(number)];
+    const next = (): number[] => rest.splice(0, rest.shift());
+    const named: Named[] = [];
+    while (rest.length > 0) named.push({ id: Uint8Array.from(next()), values: next() });
+    return named;
+  }
+
+  #setNamed(number: number, named: readonly Named[]): void {
+    const record = named.flatMap(({ id, values }) => [id.length, ...id, values.length, ...values]);
+    this.#set(number, record);
+  }
+
+  #get(number: number): readonly number[] {
+    return this.#records.get(number) ?? [];
+  }
+
+  #set(number: number, values: readonly number[]): void {
+    const writer = new ByteWriter(8 + 4 * values.length);
+    writer.u8(VERSION);
+    for (const value of values) writer.varint(value);
+    this.#writer.putRecord(transactionKey(number), writer.finish());
+    this.#records.set(number, values);
+  }
+}
+
+/** The revision at which a cross-shard transaction last wrote to the shard; 0 for never. */
+export function lastCommitOf(view: StoreReader): number {
+  return decode(view.getSync(transactionKey(LAST_COMMIT)))[0] ?? 0;
+}
+
+export function effectAt(revision: number, lookup: Lookup): Effect | "unknown" {
+  const { number, page, word, shift } = placeOfEffect(revision);
+  const record = decode(lookup(transactionKey(number)));
+  if ((record[0] ?? 0) > page) return "unknown";
+  return record[0] === page ? EFFECTS[((record[word] ?? 0) >> shift) & 3] : undefined;
+}
+
+function placeOfEffect(revision: number): Record<"number" | "page" | "word" | "shift", number> {
+  const words = Math.floor(revision / EFFECTS_PER_WORD);
+  const page = Math.floor(words / WORDS_PER_PAGE);
+  return {
+    number: FIRST_EFFECTS + (page % EFFECT_PAGES),
+    page,
+    word: 1 + (words % WORDS_PER_PAGE),
+    shift: 2 * (revision % EFFECTS_PER_WORD),
+  };
+}
+
+/** The pairs of ticket and branch in a record of verdicts whose ticket is above `finished`. */
+function commitsAfter(record: readonly number[], finished: number): number[] {
+  return record.filter((_, at) => at >= 2 && (record[at - (at % 2)] ?? 0) > finished);
+}
+
+function decode(record: Uint8Array | undefined): number[] {
+  if (record === undefined) return [];
+  const reader = new ByteReader(record);
+  const version = reader.u8();
+  if (version !== VERSION) throw new Error(`a transaction record has unknown version ${version}`);
+  const values: number[] = [];
+  while (reader.remaining > 0) values.push(reader.varint());
+  return values;
+}
