@@ -204,6 +204,21 @@ describe("OpenTelemetry", () => {
     expect(durations[0]?.[1]).toMatchObject({ "error.type": "CLIENT_PERMISSION_DENIED" });
   });
 
+  test("gives a transaction a span, without the message of its failure", async () => {
+    const { spans, interceptor } = recorder();
+    transport.reply = () => ({ committed: true });
+    const call = clientOf({ interceptors: [interceptor] }).transaction(async (tx) => {
+      await tx.get("secret");
+      throw new RangeError("secret");
+    });
+    await expect(call).rejects.toThrow("secret");
+    expect(spans).toMatchObject([
+      { name: "transaction", status: { message: "RangeError" }, isEnded: true },
+      { name: "get" },
+      { name: "commit" },
+    ]);
+  });
+
   test("without an SDK changes nothing", async () => {
     const client = clientOf({ interceptors: [openTelemetry()] });
     await client.put("key", "v");

@@ -1,4 +1,5 @@
 /** What the SDK adds to the shared transaction loop. See also examples/test/transactions.test.ts. */
+import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Interceptor, Transaction } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
@@ -90,6 +91,72 @@ test("callers that queue for a key until their deadline all learn their outcome"
   server.delay(0);
   expect(new Set(ends)).toEqual(new Set(["applied", "CLIENT_TIMEOUT not-applied"]));
   expect((await stored())[0]).toHaveLength(ends.filter((end) => end === "applied").length);
+});
+
+test("a read-only transaction finishes although its keys change during every run", async () => {
+  const client = server.client();
+  await client.transaction(append);
+  const seen = await client.transaction(
+    async (tx) => {
+      const values = await tx.getMany(["a", "absent"]);
+      await server.client().transaction(append);
+      for await (const { value } of tx.entries()) values.push(value);
+      return values;
+    },
+    { maxAttempts: 2 },
+  );
+  expect(seen).toEqual(["xx", undefined, "xx", "xx"]);
+});
+
+test("a read-only transaction returns what one state of the keys would give", async () => {
+  const key = fc.constantFrom("a", "b", "c", "d");
+  const range = fc.record(
+    { gte: key, lt: key, reverse: fc.boolean(), limit: fc.nat(3) },
+    { requiredKeys: [] },
+  );
+  const reads = fc.array(fc.oneof(key, range), { minLength: 1, maxLength: 4 });
+  const writes = fc.array(fc.record({ type: fc.constantFrom("put", "put", "delete"), key }), {
+    maxLength: 9,
+    size: "max",
+  });
+  const client = server.client();
+  let version = 0;
+  const property = fc.asyncProperty(reads, writes, async (steps, changes) => {
+    const run = async (from: Pick<Transaction, "get" | "entries">, after?: () => Promise<void>) => {
+      const seen: unknown[] = [];
+      for (const step of steps) {
+        if (typeof step === "string") seen.push(await from.get(step));
+        else for await (const { value } of from.entries(step)) seen.push(value);
+        seen.push("|");
+        await after?.();
+      }
+      return seen.join();
+    };
+    const states = [await run(client)];
+    const change = async (): Promise<void> => {
+      const next = changes[states.length - 1];
+      if (next === undefined) return;
+      await client.batch([{ ...next, value: `${next.key}${++version}` }]);
+      states.push(await run(client));
+    };
+    const result = await client.transaction((tx) => run(tx, tx.attempt < 4 ? change : undefined));
+    expect(states).toContain(result);
+  });
+  const { TITAN_RUNS = 40, TITAN_SEED } = process.env;
+  await fc.assert(property, {
+    numRuns: Number(TITAN_RUNS),
+    ...(TITAN_SEED && { seed: Number(TITAN_SEED) }),
+  });
+});
+
+test("the server's size limit has the code of the client's", async () => {
+  await using small = createTestServer({ maxBatchOperations: 3 });
+  const refusal = {
+    code: "CLIENT_TRANSACTION_TOO_LARGE",
+    reason: "BATCH_TOO_LARGE",
+    outcome: "not-applied",
+  };
+  await expect(small.client().transaction(append)).rejects.toMatchObject(refusal);
 });
 
 test("closing the client ends running and later transactions", async () => {

@@ -100,7 +100,8 @@ export class MemoryStore {
     write: (home: MemoryShard) => Result,
   ): Result {
     const shards = this.shardsOf(parts);
-    const home = shards.pop() ?? (this.shards[0] as MemoryShard);
+    const home = shards.pop() ?? this.shards[0];
+    if (home === undefined) throw new Error("assertion: there is a shard");
     for (const shard of shards) shard.revision += 1;
     return home.write(writeId, () => write(home));
   }

@@ -3,6 +3,7 @@ import {
   conditionHolds,
   fromRead,
   fromTxnResult,
+  isWithin,
   spanOf,
   type TxnStepResult,
   toCondition,
@@ -12,7 +13,7 @@ import type {
   CommitResponse,
   GetManyRequest,
   GetManyResponse,
-  RangeRead,
+  KeyRange,
   TxnOperation,
   TxnRequest,
   TxnResponse,
@@ -70,7 +71,7 @@ export function commit(state: MemoryState, request: CommitRequest): CommitRespon
   const decide = (): CommitResponse => {
     const conflicts = [
       ...allReads.filter(({ key, revision }) => (table.get(key)?.revision ?? 0) !== revision),
-      ...ranges.flatMap((range) => firstPhantom(table, range) ?? []),
+      ...ranges.flatMap(({ range, entries }) => firstPhantom(table, range, entries) ?? []),
     ].map(({ key }) => key);
     if (conflicts.length > 0) return { committed: false, conflicts, revisions: [] };
     const run = new TxnRun(store, keyspace);
@@ -84,7 +85,11 @@ export function commit(state: MemoryState, request: CommitRequest): CommitRespon
   return steps.length === 0 ? decide() : store.writeTogether(parts, writeId, decide);
 }
 
-function firstPhantom(table: KeyTable, { range, entries }: RangeRead): StoredEntry | undefined {
+function firstPhantom(
+  table: KeyTable,
+  range: KeyRange | undefined,
+  entries: readonly { readonly key: Uint8Array }[],
+): StoredEntry | undefined {
   const span = spanOf(range);
   const known = new Set(entries.map(({ key }) => toLatin1(key)));
   for (const entry of span ? table.within(span, false) : []) {
@@ -93,17 +98,29 @@ function firstPhantom(table: KeyTable, { range, entries }: RangeRead): StoredEnt
   return undefined;
 }
 
-export function getMany(state: MemoryState, { gets, keyspace }: GetManyRequest): GetManyResponse {
+export function getMany(
+  state: MemoryState,
+  { gets, ranges, keyspace }: GetManyRequest,
+): GetManyResponse {
   const { store, keyspaces, limits } = state;
   const table = store.table(keyspaces.get(keyspace).number);
-  checkTogether(gets, limits);
+  checkTogether(gets, limits, ranges.length);
+  const rangesDiffer = ranges.some((range) => {
+    const span = spanOf(range);
+    const expected = gets.filter(({ key }) => span !== undefined && isWithin(span, key));
+    return (
+      expected.some(({ key }) => !table.get(key)) ||
+      firstPhantom(table, range, expected) !== undefined
+    );
+  });
+  if (rangesDiffer) return { results: [], rangesDiffer };
   const found = gets.map(({ key }) => ({ type: "get", key, entry: table.get(key) }) as const);
   checkResponse(found, limits.maxResponseBytes);
   const results = found.map(({ key, entry }) => {
     const { number, revision } = store.shardOf(key);
     return fromRead(entry, { shard: number, shardRevision: revision, nowMs: store.nowMs() });
   });
-  return { results };
+  return { results, rangesDiffer };
 }
 
 class TxnRun {

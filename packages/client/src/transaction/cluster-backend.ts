@@ -7,15 +7,13 @@ import type {
   BufferedWrite,
   CommitRequest,
   CommitResult,
-  KeyRead,
-  KeySpan,
   PageRequest,
   RangePage,
   TransactionBackend,
   TransactionCall,
   TransactionLimits,
 } from "@titan/platform";
-import type { GetResponse, KeyRange, WriteOperation } from "@titan/proto";
+import type { WriteOperation } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
 import type { CallLimiter } from "../call/call-limiter.js";
 import { type Caller, READ } from "../call/caller.js";
@@ -28,6 +26,8 @@ import { freshness } from "../messages.js";
 import type { CallOptions } from "../requests.js";
 import { wholeMs } from "../retry/call-scope.js";
 import type { Scanner } from "../scanner.js";
+import { ReadSnapshot } from "./read-snapshot.js";
+import { type Read, toRange, toRead } from "./reads.js";
 import { transactionFailure } from "./refusals.js";
 
 /** These only bound the client's memory. The server's batch limits are lower by default. */
@@ -46,11 +46,6 @@ const MARGIN_MS = 10;
 const LATE_SHARE = 0.2;
 const LINEARIZABLE = { consistency: "linearizable" } as const;
 
-interface Read extends KeyRead {
-  /** 0 if the key is absent. */
-  readonly revision: number;
-}
-
 /** What all transactions of a client share. */
 export interface BackendDeps {
   readonly caller: Caller;
@@ -64,6 +59,8 @@ export class ClusterBackend implements TransactionBackend<Read> {
   readonly limits: TransactionLimits = LIMITS;
   readonly #deps: BackendDeps;
   readonly #lateMs: number;
+  /** Set for the attempt that follows a conflict without writes. */
+  #snapshot: ReadSnapshot | undefined;
 
   constructor(
     deps: BackendDeps,
@@ -83,8 +80,10 @@ export class ClusterBackend implements TransactionBackend<Read> {
         key,
         (await caller.call("get", { key, keyspace, read, quorum: undefined }, options)).answer,
       );
-    const bounds = this.#readBounds(call);
     try {
+      const known = this.#snapshot && (await this.#snapshot.read(keys, this.#readBounds(call)));
+      if (known !== undefined) return known;
+      const bounds = this.#readBounds(call);
       if (keys.length > FEW_KEYS) return await forMany(caller, keys, get, bounds);
       return await Promise.all(keys.map((key) => get(key, bounds)));
     } catch (error) {
@@ -109,6 +108,8 @@ export class ClusterBackend implements TransactionBackend<Read> {
     };
     if (!scanSlots.tryAcquire()) await this.#waitForScanSlot(call);
     try {
+      const known = this.#snapshot && (await this.#snapshot.scan(page, this.#readBounds(call)));
+      if (known !== undefined) return known;
       const entries: Read[] = [];
       let bytes = 0;
       for await (const found of scanner.pages(request, this.#readBounds(call))) {
@@ -125,6 +126,9 @@ export class ClusterBackend implements TransactionBackend<Read> {
   }
 
   async commit(attempt: CommitRequest<Read>, call: TransactionCall): Promise<CommitResult> {
+    const { caller } = this.#deps;
+    const isReadOnly = attempt.writes.length === 0;
+    if (isReadOnly && this.#snapshot?.isSufficient === true) return { committed: true };
     const request = {
       operations: attempt.writes.map(toOperation),
       reads: [...attempt.reads],
@@ -133,10 +137,12 @@ export class ClusterBackend implements TransactionBackend<Read> {
       writeId: undefined,
     };
     try {
-      const { answer } = await (attempt.writes.length === 0
-        ? this.#deps.caller.call("commit", request, this.#readBounds(call), READ)
+      const { answer } = await (isReadOnly
+        ? caller.call("commit", request, this.#readBounds(call), READ)
         : this.#write(request, call));
-      return answer.committed ? { committed: true } : { committed: false, keys: answer.conflicts };
+      if (answer.committed) return { committed: true };
+      this.#snapshot = isReadOnly ? new ReadSnapshot(caller, this.keyspace, attempt) : undefined;
+      return { committed: false, keys: answer.conflicts };
     } catch (error) {
       throw transactionFailure(error);
     }
@@ -182,14 +188,6 @@ export class ClusterBackend implements TransactionBackend<Read> {
     const timeoutMs = wholeMs(isLate ? leftMs + this.#lateMs : leftMs - MARGIN_MS);
     return { timeoutMs, signal: call.signal };
   }
-}
-
-function toRead(key: Uint8Array, { found, value, revision, ttlMs }: GetResponse): Read {
-  return { key, value: found ? value : undefined, revision, ttlMs };
-}
-
-function toRange({ from, to }: KeySpan): KeyRange {
-  return { prefix: NO_BYTES, start: from, end: to };
 }
 
 function toOperation({ key, value, ttlMs = 0 }: BufferedWrite): WriteOperation {

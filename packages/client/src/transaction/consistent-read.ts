@@ -22,7 +22,7 @@ export async function readConsistently(
     return [];
   }
   try {
-    const request = { gets: keys.map((key) => ({ key })), keyspace };
+    const request = { gets: keys.map((key) => ({ key })), ranges: [], keyspace };
     const { results } = (await caller.call("getMany", request, options)).answer;
     if (results.length === keys.length) return results;
   } catch (error) {

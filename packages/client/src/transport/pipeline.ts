@@ -9,6 +9,7 @@
 import { ChurnMap, isError, nextTick, turnOfEventLoop } from "@titan/platform";
 import type {
   DeepPartial,
+  KeyRange,
   PipelineAnswer,
   PipelineCall,
   PipelineRequest,
@@ -351,16 +352,24 @@ function bytesOnTheWire({ $case, value }: PipelinedCall): number {
       return sum;
     }
     case "getMany":
-      return bytes + bytesOfKeys(value.gets);
+      return value.ranges.reduce(
+        (sum, range) => sum + bytesOfRange(range),
+        bytes + bytesOfKeys(value.gets),
+      );
     case "commit": {
       let sum = bytes + bytesOfOperations(value.operations) + bytesOfKeys(value.reads);
       for (const { range, entries } of value.ranges) {
-        const boundBytes = range ? range.prefix.length + range.start.length + range.end.length : 0;
-        sum += OPERATION_BYTES + boundBytes + bytesOfKeys(entries);
+        sum += bytesOfRange(range) + bytesOfKeys(entries);
       }
       return sum;
     }
   }
+}
+
+function bytesOfRange(range: KeyRange | undefined): number {
+  return (
+    OPERATION_BYTES + (range ? range.prefix.length + range.start.length + range.end.length : 0)
+  );
 }
 
 function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {

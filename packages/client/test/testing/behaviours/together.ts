@@ -119,7 +119,9 @@ export const TOGETHER: readonly Behaviour[] = [
       );
       await drop();
       await create("again");
-      return [...ends, ...new Set(refusals), await copyAround(async () => {}).finally(drop)];
+      const last = await copyAround(async () => {});
+      await drop();
+      return [...ends, ...new Set(refusals), last];
     },
     gives: [
       "new",
