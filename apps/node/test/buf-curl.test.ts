@@ -34,6 +34,7 @@ test(
         "titan.v1.PipelineService",
         "titan.v1.QuorumService",
         "titan.v1.QuotaService",
+        "titan.v1.TransactionService",
       ]);
       const call = async (method: string, request: object): Promise<unknown> =>
         JSON.parse(await bufCurl(node.address, "-d", JSON.stringify(request), method));

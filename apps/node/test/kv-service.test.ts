@@ -169,17 +169,11 @@ test("an unknown keyspace is NOT_FOUND, in every call", () =>
     expect(await kv.get({ key })).toMatchObject({ found: true });
   }));
 
-test("a batch over several shards is refused, unless its parts may be applied apart", () =>
+test("a batch over several shards has a position for each, atomic or not", () =>
   withNode(async ({ kv }) => {
     const operations = Array.from({ length: 20 }, (_, at) => put(bytes(`k${at}`)));
-    const refused = await failureOf(kv.batch({ operations }));
-    expect(refused).toMatchObject({
-      status: "FAILED_PRECONDITION",
-      reason: "CROSS_SHARD",
-      metadata: { outcome: "not-applied", shards: "0, 1, 2, 3" },
-    });
-    expect(refused.message).toContain("{hash tag}");
-    expect(await kv.get({ key: bytes("k0") })).toMatchObject({ found: false });
+    const atomic = await kv.batch({ operations });
+    expect(atomic.revisions.map(({ shard }) => shard)).toEqual([0, 1, 2, 3]);
     const { revisions } = await kv.batch({ operations, allowNonAtomic: true });
     expect(revisions.map(({ shard }) => shard)).toEqual([0, 1, 2, 3]);
     expect(await kv.get({ key: bytes("k0") })).toMatchObject({ found: true });
@@ -188,7 +182,7 @@ test("a batch over several shards is refused, unless its parts may be applied ap
       { key: bytes("k1"), target: { $case: "exists" as const, value: true } },
       { key: bytes("k2"), target: { $case: "exists" as const, value: true } },
     ];
-    expect(await failureOf(kv.txn({ compares }))).toMatchObject({ reason: "CROSS_SHARD" });
+    expect(await kv.txn({ compares })).toMatchObject({ succeeded: true });
   }));
 
 test("in a session a repeated write is applied once; outside of it, or behind its end, it is refused", () =>

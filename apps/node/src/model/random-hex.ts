@@ -10,3 +10,10 @@ export function randomHex(random: Random, digits: number): string {
       .padStart(8, "0");
   return text.slice(0, digits);
 }
+
+/** @param length a multiple of 4 */
+export function randomBytes(random: Random, length: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(length);
+  for (let at = 0; at < length; at += 4) bytes.writeUInt32LE(random.nextInt(2 ** 32), at);
+  return bytes;
+}

@@ -10,7 +10,7 @@ import type { Random } from "@titan/platform";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { backoffMs, type Timers } from "../model/waiting.js";
-import { isDamage } from "../shard/replica-errors.js";
+import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
 
@@ -28,6 +28,8 @@ export interface ShardRequest<Answer> {
   readonly kind: "write" | "read" | "stale-read";
   /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
+  /** Whether to give up when the first attempt times out on a lock. */
+  readonly stopsAtLock?: boolean;
   /** Called when a failed attempt may have been applied. */
   onUnknownOutcome?(): void;
   /** Makes one attempt, at this node or a peer. */
@@ -69,6 +71,8 @@ const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
 const FIRST_PAUSE_MS = 10;
 const MAX_PAUSE_MS = 250;
+/** With less time left, waiting for a lock again could only blur the error and its outcome. */
+const MIN_LOCK_WAIT_MS = 300;
 
 /** @throws KvError what the last attempt ended with */
 export async function runAttempts<Answer>(
@@ -125,6 +129,11 @@ function recordFailure(
   error: unknown,
 ): void {
   if (!(error instanceof KvError)) throw error;
+  if (isLockTimeout(error)) {
+    // The node is healthy, so the next attempt goes there again.
+    if (request.stopsAtLock !== true && state.deadline.leftMs >= MIN_LOCK_WAIT_MS) return;
+    throw state.mayBeApplied ? withUnknownOutcome(error) : error;
+  }
   const isOutcomeUnknown = request.kind === "write" && error.outcome === "unknown";
   const mayRetry = isOutcomeUnknown ? request.isRepeatable : true;
   const isTransient =
@@ -162,4 +171,11 @@ export function withUnknownOutcome(error: KvError): KvError {
   if (error.outcome === "unknown") return error;
   const { code, message, metadata } = error;
   return new KvError({ code, message, metadata, outcome: "unknown" }, { cause: error });
+}
+
+/** For the failure of a step that cannot change any key, whatever became of it. */
+export function asNotApplied(error: unknown): unknown {
+  if (!(error instanceof KvError) || error.outcome === "not-applied") return error;
+  const { code, message, metadata } = error;
+  return new KvError({ code, message, metadata }, { cause: error });
 }

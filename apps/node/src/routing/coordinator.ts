@@ -10,6 +10,7 @@ import type { Timers } from "../model/waiting.js";
 import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { PageSize, ShardPage, ShardRange } from "../shard/shard-replica.js";
+import { asNotApplied } from "./attempts.js";
 import type { ShardPosition, WriteCall } from "./replication.js";
 import type { ShardRequests } from "./shard-requests.js";
 
@@ -40,9 +41,7 @@ export class Coordinator {
   read(shard: number, range: ShardRange, page: PageSize): Promise<ShardPage> {
     const call = { shard, range, page, freshness: { type: "linearizable" } } as const;
     return this.#requests.scan(call, this.deadline.limits()).catch((error: unknown) => {
-      if (!(error instanceof KvError) || error.outcome === "not-applied") throw error;
-      const { code, message, metadata } = error;
-      throw new KvError({ code, message, metadata }, { cause: error });
+      throw asNotApplied(error);
     });
   }
 

@@ -5,8 +5,9 @@
 
 import { SharedTrace } from "../model/call-trace.js";
 import type { RequestScope } from "../model/request-scope.js";
-import { isDamage } from "../shard/replica-errors.js";
+import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
 type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
@@ -34,16 +35,27 @@ const MAX_TIME_CLASSES = 64;
 
 export class GetBatcher {
   readonly #read: ReadKeys;
+  readonly #deps: Pick<RoutingDeps, "view" | "clock">;
   #groups = new Map<number, Group>();
   #full: Group[] = [];
   #isDue = false;
 
-  constructor(read: ReadKeys) {
+  constructor(read: ReadKeys, deps: Pick<RoutingDeps, "view" | "clock">) {
+    this.#deps = deps;
     this.#read = read;
   }
 
   get(shard: number, keyspace: number, key: Uint8Array, limits: RequestScope): Promise<ReadEntry> {
     return new Promise((resolve, reject) => {
+      // A key that a transaction has locked would hold up the rest of its group.
+      if (this.#deps.view.replica(shard)?.isLocked(keyspace, key) === true) {
+        const { timeoutMs } = limits;
+        void this.#run(
+          { shard, keyspace, keys: [key], waiting: [{ resolve, reject }], timeoutMs },
+          limits.trace,
+        );
+        return;
+      }
       const group = this.#group(shard, keyspace, limits.timeoutMs);
       if (limits.trace !== undefined) {
         group.trace ??= new SharedTrace();
@@ -80,8 +92,10 @@ export class GetBatcher {
     for (const group of groups) void this.#run(group);
   }
 
-  async #run(group: Group): Promise<void> {
-    const { shard, keyspace, keys, waiting, timeoutMs, trace } = group;
+  async #run(group: Group, trace: RequestScope["trace"] = group.trace): Promise<void> {
+    const { shard, keyspace, keys, waiting, timeoutMs } = group;
+    const { clock } = this.#deps;
+    const endMs = clock.monotonicMs() + timeoutMs;
     try {
       const entries = await this.#read(
         { shard, keyspace, keys, freshness: FRESH },
@@ -93,20 +107,16 @@ export class GetBatcher {
         else resolve(entry);
       }
     } catch (error) {
-      if (isDamage(error) && keys.length > 1)
-        for (const half of halvesOf(group)) void this.#run(half);
-      else for (const { reject } of waiting) reject(error);
+      if (keys.length === 1 || !(isDamage(error) || isLockTimeout(error))) {
+        for (const { reject } of waiting) reject(error);
+        return;
+      }
+      // Only the gets of the damaged or locked key should fail. Halving would repeat a lock wait.
+      const size = isDamage(error) ? Math.ceil(keys.length / 2) : 1;
+      for (let at = 0; at < keys.length; at += size) {
+        const part = { keys: keys.slice(at, at + size), waiting: waiting.slice(at, at + size) };
+        void this.#run({ ...group, ...part, timeoutMs: endMs - clock.monotonicMs() });
+      }
     }
   }
-}
-
-/** Halves a read that met damage, so that only those who ask for the damaged value fail. */
-function halvesOf(group: Group): readonly Group[] {
-  const middle = Math.ceil(group.keys.length / 2);
-  const part = (from: number, to: number): Group => ({
-    ...group,
-    keys: group.keys.slice(from, to),
-    waiting: group.waiting.slice(from, to),
-  });
-  return [part(0, middle), part(middle, group.keys.length)];
 }

@@ -14,6 +14,7 @@ import {
   writeOptionalEntry,
   writeRange,
 } from "../shard/commands/fields.js";
+import { readPart, readVote, writePart, writeVote } from "../shard/commands/part-fields.js";
 import type {
   Freshness,
   PageSize,
@@ -23,6 +24,7 @@ import type {
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";
+import type { Part, Vote } from "../shard/transaction-types.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;
@@ -241,6 +243,41 @@ export function decodeHistory(body: Uint8Array): ShardHistory {
   });
   reader.expectEnd();
   return { type: "changes", changes, progress };
+}
+
+/** The request of `validate`, and with a revision of 0 that of `inspect`. */
+interface PartCall {
+  readonly shard: number;
+  readonly revision: number;
+  readonly part: Part;
+}
+
+export function encodePartCall({ shard, revision, part }: PartCall): Uint8Array {
+  const writer = new ByteWriter(4 * HEAD_BYTES);
+  writer.varint(shard);
+  writer.varint(revision);
+  writePart(writer, part);
+  return writer.finish();
+}
+
+export function decodePartCall(body: Uint8Array): PartCall {
+  const reader = new ByteReader(body);
+  const call = { shard: reader.varint(), revision: reader.varint(), part: readPart(reader) };
+  reader.expectEnd();
+  return call;
+}
+
+export function encodeVote(vote: Vote): Uint8Array {
+  const writer = new ByteWriter(4 * HEAD_BYTES);
+  writeVote(writer, vote);
+  return writer.finish();
+}
+
+export function decodeVote(body: Uint8Array): Vote {
+  const reader = new ByteReader(body);
+  const vote = readVote(reader);
+  reader.expectEnd();
+  return vote;
 }
 
 function writeFreshness(writer: ByteWriter, freshness: Freshness): void {

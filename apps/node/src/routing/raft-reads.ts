@@ -6,6 +6,7 @@ import type { ScanRequest } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { endOf, type SharedEnd } from "../model/waiting.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import type { RoutingDeps } from "./attempts.js";
 import { GetBatcher } from "./get-batcher.js";
 import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
 import type { Located, ReadLevel } from "./replication.js";
@@ -18,17 +19,22 @@ const SCAN_BYTES = 4 * 1024 * 1024;
 const MIN_PAGE_BYTES = 16 * 1024;
 const MIN_PAGE_KEYS = 16;
 
+interface RaftReadsDeps extends Pick<RoutingDeps, "view" | "clock"> {
+  readonly table: ShardTable;
+  readonly requests: ShardRequests;
+}
+
 export class RaftReads {
   readonly #table: ShardTable;
   readonly #requests: ShardRequests;
   readonly #limits: KvLimits;
   readonly #gets: GetBatcher;
 
-  constructor(table: ShardTable, requests: ShardRequests, limits: KvLimits) {
+  constructor({ table, requests, view, clock }: RaftReadsDeps, limits: KvLimits) {
     this.#table = table;
     this.#requests = requests;
     this.#limits = limits;
-    this.#gets = new GetBatcher((call, scope) => requests.read(call, scope));
+    this.#gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
   }
 
   async get(

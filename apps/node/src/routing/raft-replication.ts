@@ -1,6 +1,5 @@
 /** Replicates a keyspace through the Raft groups of its shards, on this node or on peers. */
 
-import { KvError } from "../model/kv/kv-error.js";
 import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import type { WriteOperation } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
@@ -8,31 +7,28 @@ import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
 import { type RoutingDeps, withUnknownOutcome } from "./attempts.js";
 import { Coordinator, settle, settleParts } from "./coordinator.js";
-import type { FeatureGate } from "./feature-gate.js";
 import { RaftReads } from "./raft-reads.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
-import type { ShardRequests } from "./shard-requests.js";
-import type { ShardTable } from "./shard-table.js";
 import { runTake } from "./take.js";
+import { Transactions, type TransactionsDeps } from "./transactions/transactions.js";
 import { HistoryFeeds } from "./watch/history-feed.js";
 import { HistoryReader } from "./watch/history-reader.js";
 import { ShardWatch } from "./watch/watch.js";
 
-interface RaftReplicationDeps extends RoutingDeps {
-  readonly table: ShardTable;
-  readonly requests: ShardRequests;
-  readonly features: FeatureGate;
-}
+type RaftReplicationDeps = RoutingDeps & TransactionsDeps;
 
 const NOTHING = new Uint8Array(0);
 
 export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
   const { table, requests, features, clock } = deps;
-  const reads = new RaftReads(table, requests, kvLimits);
+  const reads = new RaftReads(deps, kvLimits);
   const reader = new HistoryReader(deps);
   const watches = { reader, feeds: new HistoryFeeds(reader), clock };
+  const transactions = new Transactions(deps, kvLimits.responseBytes);
   return {
+    commit: (request, call) => transactions.commit(request, call),
+    getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
     get: (keyspace, key, level, limits) => reads.get(keyspace, key, level, limits),
     scan: (request, level, limits) => reads.scan(request, level, limits),
     watch: (request, signal) => new ShardWatch(watches, request, table.count).events(signal),
@@ -41,7 +37,7 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
     async txn(body, call) {
       const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
       const shards = new Set(keys.map((key) => table.shardOf(key)));
-      if (shards.size > 1) throw crossShard("the transaction", shards);
+      if (shards.size > 1) return transactions.txn(body, call);
       const [shard = 0] = shards;
       const level = levelOf(body);
       const limits = features.has(level)
@@ -50,9 +46,10 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
       return requests.write(shard, body, call.writeId, limits);
     },
 
-    async batch(operations, allowNonAtomic, { keyspace, writeId, limits }) {
+    async batch(operations, allowNonAtomic, call) {
+      const { keyspace, writeId, limits } = call;
       const parts = partsOf(operations, (key) => table.shardOf(key));
-      if (parts.size > 1 && !allowNonAtomic) throw crossShard("the batch", parts.keys());
+      if (parts.size > 1 && !allowNonAtomic) return transactions.batch(operations, call);
       const writes = [...parts].map(([shard, part]) => {
         const body = { type: "batch", keyspace: keyspace.number, operations: part } as const;
         const done = requests.write(shard, body, writeId, limits).then(({ revision }) => revision);
@@ -116,15 +113,4 @@ function partsOf(
     else part.push(operation);
   }
   return parts;
-}
-
-function crossShard(what: string, shards: Iterable<number>): KvError {
-  const names = [...new Set(shards)].sort((a, b) => a - b).join(", ");
-  return new KvError({
-    code: "CROSS_SHARD",
-    message:
-      `the keys of ${what} are on several shards (${names}): give them one {hash tag}, ` +
-      'as in "{user:7}:name" and "{user:7}:mail", to store them on one shard',
-    metadata: { shards: names },
-  });
 }

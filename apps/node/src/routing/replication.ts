@@ -1,7 +1,8 @@
 /** The boundary between request validation and the protocol that replicates a keyspace. */
 
-import type { KeyBounds } from "@titan/platform";
-import type { Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
+import type { KeyBounds, TxnStepResult } from "@titan/platform";
+import type { Commit, ConsistentRead } from "../model/kv/commit.js";
+import type { Entry, Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
 import type { MapKeyspace, QuorumLevel } from "../model/map/cluster-map.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { AnswerTo } from "../shard/commands/command-codec.js";
@@ -45,6 +46,19 @@ export type SingleKeyWrite = ShardWrite & { readonly key: Uint8Array };
 export type Written<Type extends ShardWrite["type"]> = Promise<Located<AnswerTo<Type>>>;
 export type RangeDeletion = KeyBounds & { readonly cursor: Uint8Array };
 
+/** In a transaction across shards, each step has the position of its own shard. */
+export type StepResult = TxnStepResult<Entry> & { readonly position?: ShardPosition };
+
+export interface TxnAnswer extends Located<AnswerTo<"txn">> {
+  readonly results: readonly StepResult[];
+}
+
+export interface CommitResult {
+  readonly committed: boolean;
+  readonly conflicts: Uint8Array[];
+  readonly revisions: ShardPosition[];
+}
+
 export interface TakeRequest extends KeyBounds {
   readonly reverse: boolean;
   /** 0 means one key. */
@@ -65,7 +79,14 @@ export interface Replication {
     limits: RequestScope,
   ): Promise<Located<ReadEntry>>;
   write<Write extends SingleKeyWrite>(body: Write, call: WriteCall): Written<Write["type"]>;
-  txn(body: Extract<ShardWrite, { type: "txn" }>, call: WriteCall): Written<"txn">;
+  txn(body: Extract<ShardWrite, { type: "txn" }>, call: WriteCall): Promise<TxnAnswer>;
+  commit(request: Commit, call: WriteCall): Promise<CommitResult>;
+  /** Reads the keys as of one instant. @returns undefined if a range holds other keys */
+  getMany(
+    keyspace: MapKeyspace,
+    request: ConsistentRead,
+    limits: RequestScope,
+  ): Promise<Located<ReadEntry>[] | undefined>;
   /** With `allowNonAtomic`, only each shard's part is atomic. @returns one position per shard */
   batch(
     operations: readonly WriteOperation[],

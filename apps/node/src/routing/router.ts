@@ -4,9 +4,12 @@
  */
 
 import type { Random } from "@titan/platform";
+import type { Commit, ConsistentRead } from "../model/kv/commit.js";
 import { invalidField, started } from "../model/kv/kv-error.js";
 import {
   checkBatch,
+  checkCommit,
+  checkConsistentRead,
   checkKey,
   checkPut,
   checkTake,
@@ -24,6 +27,7 @@ import type {
 } from "../model/kv/requests.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { randomBytes } from "../model/random-hex.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
@@ -35,12 +39,14 @@ import { QuorumReplication } from "./quorum/quorum-replication.js";
 import { VersionedCalls } from "./quorum/versioned-calls.js";
 import { raftReplication } from "./raft-replication.js";
 import type {
+  CommitResult,
   Located,
   RangeDeletion,
   ReadLevel,
   Replication,
   SingleKeyWrite,
   TakeRequest,
+  TxnAnswer,
   WriteCall,
   Written,
 } from "./replication.js";
@@ -48,6 +54,8 @@ import { ShardAccess } from "./shard-access.js";
 import { ShardRequests } from "./shard-requests.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
+import { Finisher } from "./transactions/finisher.js";
+import { TransactionRecovery } from "./transactions/recovery.js";
 import { TransactionStats } from "./transactions/transaction-stats.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
@@ -58,6 +66,7 @@ export class Router {
   readonly ranges: Pick<Replication, "take" | "deleteRange"> = this;
   readonly limits: KvLimits;
   readonly transactionStats = new TransactionStats();
+  readonly recovery: TransactionRecovery;
   readonly #features: FeatureGate;
   readonly #random: Random;
   readonly #table: ShardTable;
@@ -79,8 +88,16 @@ export class Router {
     const requests = new ShardRequests(deps);
     this.#requests = requests;
     this.#features = new FeatureGate(view, clock);
-    const shared = { table: this.#table, features: this.#features, requests };
-    const raft = raftReplication({ ...deps, ...shared }, limits);
+    const shared = {
+      ...deps,
+      table: this.#table,
+      features: this.#features,
+      requests,
+      finisher: new Finisher(requests),
+      stats: this.transactionStats,
+    };
+    this.recovery = new TransactionRecovery(shared);
+    const raft = raftReplication(shared, limits);
     this.#replicationOf = () => raft;
     if (quorum === undefined) return;
     this.#versioned = new VersionedCalls(quorum, limits);
@@ -197,7 +214,7 @@ export class Router {
   }
 
   /** @throws KvError `CROSS_SHARD`, `BATCH_TOO_LARGE`, `RESPONSE_TOO_LARGE`, and those of put */
-  async txn(request: Omit<Txn, "keyspace">, call: WriteCall): Written<"txn"> {
+  async txn(request: Omit<Txn, "keyspace">, call: WriteCall): Promise<TxnAnswer> {
     const keyspace = call.keyspace.number;
     const body = { type: "txn", ...request, keyspace } as const;
     checkTxn(body, this.limits);
@@ -212,6 +229,23 @@ export class Router {
     checkBatch(operations, this.limits);
     const writes = this.#withTtls(operations, call);
     return this.#replicationOf(call.keyspace.number).batch(writes, allowNonAtomic, call);
+  }
+
+  /** Applies the writes if all reads are unchanged. @throws KvError `CLUSTER_STATE`, and those of batch */
+  async commit(request: Commit, call: WriteCall): Promise<CommitResult> {
+    checkCommit(request, this.limits);
+    const operations = this.#withTtls(request.operations, call);
+    return this.#replicationOf(call.keyspace.number).commit({ ...request, operations }, call);
+  }
+
+  /** Reads keys as of one instant. @throws KvError `BATCH_TOO_LARGE`, `RESPONSE_TOO_LARGE` */
+  async getMany(
+    keyspace: MapKeyspace,
+    request: ConsistentRead,
+    limits: RequestScope,
+  ): Promise<Located<ReadEntry>[] | undefined> {
+    checkConsistentRead(request, this.limits);
+    return this.#replicationOf(keyspace.number).getMany(keyspace, request, limits);
   }
 
   async take(request: TakeRequest, call: WriteCall): Promise<readonly MergedEntry[]> {
@@ -233,10 +267,7 @@ export class Router {
 
   /** Opens a session on all shards. @returns its id */
   async openSession(idleTimeoutMs: number, limits: RequestScope): Promise<Uint8Array> {
-    const sessionId = Buffer.alloc(SESSION_ID_BYTES);
-    for (let at = 0; at < SESSION_ID_BYTES; at += 4) {
-      sessionId.writeUInt32LE(this.#random.nextInt(2 ** 32), at);
-    }
+    const sessionId = randomBytes(this.#random, SESSION_ID_BYTES);
     const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
     await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
     return sessionId;

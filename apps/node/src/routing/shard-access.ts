@@ -1,31 +1,38 @@
 /** Does the operations of a shard at a given node: at the replica here, or by a call to a peer. */
 
-import { MalformedBytes } from "@titan/platform";
+import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
+import type { Part, Vote } from "../shard/transaction-types.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
   decodeChangesCall,
   decodeHistory,
   decodePage,
+  decodePartCall,
   decodeProposal,
   decodeRead,
   decodeReadEntries,
   decodeScan,
+  decodeVote,
   encodeChangesCall,
   encodeHistory,
   encodePage,
+  encodePartCall,
   encodeProposal,
   encodeRead,
   encodeReadEntries,
   encodeScan,
+  encodeVote,
   type ReadCall,
   type ScanCall,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
+
+type ShardPart = Part & { readonly shard: number };
 
 export class ShardAccess {
   readonly #view: ClusterView;
@@ -71,6 +78,29 @@ export class ShardAccess {
     }
     const answer = await this.#view.peers.call(node, "scan", encodeScan(call), limits);
     return decoded(node, () => decodePage(answer));
+  }
+
+  async inspect(node: number, part: ShardPart, limits: RequestScope): Promise<Vote> {
+    const { shard } = part;
+    if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
+    const body = encodePartCall({ shard, revision: 0, part });
+    const answer = await this.#view.peers.call(node, "inspect", body, limits);
+    return decoded(node, () => decodeVote(answer));
+  }
+
+  async validate(
+    node: number,
+    part: ShardPart,
+    revision: number,
+    limits: RequestScope,
+  ): Promise<boolean> {
+    const { shard } = part;
+    if (node === this.#view.nodeNumber) {
+      return replicaOf(this.#view, shard).validate(part, revision, limits);
+    }
+    const body = encodePartCall({ shard, revision, part });
+    const answer = await this.#view.peers.call(node, "validate", body, limits);
+    return decoded(node, () => new ByteReader(answer).flag());
   }
 
   async changes(node: number, call: ChangesCall, limits: RequestScope): Promise<ShardHistory> {
@@ -136,6 +166,15 @@ export function servePeers(
   peers.serve("scan", async (_from, body, limits) => {
     const { shard, range, page, freshness } = checked(() => decodeScan(body));
     return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
+  });
+  peers.serve("inspect", async (_from, body, { timeoutMs, trace }) => {
+    const { shard, part } = checked(() => decodePartCall(body));
+    return encodeVote(await replicaOf(view, shard).inspect(part, { timeoutMs, trace }));
+  });
+  peers.serve("validate", async (_from, body, { timeoutMs, trace }) => {
+    const { shard, part, revision } = checked(() => decodePartCall(body));
+    const isValid = await replicaOf(view, shard).validate(part, revision, { timeoutMs, trace });
+    return Uint8Array.of(isValid ? 1 : 0);
   });
   peers.serve("changes", async (_from, body, limits) => {
     const { shard, from, waitMs } = checked(() => decodeChangesCall(body));

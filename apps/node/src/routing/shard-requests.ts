@@ -10,7 +10,8 @@ import {
   encodeCommand,
 } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
-import type { ReadEntry, ShardPage } from "../shard/shard-replica.js";
+import type { Freshness, ReadEntry, ShardPage } from "../shard/shard-replica.js";
+import type { Part, Vote } from "../shard/transaction-types.js";
 import {
   type FirstAttempt,
   type RoutingDeps,
@@ -73,9 +74,13 @@ export class ShardRequests {
     );
   }
 
+  /** A read of several keys does not outwait a lock, so that the caller can split it. */
   read(call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
-    return this.#atAnyReplica(call, limits, (node, left) =>
-      this.#deps.access.read(node, call, left),
+    return this.#atAnyReplica(
+      call,
+      limits,
+      (node, left) => this.#deps.access.read(node, call, left),
+      call.keys.length > 1,
     );
   }
 
@@ -85,13 +90,30 @@ export class ShardRequests {
     );
   }
 
+  inspect(part: Located<Part>, limits: RequestScope): Promise<Vote> {
+    return this.#atAnyReplica(part, limits, (node, left) =>
+      this.#deps.access.inspect(node, part, left),
+    );
+  }
+
+  validate(part: Located<Part>, revision: number, limits: RequestScope): Promise<boolean> {
+    return this.#atAnyReplica(part, limits, (node, left) =>
+      this.#deps.access.validate(node, part, revision, left),
+    );
+  }
+
   #atAnyReplica<Answer>(
-    { shard, freshness }: ReadCall | ScanCall,
+    { shard, freshness }: { readonly shard: number; readonly freshness?: Freshness },
     limits: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
+    stopsAtLock = false,
   ): Promise<Answer> {
-    const kind = freshness.type === "stale" ? "stale-read" : "read";
-    return runAttempts(this.#deps, { shard, kind, isRepeatable: true, attempt }, limits);
+    const kind = freshness?.type === "stale" ? "stale-read" : "read";
+    return runAttempts(
+      this.#deps,
+      { shard, kind, isRepeatable: true, stopsAtLock, attempt },
+      limits,
+    );
   }
 
   #search(

@@ -185,12 +185,14 @@ export class GrpcFrontEnd {
     this.#admission.quotas = cluster.quotas;
     this.#admission.memory = cluster.memory;
     this.#open = { ...cluster, ...started(this.#routing) };
+    this.router.recovery.start(loggerOf(this.#deps.logger, "cluster"));
     this.webConsole?.start();
   }
 
   /** Takes no new calls. */
   stop(): void {
     this.#deps.access.stop();
+    this.#routing?.router.recovery.stop();
     this.#stopping.abort();
     const refusal = new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
     this.#admission.stop(refusal);

@@ -119,6 +119,7 @@ export class RunningNode {
     front.stop();
     const isDrained = await front.server.close(Math.max(0, cutMs - clock.monotonicMs()));
     if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "requests in flight were aborted");
+    await front.router.recovery.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
     await cluster.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
     try {
       await cluster.close();

@@ -84,6 +84,15 @@ export const CASES: {
     ...everywhere("read", (key) => ({ then: list(step("get", key)) })),
     ...everywhere("write", (key) => ({ then: list(ALLOWED_PUT), otherwise: list(put(key)) })),
   ],
+  commit: [
+    ...everywhere("read", (key) => ({ reads: list({ key }) })),
+    ...everywhere("read", (key) => ({ ranges: list(range(key)) })),
+    ...everywhere("write", (key) => ({ operations: list(ALLOWED_PUT, put(key)) })),
+  ],
+  getMany: [
+    ...everywhere("read", (key) => ({ gets: list({ key }) })),
+    ...everywhere("read", (prefix) => ({ ranges: list({ prefix }) })),
+  ],
   scan: everywhere("read", range),
   watch: everywhere("read", range),
   take: everywhere("both", range),

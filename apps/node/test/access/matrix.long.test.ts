@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { TitanClient } from "@titan/client";
+import { CALLS, SERVICES } from "@titan/proto";
 import { TestAuthority } from "@titan/testkit";
 import { type Channel, ChannelCredentials, createChannel, Status } from "nice-grpc";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -13,7 +14,7 @@ import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
 import { type RawClient, rawClient, statusOf } from "./raw-client.js";
 
 const ROOT = "r".repeat(32);
-const PIPELINED = new Set(["get", "put", "delete", "batch", "compareAndSet", "increment", "txn"]);
+const PIPELINED = new Set(Object.entries(CALLS).flatMap(([name, call]) => (call.isPipelined ? name : [])));
 const DENIALS = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
 const channels: Channel[] = [];
 const callers: { name: string; node: string; client: RawClient }[] = [];
@@ -92,7 +93,8 @@ async function createUsers(caFile: string): Promise<Map<string, string | undefin
 }
 
 async function pipelined(client: RawClient, $case: string, value: unknown): Promise<string> {
-  const frames = Readable.from([{ calls: [{ id: 1, call: { $case, value } }] }]);
+  const call = $case in SERVICES.transaction.methods ? { [$case]: value } : { call: { $case, value } };
+  const frames = Readable.from([{ calls: [{ id: 1, ...call }] }]);
   let status: string | undefined;
   for await (const { answers } of client.pipeline(frames)) {
     for (const { answer } of answers)

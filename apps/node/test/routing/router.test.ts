@@ -233,7 +233,7 @@ describe("batches", () => {
     for (const key of keys) expect(await get(router, key)).toBe("b");
   });
 
-  test("keys of several shards are refused, with the way to keep them together", async () => {
+  test("below feature level 6, keys of several shards are refused", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     const router = cluster.router(1);
     const keys = [keyOf(router, 3), keyOf(router, 5)];
@@ -283,7 +283,7 @@ describe("batches", () => {
     expect(await batch(new FakeCluster().router(1), [])).toEqual([]);
   });
 
-  test("a transaction over several shards is refused", async () => {
+  test("below feature level 6, a transaction over several shards is refused", async () => {
     const cluster = new FakeCluster({ shards: 16 });
     const router = cluster.router(1);
     const txn = router.txn(

@@ -1,4 +1,7 @@
 /** Bounds on requests, and the checks that enforce them. */
+
+import type { KeyBounds } from "@titan/platform";
+import type { Commit, ConsistentRead } from "./commit.js";
 import { invalidField, KvError } from "./kv-error.js";
 import type { PutOperation, ScanEntry, Txn, WriteOperation } from "./requests.js";
 
@@ -114,7 +117,52 @@ export function checkPut(
 }
 
 export function checkBatch(operations: readonly WriteOperation[], limits: KvLimits): void {
-  const meter = new BatchMeter(limits, operations.length);
+  checkWrites(operations, limits, new BatchMeter(limits, operations.length));
+}
+
+export function checkCommit({ reads, ranges, operations }: Commit, limits: KvLimits): void {
+  const entries = ranges.flatMap((range) => range.entries);
+  if (entries.some(({ revision }) => revision === 0)) {
+    throw invalidField("ranges.entries", "has a revision of 0");
+  }
+  const keys = [...reads, ...entries].map(({ key }) => key);
+  const meter = new BatchMeter(limits, keys.length + ranges.length + operations.length);
+  checkReads(keys, ranges, limits, meter);
+  checkWrites(operations, limits, meter);
+}
+
+export function checkConsistentRead({ keys, ranges }: ConsistentRead, limits: KvLimits): void {
+  checkReads(keys, ranges, limits, new BatchMeter(limits, keys.length + ranges.length));
+}
+
+/** Ranges are copied to each of their shards and may overlap, which multiplies a request's size. */
+const MAX_RANGE_COPY_BYTES = 16 * 1024 * 1024;
+
+export function checkRangeCopies(bytes: number): void {
+  if (bytes > MAX_RANGE_COPY_BYTES) throw batchTooLarge("bytes", bytes, MAX_RANGE_COPY_BYTES);
+}
+
+function checkReads(
+  keys: readonly Uint8Array[],
+  ranges: readonly KeyBounds[],
+  limits: KvLimits,
+  meter: BatchMeter,
+): void {
+  for (const key of keys) {
+    checkKey(key, limits);
+    meter.add(key.length);
+  }
+  for (const { prefix, start, end } of ranges) {
+    // A prefix becomes two bounds.
+    meter.add(2 * prefix.length + start.length + end.length);
+  }
+}
+
+function checkWrites(
+  operations: readonly WriteOperation[],
+  limits: KvLimits,
+  meter: BatchMeter,
+): void {
   for (const operation of operations) {
     if (operation.type === "put") {
       checkPut(operation, limits);

@@ -21,6 +21,8 @@ export const PEER_METHODS = {
   audit: 11,
   logLevels: 12,
   gossip: 13,
+  inspect: 14,
+  validate: 15,
   activity: 19,
   usage: 30,
   syncMap: 20,

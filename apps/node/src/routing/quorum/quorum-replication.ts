@@ -124,6 +124,14 @@ export class QuorumReplication implements Replication {
     return Promise.reject(needsConsensus("a transaction", call.keyspace));
   }
 
+  commit(request: unknown, call: WriteCall): Promise<never> {
+    return this.txn(request, call);
+  }
+
+  getMany(keyspace: MapKeyspace): Promise<never> {
+    return Promise.reject(needsConsensus("a consistent read", keyspace));
+  }
+
   take(_request: unknown, call: WriteCall): Promise<never> {
     return Promise.reject(needsConsensus("take", call.keyspace));
   }

@@ -1,7 +1,7 @@
 /** Counts of the transactions that this node has coordinated or recovered since it started. */
 export class TransactionStats {
   committed = 0;
-  /** Commits that were rejected because something that they had read has changed. */
+  /** Transactions with a false condition, such as a key that has changed since it was read. */
   conflicts = 0;
   /** Transactions that ended with an error. */
   failed = 0;

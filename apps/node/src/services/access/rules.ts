@@ -97,6 +97,22 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
       allowsAll(keys, then) &&
       allowsAll(keys, otherwise),
   ),
+  commit: onKeys<RequestOf<"commit">>(
+    "read on every key and range that it has read, and write on every key that it changes",
+    (keys, { reads, ranges, operations }) =>
+      !(keys.read.isEmpty && keys.write.isEmpty) &&
+      reads.every(({ key }) => keys.read.has(key)) &&
+      // Routing refuses entries that lie outside their range.
+      ranges.every(({ range }) => covers(keys.read, range)) &&
+      allowsAll(keys, operations),
+  ),
+  getMany: onKeys<RequestOf<"getMany">>(
+    "read on every key and range",
+    ({ read }, { gets, ranges }) =>
+      !read.isEmpty &&
+      ranges.every((range) => covers(read, range)) &&
+      gets.every(({ key }) => read.has(key)),
+  ),
   scan: READ_RANGE,
   watch: READ_RANGE,
   take: UPDATE_RANGE,

@@ -20,7 +20,11 @@ type Handler = Unary<unknown, unknown, RequestContext>;
 /** Malformed calls, with no request or with two, are left to grpc-js, which refuses them. */
 export function answerDirectly(handlers: Readonly<Record<KvMethod, unknown>>): ServerInterceptor {
   const methods = new Map<string, KvMethod>();
-  for (const { fullName, methods: all } of [SERVICES.kv, SERVICES.kvExtension]) {
+  for (const { fullName, methods: all } of [
+    SERVICES.kv,
+    SERVICES.kvExtension,
+    SERVICES.transaction,
+  ]) {
     for (const [method, { name, responseStream }] of Object.entries(all)) {
       if (!responseStream) methods.set(`/${fullName}/${name}`, method as KvMethod);
     }

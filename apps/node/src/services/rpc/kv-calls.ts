@@ -1,7 +1,8 @@
 /** Serves the calls on keys that have one request and one answer, alone or in a pipeline. */
 
-import { fromEntry, fromRead, fromTxnResult } from "@titan/platform";
+import { fromEntry, fromRead } from "@titan/platform";
 import type {
+  CommitRequest,
   CompareAndSetRequest,
   GetResponse,
   KeyRange,
@@ -18,7 +19,9 @@ import type { Router } from "../../routing/router.js";
 import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
+  fromTxnAnswer,
   toBounds,
+  toCommit,
   toCompareAndSet,
   toTxn,
   toWriteId,
@@ -51,6 +54,8 @@ export type KvMethod = Exclude<MethodsOf<KeyServices[keyof KeyServices]>, "scan"
 type Call<Name extends KvMethod> = KvCall<RequestOf<Name>, ResponseOf<Name>>;
 export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
 
+/** What a result takes beside its value. */
+const RESULT_BYTES = 24;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
 const LEAST_SESSION_IDLE_MS = 1_000;
 const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
@@ -157,7 +162,35 @@ export class KvCalls implements KvCallTable {
     weigh: bytesOfTxn,
     serve: async (request, limits) => {
       const result = await this.#router.txn(toTxn(request), this.#call(request, limits));
-      return fromTxnResult(result, result.shard, this.#later(result.nowMs));
+      return fromTxnAnswer(result, this.#later(result.nowMs));
+    },
+  };
+
+  readonly commit: Call<"commit"> = {
+    kind: "write",
+    weigh: bytesOfCommit,
+    serve: (request, limits) => {
+      // A quorum keyspace should refuse the transaction, not its write id.
+      const keyspace = this.#router.keyspace(request.keyspace);
+      const call = { keyspace, writeId: toWriteId(request.writeId), limits };
+      return this.#router.commit(toCommit(request), call);
+    },
+  };
+
+  readonly getMany: Call<"getMany"> = {
+    kind: "read",
+    weigh: ({ gets, ranges }) =>
+      ranges.reduce((bytes, range) => bytes + bytesOfRange({ range }), bytesOfKeys(gets)),
+    serve: async ({ keyspace, gets, ranges }, limits) => {
+      const router = this.#router;
+      const request = { keys: gets.map(({ key }) => key), ranges: ranges.map(toBounds) };
+      const reads = await router.getMany(router.keyspace(keyspace), request, limits);
+      if (reads === undefined) return { results: [], rangesDiffer: true };
+      const nowMs = this.#later(reads[0]?.nowMs ?? 0);
+      return {
+        results: reads.map((read) => fromRead(read.entry, { ...read, nowMs })),
+        rangesDiffer: false,
+      };
     },
   };
 
@@ -229,7 +262,10 @@ export class KvCalls implements KvCallTable {
 }
 
 /** The bytes of the values in an answer of a pipeline; everything else in it is small. */
-export function bytesOfAnswer(answer: PipelineAnswer["answer"]): number {
+export function bytesOfAnswer({ answer, commit, getMany }: PipelineAnswer): number {
+  if (commit) return commit.conflicts.reduce((bytes, key) => bytes + key.length, 0);
+  if (getMany)
+    return getMany.results.reduce((bytes, { value }) => bytes + value.length + RESULT_BYTES, 0);
   switch (answer?.$case) {
     case "get":
       return answer.value.value.length + bytesOfSiblings(answer.value);
@@ -269,6 +305,16 @@ function toIdleTimeout(askedMs: number): number {
 
 function bytesOfKey(request: { readonly key: Uint8Array }): number {
   return request.key.length;
+}
+
+function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
+  return items.reduce((bytes, { key }) => bytes + key.length, 0);
+}
+
+function bytesOfCommit({ reads, ranges, operations }: CommitRequest): number {
+  let bytes = bytesOfKeys(reads) + bytesOfSteps(operations);
+  for (const range of ranges) bytes += bytesOfRange(range) + bytesOfKeys(range.entries);
+  return bytes;
 }
 
 function bytesOfRange({ range }: { readonly range: KeyRange | undefined }): number {

@@ -1,6 +1,7 @@
 /** Translates between the messages of the contract and the requests of the router. */
-import { toCondition } from "@titan/platform";
+import { fromTxnResult, toCondition } from "@titan/platform";
 import {
+  type CommitRequest,
   type CompareAndSetRequest,
   Consistency,
   type KeyRange,
@@ -8,9 +9,11 @@ import {
   type ShardRevision,
   type TxnOperation as TxnOperationMessage,
   type TxnRequest,
+  type TxnResponse,
   type WriteId as WriteIdMessage,
   type WriteOperation as WriteOperationMessage,
 } from "@titan/proto";
+import type { Commit } from "../../model/kv/commit.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type {
   CompareAndSet,
@@ -19,7 +22,7 @@ import type {
   TxnOperation,
   WriteOperation,
 } from "../../model/kv/requests.js";
-import { LINEARIZABLE, type ReadLevel } from "../../routing/replication.js";
+import { LINEARIZABLE, type ReadLevel, type TxnAnswer } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 
@@ -66,6 +69,26 @@ export function toTxn(message: TxnRequest): Omit<Txn, "keyspace"> {
     compares: message.compares.map((compare, index) => toCondition(compare, index, invalidField)),
     then: message.then.map((step, index) => toTxnOperation(step, `then[${index}]`)),
     otherwise: message.otherwise.map((step, index) => toTxnOperation(step, `otherwise[${index}]`)),
+  };
+}
+
+export function fromTxnAnswer(answer: TxnAnswer, nowMs: number): TxnResponse {
+  const { succeeded, shard, revision } = answer;
+  if (answer.results[0]?.position === undefined) return fromTxnResult(answer, shard, nowMs);
+  const results = answer.results.flatMap((step) => {
+    const at = step.position ?? answer;
+    return fromTxnResult({ succeeded, revision: at.revision, results: [step] }, at.shard, nowMs)
+      .results;
+  });
+  return { succeeded, results, revision, shard };
+}
+
+/** @throws KvError `FIELD_INVALID` */
+export function toCommit({ reads, ranges, operations }: CommitRequest): Commit {
+  return {
+    reads,
+    ranges: ranges.map(({ range, entries }) => ({ ...toBounds(range), entries })),
+    operations: operations.map(toWriteOperation),
   };
 }
 

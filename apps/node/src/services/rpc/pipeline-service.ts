@@ -15,7 +15,7 @@ import { invalidField, starting } from "../../model/kv/kv-error.js";
 import type { Router } from "../../routing/router.js";
 import { spare } from "./call-deadline.js";
 import { type Caller, type Calls, checkForm } from "./calls.js";
-import { bytesOfAnswer, type KvCall, type KvCallTable } from "./kv-calls.js";
+import { bytesOfAnswer, type KvCall, type KvCallTable, type KvMethod } from "./kv-calls.js";
 import type { FailureStatus } from "./rpc-error.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
@@ -124,16 +124,21 @@ class PipelineStream {
     return calls >= MOST_CALLS || this.#waitingBytes >= MOST_WAITING_BYTES;
   }
 
-  #begin({ id, timeoutMs, call: asked, traceparent }: PipelineCall): void {
+  #begin(message: PipelineCall): void {
+    const { id, timeoutMs, traceparent } = message;
+    const asked = callOf(message);
     const { current, calls, caller, requestTimeoutMs } = this.#deps;
     const shards = current();
     this.#calls += 1;
     if (asked === undefined) {
-      this.#finish(id, toFailure(calls.describe(invalidField("call", "must be set"))));
+      this.#finish({
+        id,
+        answer: toFailure(calls.describe(invalidField("call", "must be set exactly once"))),
+      });
       return;
     }
     if (shards === undefined) {
-      this.#finish(id, toFailure(calls.describe(starting())));
+      this.#finish({ id, answer: toFailure(calls.describe(starting())) });
       return;
     }
     const limits = {
@@ -143,12 +148,12 @@ class PipelineStream {
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
     void calls.pipelined(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") {
-        this.#finish(id, toFailure(result.failure));
+        this.#finish({ id, answer: toFailure(result.failure) });
         return;
       }
-      const answer = { $case: asked.$case, value: result.answer } as Answer;
-      this.#tellLeader(shardOf(answer), shards);
-      this.#finish(id, toAnswer(answer));
+      const reply = toReply(id, asked.$case, result.answer);
+      this.#tellLeader(shardOf(reply), shards);
+      this.#finish(reply);
     });
   }
 
@@ -164,9 +169,9 @@ class PipelineStream {
     return leaders;
   }
 
-  #finish(id: number, answer: Answer): void {
+  #finish(answer: PipelineAnswer): void {
     this.#calls -= 1;
-    this.#answers.push({ id, answer });
+    this.#answers.push(answer);
     this.#waitingBytes += bytesOfAnswer(answer);
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
@@ -181,7 +186,7 @@ class PipelineStream {
   #takeFrame(): PipelineAnswer[] {
     let count = 0;
     let bytes = 0;
-    for (const { answer } of this.#answers) {
+    for (const answer of this.#answers) {
       if (count >= FRAME_ANSWERS || bytes >= FRAME_BYTES) break;
       count += 1;
       bytes += bytesOfAnswer(answer);
@@ -203,16 +208,29 @@ class PipelineStream {
   }
 }
 
-function shardOf(answer: Answer): number | undefined {
+/** Later calls are fields beside the oneof, whose type released programs depend on. */
+function callOf({ call, commit, getMany }: PipelineCall) {
+  if (commit) return (call ?? getMany) ? undefined : ({ $case: "commit", value: commit } as const);
+  if (getMany) return call ? undefined : ({ $case: "getMany", value: getMany } as const);
+  return call;
+}
+
+function shardOf({ answer, commit }: PipelineAnswer): number | undefined {
+  if (answer === undefined) return commit?.revisions[0]?.shard;
   if (answer.$case === "failure" || answer.$case === "tooLarge") return undefined;
   if (answer.$case !== "batch") return answer.value.shard;
   const [first, ...others] = answer.value.revisions;
   return others.length === 0 ? first?.shard : undefined;
 }
 
-function toAnswer(answer: Answer): Answer {
-  const isTooLarge = answer.$case === "get" && bytesOfAnswer(answer) > LARGEST_ANSWER_BYTES;
-  return isTooLarge ? { $case: "tooLarge", value: true } : answer;
+function toReply(id: number, method: KvMethod, value: object): PipelineAnswer {
+  const reply: PipelineAnswer =
+    method === "commit" || method === "getMany"
+      ? { id, answer: undefined, [method]: value }
+      : { id, answer: { $case: method, value } as Answer };
+  const isRead = method === "get" || method === "getMany";
+  const isTooLarge = isRead && bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES;
+  return isTooLarge ? { id, answer: { $case: "tooLarge", value: true } } : reply;
 }
 
 function toFailure({ status, message, reason, metadata, retryMs }: FailureStatus): Answer {

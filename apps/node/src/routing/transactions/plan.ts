@@ -1,0 +1,117 @@
+/** Splits a transaction into one part for each of its shards. */
+
+import { isWithin, type KeySpan } from "@titan/platform";
+import type { ConsistentRead, KeyRead, RangeRead } from "../../model/kv/commit.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { checkRangeCopies } from "../../model/kv/limits.js";
+import type { Compare, Txn, TxnOperation } from "../../model/kv/requests.js";
+import type { Part, PartRange } from "../../shard/transaction-types.js";
+import type { Located } from "../replication.js";
+import { toKeySpan } from "../scan-range.js";
+import type { ShardTable } from "../shard-table.js";
+
+export interface Plan {
+  /** The part on the highest shard, which decides. */
+  readonly home: Located<Part>;
+  /** In ascending shard order, which is the lock order. */
+  readonly others: readonly Located<Part>[];
+  readonly isReadOnly: boolean;
+  /** Without an `otherwise` branch, one false condition settles the whole transaction. */
+  readonly skipIfFalse: boolean;
+}
+
+interface DraftPart extends Located<Part> {
+  readonly compares: Compare[];
+  readonly then: TxnOperation[];
+  readonly otherwise: TxnOperation[];
+  readonly ranges: PartRange[];
+}
+
+const COPY_OVERHEAD_BYTES = 64;
+
+/** @throws KvError `FIELD_INVALID` or `BATCH_TOO_LARGE`, for ranges only */
+export function planOf(
+  table: ShardTable,
+  txn: Txn & Pick<Part, "responseBytes">,
+  ranges: readonly RangeRead[] = [],
+): Plan {
+  const parts = new Map<number, DraftPart>();
+  const partOn = (shard: number): DraftPart => {
+    const part = parts.get(shard) ?? emptyPart(shard, txn);
+    parts.set(shard, part);
+    return part;
+  };
+  for (const compare of txn.compares) partOn(table.shardOf(compare.key)).compares.push(compare);
+  for (const step of txn.then) partOn(table.shardOf(step.key)).then.push(step);
+  for (const step of txn.otherwise) partOn(table.shardOf(step.key)).otherwise.push(step);
+  let copiedBytes = 0;
+  for (const [at, range] of ranges.entries()) {
+    const span = toKeySpan(range);
+    const sorted = sortedEntries(range, span, `ranges[${at}].entries`);
+    if (span === undefined) continue;
+    const byShard = new Map<number, KeyRead[]>(table.shardsOf(range).map((shard) => [shard, []]));
+    copiedBytes += (byShard.size - 1) * (span.from.length + span.to.length + COPY_OVERHEAD_BYTES);
+    checkRangeCopies(copiedBytes);
+    for (const entry of sorted) byShard.get(table.shardOf(entry.key))?.push(entry);
+    for (const [shard, entries] of byShard) partOn(shard).ranges.push({ ...span, entries });
+  }
+  const others = [...parts.values()].sort((a, b) => a.shard - b.shard);
+  return {
+    home: others.pop() ?? emptyPart(0, txn),
+    others,
+    isReadOnly: !hasWrites(txn.then) && !hasWrites(txn.otherwise),
+    skipIfFalse: txn.otherwise.length === 0,
+  };
+}
+
+/** Lists the keys within each range, with the revision 0 that matches any. */
+export function expectedRanges({ keys, ranges }: ConsistentRead): RangeRead[] {
+  if (ranges.length === 0) return [];
+  const unique = new Map(keys.map((key) => [toMapKey(key), { key, revision: 0 }]));
+  const sorted = [...unique.values()].sort((a, b) => Buffer.compare(a.key, b.key));
+  let copiedBytes = 0;
+  return ranges.map((range) => {
+    const span = toKeySpan(range);
+    const end = span?.to.length ? countBelow(sorted, span.to) : sorted.length;
+    const entries = span ? sorted.slice(countBelow(sorted, span.from), end) : [];
+    for (const { key } of entries) copiedBytes += key.length + COPY_OVERHEAD_BYTES;
+    checkRangeCopies(copiedBytes);
+    return { ...range, entries };
+  });
+}
+
+function countBelow(sorted: readonly KeyRead[], bound: Uint8Array): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (Buffer.compare((sorted[middle] as KeyRead).key, bound) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export function emptyPart(
+  shard: number,
+  { keyspace, responseBytes }: Pick<Part, "keyspace" | "responseBytes">,
+): DraftPart {
+  return { shard, keyspace, responseBytes, compares: [], ranges: [], then: [], otherwise: [] };
+}
+
+export function hasWrites(steps: readonly TxnOperation[]): boolean {
+  return steps.some(({ type }) => type !== "get");
+}
+
+function sortedEntries(range: RangeRead, span: KeySpan | undefined, field: string): KeyRead[] {
+  const sorted = range.entries.toSorted((a, b) => Buffer.compare(a.key, b.key));
+  let previous: Uint8Array | undefined;
+  for (const { key } of sorted) {
+    if (!span || !isWithin(span, key)) throw invalidField(field, "has a key outside the range");
+    if (previous && Buffer.compare(previous, key) === 0) {
+      throw invalidField(field, "has a duplicate key");
+    }
+    previous = key;
+  }
+  return sorted;
+}

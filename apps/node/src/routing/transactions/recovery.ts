@@ -1,0 +1,79 @@
+/**
+ * Settles the overdue prepared parts of the shards that this node leads. Timing affects only
+ * progress: the home's log orders a recovery against the coordinator's decision.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Logger } from "../../model/logger.js";
+import { waitFor } from "../../model/waiting.js";
+import type { ShardReplica } from "../../shard/shard-replica.js";
+import type { PartName } from "../../shard/transaction-types.js";
+import { BACKGROUND, MAX_PARTS_PER_COMMAND } from "./finisher.js";
+import type { CommitDeps } from "./two-phase-commit.js";
+
+const POLL_MS = 250;
+
+export class TransactionRecovery {
+  readonly #deps: CommitDeps;
+  /** The homes that are being asked. One without a majority must not delay the others. */
+  readonly #asking = new Set<number>();
+  #cancel: (() => void) | undefined;
+
+  constructor(deps: CommitDeps) {
+    this.#deps = deps;
+  }
+
+  start(logger: Pick<Logger, "error">): void {
+    this.#cancel = this.#deps.clock.schedule(POLL_MS, () => {
+      this.start(logger);
+      this.#poll().catch((error: unknown) => {
+        logger.error({ error }, "could not recover a transaction");
+      });
+    });
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /** Waits for the verdicts that this node is delivering, so that its shutdown leaves no locks. */
+  drain(timeoutMs: number): Promise<void> {
+    const { clock, finisher } = this.#deps;
+    return waitFor(clock, timeoutMs, undefined, (wake) => void finisher.idle().then(wake));
+  }
+
+  async #poll(): Promise<void> {
+    const { view } = this.#deps;
+    const byHome = new Map<number, PartName[]>();
+    for (const { shard } of view.map.shards) {
+      const replica = view.replica(shard);
+      if (replica?.isLeader === true) this.#collect(replica, byHome);
+    }
+    await Promise.all([...byHome].map(([home, parts]) => this.#resolve(home, parts)));
+  }
+
+  #collect(replica: ShardReplica, byHome: Map<number, PartName[]>): void {
+    for (const { home, ticket, ageMs, patienceMs } of replica.preparedParts()) {
+      if (ageMs < patienceMs || this.#asking.has(home)) continue;
+      const parts = byHome.get(home) ?? [];
+      if (parts.length < MAX_PARTS_PER_COMMAND) parts.push({ shard: replica.shard, ticket });
+      byHome.set(home, parts);
+    }
+  }
+
+  async #resolve(home: number, parts: readonly PartName[]): Promise<void> {
+    const { finisher, stats } = this.#deps;
+    this.#asking.add(home);
+    try {
+      for (const verdict of await finisher.resolve(home, parts, BACKGROUND)) {
+        if (verdict === "abort") stats.recoveredAborts += 1;
+        else if (verdict !== "forgotten") stats.recoveredCommits += 1;
+      }
+    } catch (error) {
+      // The home is unavailable, and the next poll asks again.
+      if (!(error instanceof KvError)) throw error;
+    } finally {
+      this.#asking.delete(home);
+    }
+  }
+}

@@ -1,0 +1,177 @@
+/** The calls that may span the shards of a Raft keyspace atomically. */
+
+import type { Commit, ConsistentRead } from "../../model/kv/commit.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import type { Compare, Txn, TxnOperation, WriteOperation } from "../../model/kv/requests.js";
+import type { MapKeyspace } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { ReadEntry } from "../../shard/shard-replica.js";
+import { asNotApplied } from "../attempts.js";
+import type { FeatureGate } from "../feature-gate.js";
+import type {
+  CommitResult,
+  Located,
+  ShardPosition,
+  StepResult,
+  TxnAnswer,
+  WriteCall,
+} from "../replication.js";
+import type { ShardTable } from "../shard-table.js";
+import { readConsistently } from "./consistent-read.js";
+import { expectedRanges, type Plan, planOf } from "./plan.js";
+import { type CommitCall, type CommitDeps, TwoPhaseCommit } from "./two-phase-commit.js";
+import type { PartOutcome, TransactionOutcome } from "./votes.js";
+
+export interface TransactionsDeps extends CommitDeps {
+  readonly table: ShardTable;
+  readonly features: FeatureGate;
+}
+
+const LEVEL = FEATURE_LEVELS.transactions;
+const MAX_CONFLICTS = 16;
+
+export class Transactions {
+  readonly #deps: TransactionsDeps;
+  readonly #responseBytes: number;
+
+  constructor(deps: TransactionsDeps, responseBytes: number) {
+    this.#deps = deps;
+    this.#responseBytes = responseBytes;
+  }
+
+  async txn(txn: Txn, call: WriteCall): Promise<TxnAnswer> {
+    const plan = this.#plan(call, txn);
+    const allowed = await this.#allowCrossShard("the transaction", plan, call);
+    const { succeeded, parts } = await this.#run(plan, allowed, "results");
+    const results = this.#resultsOf(succeeded ? txn.then : txn.otherwise, parts);
+    const { shard, revision } = parts.at(-1) as PartOutcome;
+    return { type: "txn", succeeded, results, shard, revision, nowMs: latestMs(parts) };
+  }
+
+  async batch(operations: readonly WriteOperation[], call: WriteCall): Promise<ShardPosition[]> {
+    const plan = this.#plan(call, { then: operations });
+    const allowed = await this.#allowCrossShard("the batch", plan, call);
+    return positionsOf(plan, await this.#run(plan, allowed, "revisions"));
+  }
+
+  async commit({ reads, ranges, operations }: Commit, call: WriteCall): Promise<CommitResult> {
+    const compares = reads.map(
+      ({ key, revision }): Compare => ({ type: "revision", operator: "equal", key, revision }),
+    );
+    const plan = this.#plan(call, { compares, then: operations }, ranges);
+    const allowed = this.#deps.features.has(LEVEL)
+      ? call
+      : await this.#require("a transaction", call);
+    // Revisions are never reused, but a key that is absent twice may have existed in between.
+    const isSecondPass = ranges.length === 0 && reads.every(({ revision }) => revision > 0);
+    const outcome = await this.#run(plan, allowed, "decision", isSecondPass);
+    if (outcome.succeeded) {
+      return { committed: true, conflicts: [], revisions: positionsOf(plan, outcome) };
+    }
+    const conflicts = outcome.parts.flatMap(({ failedKeys }) => failedKeys).slice(0, MAX_CONFLICTS);
+    return { committed: false, conflicts, revisions: [] };
+  }
+
+  async getMany(
+    keyspace: MapKeyspace,
+    request: ConsistentRead,
+    limits: RequestScope,
+  ): Promise<Located<ReadEntry>[] | undefined> {
+    const gets = request.keys.map((key): TxnOperation => ({ type: "get", key }));
+    const call = { keyspace, limits, writeId: undefined };
+    const plan = this.#plan(call, { then: gets }, expectedRanges(request));
+    const allowed = await this.#require("a consistent read", call);
+    const { succeeded, parts } = await this.#run(plan, allowed, "results");
+    if (!succeeded) return undefined;
+    const nowMs = latestMs(parts);
+    return this.#resultsOf(gets, parts).map((result) => ({
+      entry: result.type === "get" ? result.entry : undefined,
+      shard: result.position.shard,
+      shardRevision: result.position.revision,
+      nowMs,
+    }));
+  }
+
+  #plan(call: WriteCall, txn: Partial<Txn>, ranges?: Commit["ranges"]): Plan {
+    const { compares = [], then = [], otherwise = [] } = txn;
+    const keyspace = call.keyspace.number;
+    const responseBytes = this.#responseBytes;
+    return planOf(this.#deps.table, { keyspace, responseBytes, compares, then, otherwise }, ranges);
+  }
+
+  async #run(
+    plan: Plan,
+    { writeId, limits }: WriteCall,
+    needs: CommitCall["needs"],
+    isSecondPass = false,
+  ): Promise<TransactionOutcome> {
+    const { stats, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    stats.active += 1;
+    try {
+      const outcome = await (plan.isReadOnly
+        ? readConsistently(this.#deps, plan, deadline, isSecondPass)
+        : new TwoPhaseCommit(this.#deps, plan, { deadline, writeId, needs }).run());
+      if (!outcome.succeeded) stats.conflicts += 1;
+      else if (!plan.isReadOnly) stats.committed += 1;
+      return outcome;
+    } catch (error) {
+      stats.failed += 1;
+      throw plan.isReadOnly ? asNotApplied(error) : error;
+    } finally {
+      stats.active -= 1;
+    }
+  }
+
+  /** Merges the shards' results into the order of the steps. */
+  #resultsOf(
+    steps: readonly TxnOperation[],
+    parts: readonly PartOutcome[],
+  ): Required<StepResult>[] {
+    const cursors = new Map(parts.map((part) => [part.shard, { part, next: 0 }]));
+    return steps.map(({ key, type }) => {
+      const cursor = cursors.get(this.#deps.table.shardOf(key));
+      const result = cursor?.part.results[cursor.next++];
+      if (cursor === undefined || result?.type !== type) {
+        throw invalidField("write_id", "was already used for a different request");
+      }
+      const { shard, revision } = cursor.part;
+      const position = { shard, revision };
+      // A prepared part does not know yet which revision its own puts will get.
+      return result.type === "get" && result.entry?.revision === 0
+        ? { type: "get", entry: { ...result.entry, revision }, position }
+        : { ...result, position };
+    });
+  }
+
+  async #require(what: string, call: WriteCall): Promise<WriteCall> {
+    return { ...call, limits: await this.#deps.features.require(LEVEL, what, call.limits) };
+  }
+
+  async #allowCrossShard(what: string, plan: Plan, call: WriteCall): Promise<WriteCall> {
+    const { features } = this.#deps;
+    const limits = await features.seek(LEVEL, call.limits);
+    if (features.has(LEVEL)) return { ...call, limits };
+    const shards = [...plan.others, plan.home].map(({ shard }) => shard).join(", ");
+    throw new KvError({
+      code: "CROSS_SHARD",
+      message:
+        `the keys of ${what} are on several shards (${shards}), which needs feature level ` +
+        `${LEVEL}: finish upgrading the cluster, or give the keys one {hash tag}, as in ` +
+        '"{user:7}:name" and "{user:7}:mail"',
+      metadata: { shards },
+    });
+  }
+}
+
+function latestMs(parts: readonly PartOutcome[]): number {
+  return Math.max(...parts.map(({ nowMs }) => nowMs));
+}
+
+/** The positions of the shards that the `then` branch has written. */
+function positionsOf({ others, home }: Plan, { parts }: TransactionOutcome): ShardPosition[] {
+  return parts
+    .filter((_, at) => (others[at] ?? home).then.length > 0)
+    .map(({ shard, revision }) => ({ shard, revision }));
+}

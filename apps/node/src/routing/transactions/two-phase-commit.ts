@@ -1,0 +1,215 @@
+/**
+ * Coordinates one transaction (docs/internals/transactions.md). It keeps no durable state: the
+ * home's log decides, so the coordinator may die between any two steps.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { toRevision } from "../../model/kv/requests.js";
+import { randomBytes } from "../../model/random-hex.js";
+import type { Deadline } from "../../model/request-scope.js";
+import { backoffMs } from "../../model/waiting.js";
+import type { WriteId } from "../../shard/commands/definition.js";
+import type {
+  Decide,
+  DecideResult,
+  Part,
+  Participant,
+  Prepare,
+} from "../../shard/transaction-types.js";
+import { asNotApplied, type RoutingDeps } from "../attempts.js";
+import type { Located } from "../replication.js";
+import type { ShardRequests } from "../shard-requests.js";
+import type { Finisher } from "./finisher.js";
+import { emptyPart, hasWrites, type Plan } from "./plan.js";
+import type { TransactionStats } from "./transaction-stats.js";
+import {
+  decodeMemo,
+  encodeMemo,
+  isFalse,
+  NO_MEMO,
+  type PartOutcome,
+  type PreparedVote,
+  partOutcome,
+  type TransactionOutcome,
+  tally,
+} from "./votes.js";
+
+export interface CommitDeps extends Pick<RoutingDeps, "view" | "clock" | "random"> {
+  readonly requests: ShardRequests;
+  readonly finisher: Finisher;
+  readonly stats: TransactionStats;
+}
+
+export interface CommitCall {
+  readonly deadline: Deadline;
+  readonly writeId: WriteId | undefined;
+  /** What the response contains. Each includes those before it, and a decision needs no finish. */
+  readonly needs: "decision" | "revisions" | "results";
+}
+
+/** Why an attempt ended without a decision. */
+const RETRY_REASONS = {
+  locked: "another transaction holds a lock on its keys",
+  gated: "a backup is pausing transactions",
+  aborted: "a shard responded too slowly",
+} as const;
+type RetryReason = keyof typeof RETRY_REASONS;
+type Decision = Located<Extract<DecideResult, { status: "committed" }>>;
+
+interface Attempt {
+  readonly id: Uint8Array;
+  readonly votes: (PreparedVote & Participant)[];
+  refusal: RetryReason | undefined;
+  failure: { readonly error: unknown } | undefined;
+}
+
+const ID_BYTES = 12;
+const FIRST_PATIENCE_MS = 1_000;
+const MAX_PATIENCE_MS = 8_000;
+const FIRST_PAUSE_MS = 5;
+const MAX_PAUSE_MS = 100;
+
+export class TwoPhaseCommit {
+  readonly #deps: CommitDeps;
+  readonly #plan: Plan;
+  readonly #call: CommitCall;
+  /** Whether prepares run one by one in shard order, which lets them wait without deadlock. */
+  #isOrdered: boolean;
+  #patienceMs = FIRST_PATIENCE_MS;
+
+  constructor(deps: CommitDeps, plan: Plan, call: CommitCall) {
+    this.#deps = deps;
+    this.#plan = plan;
+    this.#call = call;
+    this.#isOrdered = plan.others.length <= 1;
+  }
+
+  /** @throws KvError whose outcome is unknown only if the home may have committed */
+  async run(): Promise<TransactionOutcome> {
+    const { stats, random } = this.#deps;
+    const { deadline } = this.#call;
+    for (let round = 0; ; round += 1) {
+      const end = await this.#attempt();
+      if (typeof end !== "string") return end;
+      if (end !== "gated") stats.lockRetries += 1;
+      if (end === "aborted") this.#patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#patienceMs);
+      if (end === "locked" && !this.#isOrdered) this.#isOrdered = true;
+      else if (!(await deadline.pause(backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS)))) {
+        throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
+      }
+    }
+  }
+
+  async #attempt(): Promise<TransactionOutcome | RetryReason> {
+    const { home, others } = this.#plan;
+    const id = randomBytes(this.#deps.random, ID_BYTES);
+    const attempt: Attempt = { id, votes: [], refusal: undefined, failure: undefined };
+    if (this.#isOrdered) {
+      for (const part of others) if (!this.#isOver(attempt)) await this.#prepare(attempt, part);
+    } else {
+      await Promise.all(others.map((part) => this.#prepare(attempt, part)));
+      attempt.votes.sort((a, b) => a.shard - b.shard);
+    }
+    const { votes, failure, refusal } = attempt;
+    if (!this.#isOver(attempt)) return this.#decide(id, home, votes, votes);
+    if (!this.#isRejected(attempt)) {
+      if (failure === undefined && refusal !== undefined) return refusal;
+      throw asNotApplied(failure?.error);
+    }
+    // A condition may be false because an earlier call with this write id committed. The home knows.
+    return this.#decide(id, emptyPart(home.shard, home), [], votes.filter(isFalse));
+  }
+
+  #isRejected({ votes }: Attempt): boolean {
+    return this.#plan.skipIfFalse && votes.some(isFalse);
+  }
+
+  #isOver(attempt: Attempt): boolean {
+    return (attempt.refusal ?? attempt.failure) !== undefined || this.#isRejected(attempt);
+  }
+
+  /** Records the response. Once the attempt cannot commit, each of its parts is aborted at once. */
+  async #prepare(attempt: Attempt, part: Located<Part>): Promise<void> {
+    const { requests, finisher, view } = this.#deps;
+    const { shard } = part;
+    const body: Prepare = {
+      type: "prepare",
+      id: attempt.id,
+      home: this.#plan.home.shard,
+      mayWait: this.#isOrdered,
+      skipIfFalse: this.#plan.skipIfFalse,
+      patienceMs: Math.max(this.#patienceMs, view.electionMs ?? 0),
+      ...part,
+    };
+    const result = await requests
+      .write(shard, body, undefined, this.#call.deadline.limits())
+      .catch((error: unknown) => ({ status: "failed" as const, error }));
+    const aborted = this.#isOver(attempt) ? attempt.votes.length : 0;
+    if (result.status === "voted") attempt.votes.push(result);
+    else if (result.status === "failed") attempt.failure ??= result;
+    else attempt.refusal ??= result.status;
+    if (this.#isOver(attempt)) finisher.abort(attempt.votes.slice(aborted));
+  }
+
+  async #decide(
+    id: Uint8Array,
+    home: Located<Part>,
+    participants: readonly Participant[],
+    votes: readonly PreparedVote[],
+  ): Promise<TransactionOutcome | RetryReason> {
+    const { requests, finisher } = this.#deps;
+    const { writeId, deadline, needs } = this.#call;
+    const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results");
+    const body: Decide = { type: "decide", id, participants, others: tally(votes), memo, ...home };
+    let result: Located<DecideResult>;
+    try {
+      result = await requests.write(home.shard, body, writeId, deadline.limits());
+    } catch (error) {
+      if (error instanceof KvError && error.outcome === "not-applied") finisher.abort(participants);
+      else if (await this.#isAborted(participants)) return "aborted";
+      throw error;
+    }
+    if (result.status === "committed" && Buffer.compare(result.id, id) === 0) {
+      return this.#finish(result, votes);
+    }
+    finisher.abort(participants);
+    return result.status === "aborted" ? "aborted" : this.#finish(result, decodeMemo(result.memo));
+  }
+
+  /** Settles a decision whose outcome is unknown. Only the home may abort it. */
+  async #isAborted(participants: readonly Participant[]): Promise<boolean> {
+    if (participants.length === 0) return false;
+    const { finisher } = this.#deps;
+    const { shard } = this.#plan.home;
+    // With a write id, the decision has been retried already, and another call may have committed.
+    if (this.#call.writeId === undefined) {
+      try {
+        const verdicts = await finisher.resolve(shard, participants, this.#call.deadline.limits());
+        return verdicts.every((verdict) => verdict === "abort");
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+      }
+    }
+    finisher.resolveLater(shard, participants);
+    return false;
+  }
+
+  async #finish(decision: Decision, votes: readonly PreparedVote[]): Promise<TransactionOutcome> {
+    const { finisher } = this.#deps;
+    const { writeId, deadline, needs } = this.#call;
+    const { succeeded } = decision;
+    const branch = succeeded ? "then" : "otherwise";
+    const awaited =
+      needs === "decision" ? [] : this.#plan.others.filter((part) => hasWrites(part[branch]));
+    const parts = votes.map(async (vote): Promise<PartOutcome> => {
+      if (awaited.some(({ shard }) => shard === vote.shard)) {
+        const revision = await finisher.finish(vote, branch, writeId, deadline.limits());
+        return partOutcome(vote, succeeded, revision);
+      }
+      // Readers wait for the part's locks, so the response need not.
+      finisher.finishLater(vote, branch);
+      return partOutcome(vote, succeeded, toRevision(vote.ticket || vote.vote.revision));
+    });
+    return { succeeded, parts: [...(await Promise.all(parts)), decision] };
+  }
+}

@@ -1,0 +1,84 @@
+/** The shards' votes, and the outcome that they add up to. */
+
+import { ByteReader, ByteWriter, type TxnStepResult } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Entry, Revision } from "../../model/kv/requests.js";
+import { readList } from "../../shard/commands/fields.js";
+import { readVote, writeVote } from "../../shard/commands/part-fields.js";
+import type { BranchResults, Decide, PartName, Vote } from "../../shard/transaction-types.js";
+
+export interface ShardVote {
+  readonly shard: number;
+  readonly vote: Vote;
+}
+
+export type PreparedVote = ShardVote & PartName;
+
+export interface PartOutcome {
+  readonly shard: number;
+  readonly revision: Revision;
+  readonly nowMs: number;
+  readonly failedKeys: readonly Uint8Array[];
+  /** The results of the branch that ran. */
+  readonly results: readonly TxnStepResult<Entry>[];
+}
+
+export interface TransactionOutcome {
+  readonly succeeded: boolean;
+  /** In shard order, with the home last. A shard on which no step ran may be missing. */
+  readonly parts: readonly PartOutcome[];
+}
+
+/** A memo must fit in a log entry beside the largest part, and in a session's stored answer. */
+const MAX_MEMO_BYTES = 40 * 1024;
+const NO_RESULTS: BranchResults = { bytes: 0, results: [] };
+export const NO_MEMO: Uint8Array = new Uint8Array(0);
+
+export function isFalse({ vote }: ShardVote): boolean {
+  return vote.failedKeys.length > 0;
+}
+
+export function tally(votes: readonly ShardVote[]): Decide["others"] {
+  let bytesIfTrue = 0;
+  let bytesIfFalse = 0;
+  for (const { vote } of votes) {
+    bytesIfTrue += vote.ifTrue.bytes;
+    bytesIfFalse += vote.ifFalse.bytes;
+  }
+  return { hold: !votes.some(isFalse), bytesIfTrue, bytesIfFalse };
+}
+
+export function partOutcome(
+  { shard, vote }: ShardVote,
+  succeeded: boolean,
+  revision: Revision = vote.revision,
+): PartOutcome {
+  const { results } = succeeded ? vote.ifTrue : vote.ifFalse;
+  return { shard, revision, nowMs: vote.nowMs, failedKeys: vote.failedKeys, results };
+}
+
+/** What the home stores for a retry with the same write id. It is empty if it would be too large. */
+export function encodeMemo(votes: readonly PreparedVote[], withResults: boolean): Uint8Array {
+  const writer = new ByteWriter(64);
+  writer.varint(votes.length);
+  for (const { shard, ticket, vote } of votes) {
+    writer.varint(shard);
+    writer.varint(ticket);
+    writeVote(writer, withResults ? vote : { ...vote, ifTrue: NO_RESULTS, ifFalse: NO_RESULTS });
+  }
+  const memo = writer.finish();
+  return memo.length > MAX_MEMO_BYTES ? NO_MEMO : memo;
+}
+
+/** @throws KvError `ALREADY_ANSWERED` for an empty memo */
+export function decodeMemo(memo: Uint8Array): PreparedVote[] {
+  if (memo.length === 0) {
+    const message = "the transaction was applied earlier; its response was too large to store";
+    throw new KvError({ code: "ALREADY_ANSWERED", message, outcome: "unknown" });
+  }
+  return readList(new ByteReader(memo), 3, (reader) => ({
+    shard: reader.varint(),
+    ticket: reader.varint(),
+    vote: readVote(reader),
+  }));
+}

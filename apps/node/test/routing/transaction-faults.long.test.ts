@@ -1,0 +1,144 @@
+import { expect, onTestFinished, test } from "vitest";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import { LINEARIZABLE } from "../../src/routing/replication.js";
+import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
+import { text } from "../support/routed-shard.js";
+import { put, TransactionRig } from "../support/transaction-rig.js";
+
+async function start(options: TestClusterOptions): Promise<TransactionRig> {
+  const rig = new TransactionRig(await TestCluster.start(options));
+  onTestFinished(() => rig.cluster.shutdown());
+  await rig.cluster.settled();
+  await rig.write(rig.keys(), "");
+  return rig;
+}
+
+test.each(["nothing else", "the leader", "every node"])(
+  "the coordinator dies after any step, and so does %s",
+  async (victim) => {
+    const rig = await start({});
+    const { cluster } = rig;
+    // Three prepares, the decision and three finishes.
+    const cases = [1, 2, 3, 4, 5, 6].map((steps) => ({ steps, keys: rig.keys() }));
+    await Promise.all(
+      cases.map(({ steps, keys }) => rig.dieAfter(steps, (router) => rig.write(keys, "1", router))),
+    );
+    expect(rig.replicas.flatMap((replica) => replica.preparedParts())).not.toEqual([]);
+    if (victim === "the leader") await cluster.crash(await cluster.leaderOf(3));
+    if (victim === "every node") {
+      await Promise.all(cluster.nodes.map((id) => cluster.crash(id)));
+      await Promise.all(cluster.nodes.map((id) => cluster.start(id)));
+    }
+    for (const { steps, keys } of cases) {
+      expect(await rig.values(keys)).toEqual(keys.map(() => (steps >= 4 ? "1" : undefined)));
+    }
+    await rig.unlocked();
+  },
+);
+
+test("a coordinator that recovery has aborted starts again, and a late prepare is discarded", async () => {
+  const rig = await start({ nodes: 1 });
+  const [a, b] = rig.keys();
+  const prepares: (() => Promise<unknown>)[] = [];
+  const router = rig.coordinator(async (step, send) => {
+    if (step === "prepare 0") prepares.push(send);
+    else if (prepares.length === 1) await rig.unlocked();
+    return send();
+  });
+  await rig.write([a, b], "1", router);
+  expect([prepares.length, await rig.values([a, b])]).toEqual([2, ["1", "1"]]);
+  await rig.write([a, b], "2");
+  await prepares[1]!();
+  expect(await rig.values([a, b])).toEqual(["2", "2"]);
+  expect(rig.router.transactionStats.recoveredAborts).toBe(2);
+});
+
+test("a transaction whose finish fails has succeeded, and stale reads can wait for it", async () => {
+  const rig = await start({ nodes: 1 });
+  const [a, b] = rig.keys();
+  const refusal = new KvError({ code: "OVERLOADED", message: "refused" });
+  const router = rig.coordinator((step, send) =>
+    step === "finish 0" ? Promise.reject(refusal) : send(),
+  );
+  const positions = await rig.write([a, b], "1", router);
+  const atLeast = new Map(positions.map(({ shard, revision }) => [shard, revision]));
+  const { keyspace, limits } = rig.call();
+  const { entry } = await rig.router.get(
+    keyspace,
+    a,
+    { consistency: "stale", maxStalenessMs: 0, atLeast },
+    limits,
+  );
+  expect(text(entry?.value)).toBe("1");
+});
+
+test("a home without a majority blocks only its transaction's keys, until it returns", async () => {
+  const rig = await start({ replicationFactor: 1 });
+  const { cluster } = rig;
+  const leaders = await Promise.all([0, 1, 2, 3].map((shard) => cluster.leaderOf(shard)));
+  const home = leaders[3]!;
+  const shard = leaders.findIndex((id) => id !== home);
+  const [stuck, free] = [rig.keys(), rig.keys()].map((keys) => [keys[shard]!, keys[3]]) as [
+    Uint8Array[],
+    Uint8Array[],
+  ];
+  await rig.dieAfter(2, (router) => rig.write(stuck, "1", router));
+  await cluster.stop(home);
+  // One of these nodes has the shard, and the other forwards.
+  const checks = cluster.running.map(async (id) => {
+    const { router } = cluster.node(id);
+    const call = rig.call(1_500);
+    const get = (key: Uint8Array) => router.get(call.keyspace, key, LINEARIZABLE, call.limits);
+    const locked = {
+      reason: { code: "TIMED_OUT", outcome: "not-applied", metadata: { locked: "true" } },
+    };
+    const calls = [get(stuck[0]!), get(free[0]!), router.put(put(stuck[0]!, "2"), call)];
+    expect(await Promise.allSettled(calls)).toMatchObject([
+      locked,
+      { status: "fulfilled" },
+      locked,
+    ]);
+  });
+  await Promise.all(checks);
+  await expect(rig.write(free, "1", rig.router, rig.call(300))).rejects.toMatchObject({
+    outcome: "not-applied",
+  });
+  expect(await rig.values([free[0]!])).toEqual([undefined]);
+  await cluster.start(home);
+  for (const id of cluster.nodes)
+    expect(await rig.values(stuck, cluster.node(id).router)).toEqual(["1", "1"]);
+  await rig.unlocked();
+});
+
+test("100 callers on the same keys all succeed, and readers see whole transactions", async () => {
+  const rig = await start({ leaderPlacement: "even" });
+  const keys = rig.keys();
+  const [counter] = rig.keys();
+  const routers = rig.cluster.nodes.map((id) => rig.cluster.node(id).router);
+  const callers = Array.from({ length: 100 }, async (_, at) => {
+    const router = routers[at % routers.length]!;
+    const then = (at % 2 ? keys : keys.toReversed()).map((key) => put(key, String(at)));
+    await router.txn(
+      { compares: [], then: [...then, { type: "get", key: counter }], otherwise: [] },
+      rig.call(),
+    );
+    await router.increment({ key: counter, delta: 1, ttlMs: 0 }, rig.call());
+    expect(new Set(await rig.values(keys, router)).size).toBe(1);
+  });
+  await Promise.all(callers);
+  expect(await rig.values([counter])).toEqual(["100"]);
+  await rig.unlocked();
+});
+
+test("a node that stops right after a commit leaves nothing to recover", async () => {
+  const rig = await start({ nodes: 1 });
+  const keys = rig.keys();
+  await rig.router.commit(
+    { reads: [], ranges: [], operations: keys.map((key) => put(key, "1")) },
+    rig.call(),
+  );
+  await rig.cluster.stop("n1");
+  await rig.cluster.start("n1");
+  expect(await rig.values(keys)).toEqual(["1", "1", "1", "1"]);
+  expect(rig.router.transactionStats.recoveredCommits).toBe(0);
+});

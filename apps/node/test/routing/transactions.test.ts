@@ -1,0 +1,186 @@
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import type { Commit } from "../../src/model/kv/commit.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import type { Compare } from "../../src/model/kv/requests.js";
+import { TestCluster } from "../../src/testing/index.js";
+import { bytes, text } from "../support/routed-shard.js";
+import { put, TransactionRig } from "../support/transaction-rig.js";
+
+let rig: TransactionRig;
+beforeAll(async () => {
+  const limits = { maxBatchOperations: 50, maxResponseBytes: 2_000 };
+  rig = new TransactionRig(await TestCluster.start({ nodes: 1, ...limits }));
+  await rig.write(rig.keys(), "");
+});
+afterEach(async () => {
+  await rig.unlocked();
+  // A live coordinator releases its own locks.
+  expect(rig.router.transactionStats).toMatchObject({ recoveredAborts: 0, active: 0 });
+});
+afterAll(() => rig.cluster.shutdown());
+
+const NOTHING: Commit = { reads: [], ranges: [], operations: [] };
+const absent = (key: Uint8Array): Compare => ({
+  type: "exists",
+  operator: "equal",
+  key,
+  exists: false,
+});
+const get = (key: Uint8Array) => ({ type: "get", key }) as const;
+const under = (prefix: string) => ({ prefix: bytes(prefix), start: bytes(""), end: bytes("") });
+const commit = (request: Partial<Commit>, call = rig.call()) =>
+  rig.router.commit({ ...NOTHING, ...request }, call);
+const lost = () => new KvError({ code: "PEER_UNREACHABLE", message: "lost", outcome: "unknown" });
+
+test("a txn returns results in order with each key's revision, and a retry repeats them", async () => {
+  const [a, b, c] = rig.keys();
+  const then = [put(c, "c"), put(a, "first"), put(a, "a"), get(a), get(b)];
+  const txn = { compares: [absent(a)], then, otherwise: [put(b, "else"), get(a)] };
+  const call = await rig.callWithId();
+  const first = await rig.router.txn(txn, call);
+  const { revision } = await rig.read(a);
+  expect(first.results).toMatchObject([
+    { position: { shard: 2, revision: (await rig.read(c)).revision } },
+    { position: { shard: 0, revision } },
+    { position: { shard: 0, revision } },
+    { entry: { revision } },
+    { entry: undefined },
+  ]);
+  expect(structuredClone(await rig.router.txn(txn, call))).toEqual(structuredClone(first));
+  expect(await rig.values([a, b, c])).toEqual(["a", undefined, "c"]);
+  expect(await rig.router.txn(txn, rig.call())).toMatchObject({ succeeded: false });
+  expect(await rig.values([a, b, c])).toEqual(["a", "else", "c"]);
+});
+
+test.each([0, 1, 3])(
+  "a commit names a changed key on shard %i, except in a retry",
+  async (shard) => {
+    const keys = rig.keys();
+    const reads = [await rig.read(keys[shard]!)];
+    const writing = (value: string) => ({ reads, operations: keys.map((key) => put(key, value)) });
+    const call = await rig.callWithId();
+    const answers = await Promise.all([commit(writing("1"), call), commit(writing("1"), call)]);
+    expect(answers).toMatchObject([{ committed: true }, answers[0]]);
+    const { committed, conflicts } = await commit(writing("2"));
+    expect([committed, conflicts.map(text)]).toEqual([false, [text(keys[shard])]]);
+    expect(await rig.values(keys)).toEqual(["1", "1", "1", "1"]);
+  },
+);
+
+test("ranges detect a phantom", async () => {
+  const [a, b, c] = rig.keys("range/");
+  await rig.write([a, c], "1");
+  const ranges = [{ ...under("range/"), entries: [await rig.read(c), await rig.read(a)] }];
+  const { keyspace, limits } = rig.call();
+  const getMany = () =>
+    rig.router.getMany(keyspace, { keys: [c, a, a, bytes("z")], ranges }, limits);
+  expect(await getMany()).toHaveLength(4);
+  expect(await commit({ ranges, operations: [put(b, "1")] })).toMatchObject({
+    committed: true,
+    revisions: [{ shard: 1 }],
+  });
+  expect((await commit({ ranges })).conflicts.map(text)).toEqual([text(b)]);
+  expect(await getMany()).toBeUndefined();
+});
+
+test("a transfer takes three entries, and a consistent read none", async () => {
+  const [a, b] = rig.keys();
+  const steps: string[] = [];
+  const router = rig.coordinator((step, send) => {
+    steps.push(step);
+    return send();
+  });
+  await rig.write([b, a], "1", router);
+  expect(steps.splice(0)).toEqual(["prepare 0", "decide 1", "finish 0"]);
+  await rig.values([a, b], router);
+  expect(steps).toEqual(["inspect 0", "inspect 1", "validate 0", "validate 1"]);
+});
+
+test("a read-only commit rejects two absences that never held together", async () => {
+  const [a, b] = rig.keys();
+  let turn: Promise<unknown> = Promise.resolve();
+  // One of the keys always exists, but never the one that is being read.
+  const router = rig.coordinator((step, send) => {
+    if (!/inspect|validate/.test(step)) return send();
+    const [key, other] = step.endsWith("0") ? [a, b] : [b, a];
+    const swap = () =>
+      rig.router.batch([{ type: "delete", key }, put(other, "")], false, rig.call());
+    const result = turn.then(swap).then(send);
+    turn = result;
+    return result;
+  });
+  const reads = [a, b].map((key) => ({ key, revision: 0 }));
+  expect(await router.commit({ ...NOTHING, reads }, rig.call())).toMatchObject({
+    committed: false,
+  });
+  expect(router.transactionStats.lockedReads).toBe(1);
+});
+
+test.each([
+  ["prepare 1", "request", false, "ok"],
+  ["prepare 1", "response", false, "ok"],
+  ["decide 3", "request", false, "ok"],
+  ["decide 3", "response", false, "unknown"],
+  ["decide 3", "response", true, "ok"],
+  ["finish 1", "request", false, "ok"],
+  ["finish 1", "response", true, "ok"],
+])("%s loses its %s (write id: %s): %s", async (failing, what, hasId, expected) => {
+  const keys = rig.keys();
+  let isDue = true;
+  const router = rig.coordinator(async (step, send) => {
+    if (step !== failing || !isDue) return send();
+    isDue = false;
+    if (what === "response") await send();
+    throw lost();
+  });
+  const txn = { compares: keys.map(absent), then: keys.map((key) => put(key, "1")), otherwise: [] };
+  const end = await router.txn(txn, hasId ? await rig.callWithId() : rig.call()).then(
+    ({ succeeded }) => succeeded && "ok",
+    (error: unknown) => (error as KvError).outcome,
+  );
+  expect([end, await rig.values(keys)]).toEqual([expected, ["1", "1", "1", "1"]]);
+});
+
+test.each([
+  ["prepare 1", lost()],
+  ["decide 3", new KvError({ code: "DISK_FULL", message: "full" })],
+])("if %s keeps failing, nothing is applied", async (failing, error) => {
+  const keys = rig.keys();
+  const router = rig.coordinator((step, send) =>
+    step === failing ? Promise.reject(error) : send(),
+  );
+  const call = rig.call(error.code === "DISK_FULL" ? undefined : 100);
+  await expect(rig.write(keys, "1", router, call)).rejects.toMatchObject({
+    outcome: "not-applied",
+  });
+  expect(await rig.values(keys)).toEqual(keys.map(() => undefined));
+});
+
+test("limits apply to the whole transaction", async () => {
+  const [a, b, c] = rig.keys();
+  await rig.write([a, c], "x".repeat(1_200));
+  const tooLarge = { code: "RESPONSE_TOO_LARGE", outcome: "not-applied" };
+  const txn = { compares: [], then: [get(a), put(b, "1"), get(c)], otherwise: [] };
+  await expect(rig.router.txn(txn, rig.call())).rejects.toMatchObject(tooLarge);
+  await expect(rig.values([a, c])).rejects.toMatchObject(tooLarge);
+  const reads = Array.from({ length: 50 }, () => ({ key: b, revision: 0 }));
+  await expect(commit({ reads, operations: [put(b, "1")] })).rejects.toMatchObject({
+    code: "BATCH_TOO_LARGE",
+  });
+  expect(await rig.values([b])).toEqual([undefined]);
+});
+
+test("empty requests succeed, and inconsistent ranges are refused", async () => {
+  expect(await commit({})).toEqual({ committed: true, conflicts: [], revisions: [] });
+  expect(await rig.values([])).toEqual([]);
+  const entry = { key: bytes("r1"), revision: 1 };
+  for (const entries of [
+    [entry, entry],
+    [{ ...entry, revision: 0 }],
+    [{ ...entry, key: bytes("s") }],
+  ]) {
+    await expect(commit({ ranges: [{ ...under("r"), entries }] })).rejects.toMatchObject({
+      code: "FIELD_INVALID",
+    });
+  }
+});
