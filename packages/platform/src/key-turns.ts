@@ -48,6 +48,7 @@ export class Turn {
   #resolve!: () => void;
   #cancelTimer: (() => void) | undefined;
   readonly expectedMs: number;
+  onEnd: (() => void) | undefined;
   /** Also resolves if the turn is given up. */
   readonly begun = new Promise<void>((resolve) => {
     this.#resolve = resolve;
@@ -96,6 +97,7 @@ export class Turn {
   end(): void {
     if (this.hasEnded) return;
     this.#blockedKeys = -1;
+    this.onEnd?.();
     this.#cancelTimer?.();
     this.#resolve();
     for (const [key, place] of this.#places) {

@@ -8,7 +8,6 @@
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
 import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
-import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import type { StoredEntry } from "../entries.js";
 import { asNotApplied, notApplied } from "../errors.js";
@@ -28,10 +27,10 @@ export interface Version {
   readonly key: Uint8Array;
   /** In the store's time; 0 means never. */
   readonly expiresAt: number;
-  /** Versions of a key with the same identity have the same value. It outlasts the step. */
+  /** The sequence number of a stored version, or the queued write. It outlasts the step. */
   readonly identity?: unknown;
   /** Returns a copy of the value, blocking if it has to read the disk. */
-  read(): Uint8Array;
+  read(shouldCache?: boolean): Uint8Array;
 }
 
 /** What a step has decided. */
@@ -112,7 +111,10 @@ export class LatestState {
     }
     const location = createLocation();
     if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
-    const read = () => reader.readSync(key, location, files.get(location.fileId));
+    const read = (shouldCache = false) =>
+      shouldCache
+        ? reader.readAndCacheSync(key, location)
+        : reader.readSync(key, location, files.get(location.fileId));
     return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
   }
 
@@ -129,7 +131,8 @@ export function deletionOf(key: Uint8Array): QueuedRecord {
 
 /** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */
 export function toKeyText(key: Uint8Array): string {
-  return asBuffer(key).toString("latin1");
+  // Copying a short array is faster than asking for its `buffer`, which moves it off the heap.
+  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
 }
 
 export function fromKeyText(text: string): Uint8Array {
@@ -181,6 +184,7 @@ class QueuedWrites {
 
   /** Indexes the records that were queued since the last call. */
   catchUp(): void {
+    if (this.#backlog.calls === 0) return;
     const unread = [];
     for (const queued of this.#backlog.newestFirst()) {
       unread.push(queued);

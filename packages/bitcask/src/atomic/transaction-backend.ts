@@ -39,6 +39,8 @@ interface StoreRead extends KeyRead {
   readonly keyText: string;
   readonly expiresAt: number;
   readonly identity: unknown;
+  /** How many groups had been applied at the time of the read. */
+  readonly groupCount: number;
 }
 
 export function createRunner({ clock, random }: ResolvedOptions): TransactionRunner {
@@ -89,11 +91,11 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     };
   }
 
-  read(keys: readonly Uint8Array[]): StoreRead[] {
+  read(keys: readonly Uint8Array[], _: TransactionCall, names: readonly string[]): StoreRead[] {
     return this.#reading(() =>
-      keys.map((key) => {
-        const keyText = toKeyText(key);
-        return this.#toRead(key, keyText, this.#state.find(key, keyText));
+      keys.map((key, index) => {
+        const keyText = names[index] as string;
+        return this.#toRead(key, keyText, this.#state.find(key, keyText), true);
       }),
     );
   }
@@ -145,6 +147,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     const state = this.#state;
     const keys: Uint8Array[] = [];
     for (const read of reads) {
+      if (this.#isUntouched(read)) continue;
       if (!isUnchanged(read, state.find(read.key, read.keyText))) keys.push(read.key);
     }
     for (const range of ranges) {
@@ -160,6 +163,17 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       committed: true,
       durable: writes.length > 0 ? stored : stored.then(() => state.pause()),
     };
+  }
+
+  /** Spares a lookup if the value came from the index, and no write can have replaced it. */
+  #isUntouched({ identity, expiresAt, groupCount, keyText }: StoreRead): boolean {
+    const { store, queued } = this.#state;
+    return (
+      typeof identity === "number" &&
+      expiresAt === 0 &&
+      groupCount === store.queue.written.groupCount &&
+      !queued.newest.has(keyText)
+    );
   }
 
   #firstChange(range: RangeRead<StoreRead>): Uint8Array | undefined {
@@ -189,6 +203,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   *#versions({ from, to }: KeySpan, reverse: boolean): Generator<[string, Version]> {
     const span = { from: toKeyText(from), to: toKeyText(to) || AFTER_ALL_KEYS };
     for (const keyText of keysIn(this.#state, span, reverse)) {
+      if (this.#state.queued.newest.get(keyText)?.isDelete) continue;
       const version = this.#state.find(fromKeyText(keyText), keyText);
       if (version !== undefined) yield [keyText, version];
     }
@@ -205,12 +220,18 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     }
   }
 
-  #toRead(key: Uint8Array, keyText: string, version: Version | undefined): StoreRead {
-    const value = version?.read();
+  #toRead(
+    key: Uint8Array,
+    keyText: string,
+    version: Version | undefined,
+    shouldCache = false,
+  ): StoreRead {
+    const value = version?.read(shouldCache);
     const expiresAt = version?.expiresAt ?? 0;
     const ttlMs =
       expiresAt === 0 ? undefined : Math.max(1, expiresAt - this.#state.store.time.now());
-    return { key, keyText, value, expiresAt, ttlMs, identity: version?.identity };
+    const { groupCount } = this.#state.store.queue.written;
+    return { key, keyText, value, groupCount, expiresAt, ttlMs, identity: version?.identity };
   }
 }
 

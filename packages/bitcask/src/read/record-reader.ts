@@ -233,6 +233,12 @@ export class RecordReader {
     return value;
   }
 
+  /** As {@link RecordReader.readSync}, but caches the value as a get does. */
+  readAndCacheSync(key: Uint8Array, location: Readonly<Location>): Uint8Array {
+    this.#keydir.probe.load(key);
+    return this.#valueSync(key, location);
+  }
+
   /** As {@link RecordReader.readSync}, but the value of a large record comes as a promise. */
   readSoon(
     key: Uint8Array,

@@ -157,6 +157,29 @@ test("expiry is a conflict, and a TTL starts at the commit", async () => {
   expect(db.getEntrySync("count")).toEqual({ key: "count", value: 0, ttlMs: 30 });
 });
 
+test("a text key is not confused with the bytes of its Latin-1 form", async () => {
+  const { db } = await open();
+  await db.transaction(async (tx) => {
+    await tx.get(Uint8Array.of(0xe9));
+    await add(tx, "é");
+  });
+  expect([...db.keysSync()]).toEqual(["é"]);
+});
+
+test("a slow scan is not starved by transactions that keep inserting", async () => {
+  const { db } = await open();
+  const inserts: Promise<void>[] = [];
+  const count = async (tx: Tx): Promise<number> => {
+    const { length } = await collect(tx.entries());
+    setImmediate(() => inserts.push(db.transaction((other) => other.put(`k${length}`, 1))));
+    await tick();
+    return length;
+  };
+  expect(await db.transaction(count, { maxAttempts: 3 })).toBe(2);
+  await Promise.all(inserts);
+  expect(db.stats().keys).toBe(3);
+});
+
 test("buffers and values are copied", async () => {
   const { raw } = await open();
   await raw.put("stored", "old");

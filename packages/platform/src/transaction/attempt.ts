@@ -1,5 +1,7 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
+
 import { checkOptions, type OptionNames } from "../option-names.js";
+import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type {
   Key,
   Transaction,
@@ -32,6 +34,7 @@ const RANGE_OPTIONS: OptionNames<TransactionRange> = {
 };
 /** A loop over `tx` may never let the deadline's timer run, so the clock is read this often. */
 const CALLS_PER_CHECK = 64;
+const ASCII = /^[ -~]*$/;
 
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
   readonly backend: TransactionBackend<Read>;
@@ -46,9 +49,11 @@ export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends
 
 export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   readonly #owner: AttemptOwner<V, K, W, Read>;
-  readonly reads = new Map<string, Read>();
-  readonly writes = new Map<string, BufferedWrite>();
+  readonly #reads = new Map<string, Read>();
+  readonly #writes = new Map<string, BufferedWrite>();
   readonly #ranges: RangeReader<Read>[] = [];
+  /** Kept from the first scan on. */
+  #sortedWrites: SortedMap<string, BufferedWrite> | undefined;
   #readCount = 0;
   #readBytes = 0;
   #writeBytes = 0;
@@ -71,7 +76,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       put: (key, value, options) => this.#put(key, value, options),
       delete: (key) => {
         this.#checkOpen();
-        this.#write({ key: this.#keyBytes(key), value: undefined, ttlMs: undefined });
+        this.#write(key, undefined, undefined);
       },
     };
   }
@@ -89,9 +94,9 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 
   request(withWrites: boolean): CommitRequest<Read> {
     return {
-      reads: [...this.reads.values()],
+      reads: [...this.#reads.values()],
       ranges: this.#ranges.map((range) => range.condition()).filter((one) => one !== undefined),
-      writes: withWrites ? [...this.writes.values()] : [],
+      writes: withWrites ? [...this.#writes.values()] : [],
     };
   }
 
@@ -124,8 +129,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     const sources: (KeyRead | string)[] = [];
     for (const key of keys as readonly Key[]) {
       const bytes = this.#keyBytes(key);
-      const name = nameOf(bytes);
-      const known = this.writes.get(name) ?? this.reads.get(name);
+      const name = nameOfGiven(key, bytes);
+      const known = this.#writes.get(name) ?? this.#reads.get(name);
       if (known === undefined) missing.set(name, bytes);
       sources.push(known ?? name);
     }
@@ -135,20 +140,20 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
       if (turn !== undefined) await turn;
       const found = await (names.length > 0
-        ? owner.backend.read([...missing.values()], owner)
+        ? owner.backend.read([...missing.values()], owner, names)
         : []);
       names.forEach((name, index) => {
         // Of two overlapping reads of a key, the first result counts for both.
-        if (this.reads.has(name)) return;
+        if (this.#reads.has(name)) return;
         this.#count(found[index] as Read);
-        this.reads.set(name, found[index] as Read);
+        this.#reads.set(name, found[index] as Read);
       });
     } catch (error) {
       throw this.#fail(error);
     }
     return pick(
       sources.map((one) =>
-        this.#valueOf(typeof one === "string" ? (this.reads.get(one) as Read) : one),
+        this.#valueOf(typeof one === "string" ? (this.#reads.get(one) as Read) : one),
       ),
     );
   }
@@ -175,7 +180,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     if (range === undefined) return;
     const owner = this.#owner;
     this.#count({ key: range.from, value: range.to });
-    const reader = new RangeReader<Read>(range, this.writes.values(), {
+    const reader = new RangeReader<Read>(range, this.#writesIn(range), {
       scan: (page) => owner.backend.scan(page, owner),
       count: (entry) => this.#count(entry),
     });
@@ -203,24 +208,30 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     const ttlMs = options?.ttlMs;
     checkPositive(ttlMs, "ttlMs");
     const bytes = this.#owner.coding.encodeValue(value);
-    this.#write({
-      key: this.#keyBytes(key),
-      value: bytes === value ? copyOf(bytes) : bytes,
-      ttlMs,
-    });
+    this.#write(key, bytes === value ? copyOf(bytes) : bytes, ttlMs);
   }
 
-  #write(write: BufferedWrite): void {
+  #write(key: Key, value: Uint8Array | undefined, ttlMs: number | undefined): void {
     const { maxWrites, maxWriteBytes } = this.#owner.backend.limits;
-    const name = nameOf(write.key);
-    const old = this.writes.get(name);
+    const write = { key: this.#keyBytes(key), value, ttlMs };
+    const name = nameOfGiven(key, write.key);
+    const old = this.#writes.get(name);
     const bytes = this.#writeBytes + sizeOf(write) - (old === undefined ? 0 : sizeOf(old));
     if (bytes > maxWriteBytes) throw this.#tooLarge(`writes more than ${maxWriteBytes} bytes`);
-    if (old === undefined && this.writes.size >= maxWrites) {
+    if (old === undefined && this.#writes.size >= maxWrites) {
       throw this.#tooLarge(`writes more than ${maxWrites} keys`);
     }
     this.#writeBytes = bytes;
-    this.writes.set(name, write);
+    this.#writes.set(name, write);
+    this.#sortedWrites?.set(name, write);
+  }
+
+  #writesIn({ from, to, reverse }: PageRequest): Iterable<BufferedWrite> {
+    if (this.#sortedWrites === undefined) {
+      this.#sortedWrites = new SortedMap();
+      for (const [name, write] of this.#writes) this.#sortedWrites.set(name, write);
+    }
+    return this.#sortedWrites.within(nameOf(from), nameOf(to) || AFTER_ALL_KEYS, !reverse);
   }
 
   #count(read: KeyRead): void {
@@ -248,6 +259,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #keyBytes(key: Key): Uint8Array {
+    const read = typeof key === "string" ? this.#reads.get(key) : undefined;
+    if (read !== undefined && ASCII.test(key as string)) return read.key;
     const bytes = this.#owner.coding.encodeKey(key);
     return bytes === key ? copyOf(bytes) : bytes;
   }
@@ -263,6 +276,11 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 /** A key as a Latin-1 string, which can index a Map. */
 export function nameOf(key: Uint8Array): string {
   return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
+}
+
+/** An ASCII string is its own name. */
+function nameOfGiven(key: Key, bytes: Uint8Array): string {
+  return typeof key === "string" && key.length === bytes.length ? key : nameOf(bytes);
 }
 
 export function checkPositive(value: number | undefined, name: string): void {

@@ -61,7 +61,7 @@ export interface TransactionCall {
   readonly signal: AbortSignal | undefined;
   remainingMs(): number;
   /** Receives the error if the deadline or the signal ends the call during a commit. */
-  onEndInCommit: ((error: unknown) => void) | undefined;
+  onEndInCommit: ((error: Error) => void) | undefined;
 }
 
 export interface TransactionLimits {
@@ -86,8 +86,15 @@ export interface TransactionBackend<Read extends KeyRead> {
   /** Distinguishes equal keys of different keyspaces. */
   readonly keyspace: string;
   readonly limits: TransactionLimits;
-  /** One result for each key, in order. They need not be from one moment. */
-  read(keys: readonly Uint8Array[], call: TransactionCall): Read[] | Promise<Read[]>;
+  /**
+   * One result for each key, in order. They need not be from one moment.
+   * @param names the same keys as Latin-1 strings
+   */
+  read(
+    keys: readonly Uint8Array[],
+    call: TransactionCall,
+    names: readonly string[],
+  ): Read[] | Promise<Read[]>;
   scan(page: PageRequest, call: TransactionCall): RangePage<Read> | Promise<RangePage<Read>>;
   /**
    * Atomically checks all reads and applies the writes, if any. An error is final. Only the backend

@@ -1,5 +1,5 @@
 /** Merges a stored range with a transaction's writes, and records how much of it was seen. */
-import { isWithin, type KeySpan } from "../key-span.js";
+import type { KeySpan } from "../key-span.js";
 import type { BufferedWrite, KeyRead, PageRequest, RangePage, RangeRead } from "./backend.js";
 
 /** Pages grow, because many loops end after a few entries. */
@@ -24,13 +24,13 @@ export class RangeReader<Read extends KeyRead> {
   #left: number;
   #reached: Uint8Array | "end" | undefined;
 
+  /** @param writes those within the range, in the opposite order of the scan */
   constructor(range: PageRequest, writes: Iterable<BufferedWrite>, source: RangeSource<Read>) {
     this.#range = range;
     this.#source = source;
     this.#left = range.limit;
     this.#pageSize = Math.min(range.limit, FIRST_PAGE);
-    this.#writes = [...writes].filter(({ key }) => isWithin(range, key));
-    this.#writes.sort((a, b) => this.#order(b, a));
+    this.#writes = [...writes];
   }
 
   /** The next entry that exists. Calls must not overlap. */

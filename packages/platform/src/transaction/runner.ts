@@ -3,6 +3,7 @@
  * all that it read is unchanged, or else run it again. It may have read values of different moments,
  * so its exception is validated like its result. Only a definite conflict is retried.
  */
+
 import { ChurnSet } from "../churn-map.js";
 import { counted } from "../format.js";
 import { KeyTurns, type Turn } from "../key-turns.js";
@@ -20,6 +21,7 @@ import type {
   TransactionErrorFactory,
 } from "./backend.js";
 import { NestingGuard, type Settled } from "./nesting.js";
+import { Priority } from "./priority.js";
 
 const OPTIONS: OptionNames<TransactionOptions> = {
   timeoutMs: true,
@@ -28,6 +30,7 @@ const OPTIONS: OptionNames<TransactionOptions> = {
 };
 /** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
+const ATTEMPTS_WITHOUT_PRIORITY = 2;
 const MAX_BACKOFF_MS = 128;
 const MAX_TURN_KEYS = 1024;
 const KEYS_IN_MESSAGE = 3;
@@ -44,7 +47,8 @@ export interface TransactionHost {
 interface Shared extends TransactionHost {
   readonly guard: NestingGuard;
   readonly turns: KeyTurns;
-  readonly running: ChurnSet<{ end(error: unknown): void }>;
+  readonly priority: Priority;
+  readonly running: ChurnSet<{ end(error: Error): void }>;
 }
 
 /** Runs the transactions of one store or client, including those of its views. */
@@ -53,7 +57,13 @@ export class TransactionRunner {
 
   constructor(host: TransactionHost) {
     const guard = new NestingGuard(host.name);
-    this.#shared = { ...host, guard, turns: new KeyTurns(host.clock), running: new ChurnSet() };
+    this.#shared = {
+      ...host,
+      guard,
+      turns: new KeyTurns(host.clock),
+      priority: new Priority(),
+      running: new ChurnSet(),
+    };
   }
 
   /** The number of transactions that have neither committed nor failed. */
@@ -82,7 +92,7 @@ export class TransactionRunner {
   }
 
   /** Fails all transactions, except those whose commit is under way and succeeds. */
-  stop(error: unknown): void {
+  stop(error: Error): void {
     for (const call of this.#shared.running.values()) call.end(error);
   }
 }
@@ -94,7 +104,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   readonly error: TransactionErrorFactory;
   readonly signal: AbortSignal | undefined;
   attempt = 0;
-  onEndInCommit: ((error: unknown) => void) | undefined;
+  onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Shared;
   readonly #reject: (error: unknown) => void;
   readonly #timeoutMs: number;
@@ -150,8 +160,14 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
         this.#current = attempt;
         settled = await this.guard.invoke(() => callback(attempt.tx), attempt);
         if (attempt.failure !== undefined) throw attempt.failure.error;
-        this.check();
         const request = attempt.request("value" in settled);
+        const delay = this.#shared.priority.delay(
+          this.#turn,
+          this.backend.keyspace,
+          request.writes,
+        );
+        if (delay !== undefined) await delay;
+        this.check();
         const answer = this.#commit(request);
         result = "committed" in answer ? answer : await answer;
         if (result.committed) break;
@@ -175,7 +191,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     if (this.#ended !== undefined) throw this.#ended.error;
   }
 
-  end(error: unknown): void {
+  end(error: Error): void {
     if (this.#ended !== undefined) return;
     this.#ended = { error };
     this.#release();
@@ -273,6 +289,9 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
       await this.#turn.begun;
     }
     this.#onTurn();
+    if (this.attempt >= ATTEMPTS_WITHOUT_PRIORITY && this.#turn !== undefined) {
+      this.#shared.priority.claim(this.#turn, this.backend.keyspace, request);
+    }
   }
 
   #turnKey(name: string): string {
@@ -283,9 +302,9 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   #timeOut(): void {
     const conflicts = this.#conflicts;
     let reason = "its callback or a read did not finish";
-    if (this.#isCommitting) reason = "its commit could not start";
-    else if (this.#turnWait !== undefined) reason = "it waited for others on the same keys";
+    if (this.#turnWait !== undefined) reason = "it waited for others on the same keys";
     else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts);
+    else if (this.#isCommitting) reason = "its commit could not start";
     const message = `the transaction did not commit within ${this.#timeoutMs} ms: ${reason}`;
     this.end(this.error("TIMEOUT", message, { key: conflicts?.[0] }));
   }
