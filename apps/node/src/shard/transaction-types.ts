@@ -133,13 +133,10 @@ export interface Gate {
 
 export interface GateResult {
   readonly type: "gate";
-  /** Whether this id had closed the gate before, and nothing has been prepared since. */
-  readonly wasClosed: boolean;
   /** The number of parts that are still prepared. */
   readonly prepared: number;
   /** The revision at which a cross-shard transaction last wrote to this shard; 0 for never. */
   readonly lastCommit: number;
-  readonly revision: Revision;
 }
 
 export interface PreparedSummary {

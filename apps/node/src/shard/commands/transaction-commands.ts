@@ -187,24 +187,20 @@ const GATE: StoreCommand<Gate, GateResult> = {
   },
   readBody: (reader) => ({ type: "gate", id: readId(reader), closeMs: reader.varint() }),
   apply({ state }, { type, id, closeMs }) {
-    const { transactions, prepared, revision } = state;
+    const { transactions, prepared } = state;
     const untilMs = closeMs === 0 ? 0 : state.nowMs() + Math.min(closeMs, MAX_GATE_MS);
-    const wasClosed = transactions.setGate(id, untilMs);
+    transactions.setGate(id, untilMs);
     const { lastCommit } = transactions;
-    return { type, wasClosed, prepared: prepared.size, lastCommit, revision };
+    return { type, prepared: prepared.size, lastCommit };
   },
   writeResult(writer, result) {
-    writer.flag(result.wasClosed);
     writer.varint(result.prepared);
     writer.varint(result.lastCommit);
-    writer.varint(result.revision);
   },
   readResult: (reader) => ({
     type: "gate",
-    wasClosed: reader.flag(),
     prepared: reader.varint(),
     lastCommit: reader.varint(),
-    revision: readRevision(reader),
   }),
 };
 

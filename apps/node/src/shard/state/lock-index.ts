@@ -9,6 +9,7 @@ import { storeRange } from "./buffered-store.js";
 export interface Footprint {
   /** Whether each key may be written. */
   readonly keys: ReadonlyMap<string, boolean>;
+  /** Sorted and disjoint. */
   readonly spans: readonly TextSpan[];
   readonly writesSpans: boolean;
 }

@@ -43,8 +43,8 @@ export interface PreparedPart extends PartHead {
 
 export class PreparedTable {
   readonly #db: BufferedStore;
-  /** In ascending order. */
-  readonly #byTicket = new ChurnMap<number, PreparedPart>();
+  /** By ticket. Most parts finish in that order, so searches are short. */
+  readonly #parts: PreparedPart[] = [];
   readonly #byId = new ChurnMap<string, PreparedPart>();
   readonly #locks = new LockIndex<PreparedPart>();
   #bytes = 0;
@@ -65,7 +65,7 @@ export class PreparedTable {
   }
 
   get size(): number {
-    return this.#byTicket.size;
+    return this.#parts.length;
   }
 
   get lockedKeys(): number {
@@ -77,8 +77,8 @@ export class PreparedTable {
   }
 
   /** The oldest first. */
-  all(): PreparedPart[] {
-    return this.#byTicket.values();
+  all(): readonly PreparedPart[] {
+    return this.#parts;
   }
 
   withId(id: Uint8Array): PreparedPart | undefined {
@@ -128,11 +128,12 @@ export class PreparedTable {
   }
 
   remove(ticket: number): PreparedPart | undefined {
-    const part = this.#byTicket.get(ticket);
+    const at = this.#parts.findIndex((one) => one.ticket === ticket);
+    const part = this.#parts[at];
     if (part === undefined) return undefined;
     const chunks = chunksOf(part.record);
     for (let chunk = 0; chunk < chunks; chunk += 1) this.#db.retract(preparedKey(ticket, chunk));
-    this.#byTicket.delete(ticket);
+    this.#parts.splice(at, 1);
     this.#byId.delete(part.id);
     this.#locks.remove(part);
     this.#bytes -= part.record.length;
@@ -172,7 +173,7 @@ export class PreparedTable {
   }
 
   #index(part: PreparedPart): void {
-    this.#byTicket.set(part.ticket, part);
+    this.#parts.push(part);
     this.#byId.set(part.id, part);
     this.#locks.add(part);
     this.#bytes += part.record.length;

@@ -1,6 +1,6 @@
 /**
- * The keys that the latest takes and range deletions removed. Their commands name only a range, so
- * the history for watches could not be rebuilt after a crash without these records.
+ * The keys that the latest takes, range deletions and transactions removed. The log does not show
+ * them, so the history for watches could not be rebuilt after a crash without these records.
  *
  * A command that removes keys overwrites slot `index % SLOTS` with: version 1, its index (varint),
  * and a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store
@@ -51,7 +51,7 @@ export class RemovalJournal {
   }
 }
 
-/** What the applied take or range deletion at `index` removed; undefined if that is not known. */
+/** What the applied command at `index` removed; undefined if that is not known. */
 export function removalsAt(index: number, lookup: Lookup): readonly Removal[] | undefined {
   const record = lookup(removalsKey(index % SLOTS));
   if (record === undefined) return [];

@@ -94,19 +94,16 @@ export class TransactionRecords {
     return this.#named(GATES).some(({ values: [untilMs = 0] }) => untilMs > nowMs);
   }
 
-  /** Must precede each prepare, so that a backup learns that its gate has lapsed. */
+  /** Removes all gates, once none is closed any more. */
   dropGates(): void {
     if (this.#records.delete(GATES)) this.#writer.removeRecord(transactionKey(GATES));
   }
 
-  /** @param untilMs 0 reopens the gate @returns whether the id had a gate */
-  setGate(id: Uint8Array, untilMs: number): boolean {
-    const gates = this.#named(GATES);
-    const next = gates.filter((gate) => Buffer.compare(gate.id, id) !== 0);
-    const wasClosed = next.length < gates.length;
+  /** @param untilMs 0 reopens the gate */
+  setGate(id: Uint8Array, untilMs: number): void {
+    const next = this.#named(GATES).filter((gate) => Buffer.compare(gate.id, id) !== 0);
     if (untilMs > 0) next.push({ id, values: [untilMs] });
     this.#setNamed(GATES, next.slice(-MAX_GATES));
-    return wasClosed;
   }
 
   /** Keeps the first list that is not empty for each id. @returns the list that is kept */
