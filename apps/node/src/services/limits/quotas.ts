@@ -118,7 +118,26 @@ export class Quotas {
     const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
     const limited = this.#byNumber.get(keyspace);
     if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
-    return limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
+    const result = limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
+    if (given.type !== "prepare" && given.type !== "decide") return result;
+    return result.catch((error: unknown) => {
+      throw this.#markContended(error, keyspace, given.id);
+    });
+  }
+
+  /**
+   * Transactions may each hold part of the last room, so that none can commit. Waiting would be a
+   * deadlock, so the mark tells the coordinator to abort and try again.
+   */
+  #markContended(error: unknown, keyspace: number, attempt: Uint8Array): unknown {
+    if (!(error instanceof KvError) || error.code !== "QUOTA_EXCEEDED") return error;
+    const isContended = this.#deps.replicas.replicas().some(({ usage }) => {
+      const growth = usage?.pending?.growthOf(keyspace, attempt) ?? NO_USAGE;
+      return error.metadata["unit"] === "keys" ? growth.keys > 0 : growth.bytes > 0;
+    });
+    if (!isContended) return error;
+    const { code, message, metadata } = error;
+    return new KvError({ code, message, metadata: { ...metadata, contended: "true" } });
   }
 
   /**

@@ -143,10 +143,11 @@ export class PreparedTable {
   }
 
   /** What the parts may still add to a keyspace. */
-  growthOf(keyspace: number): Usage {
+  growthOf(keyspace: number, exceptId?: Uint8Array): Usage {
+    const except = exceptId && this.withId(exceptId);
     const total = { keys: 0, bytes: 0 };
     for (const part of this.all()) {
-      if (part.keyspace !== keyspace) continue;
+      if (part.keyspace !== keyspace || part === except) continue;
       // The part's keys are locked, so their sizes do not change.
       part.growth ??= this.#largestGrowth(part);
       total.keys += part.growth.keys;

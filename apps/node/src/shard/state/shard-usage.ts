@@ -31,7 +31,9 @@ export class ShardUsage {
   readonly #store: CountedStore;
   readonly #counts = new Map<number, Count>();
   /** Prepared writes count as applied, since nothing may refuse them later. */
-  pending: { readonly size: number; growthOf(keyspace: number): Usage } | undefined;
+  pending:
+    | { readonly size: number; growthOf(keyspace: number, exceptId?: Uint8Array): Usage }
+    | undefined;
 
   constructor(store: CountedStore) {
     this.#store = store;
