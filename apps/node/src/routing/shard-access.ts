@@ -3,6 +3,7 @@
 import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import type { RequestScope } from "../model/request-scope.js";
+import { hasTrait } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
 import type { Part, Vote } from "../shard/transaction-types.js";
@@ -151,11 +152,16 @@ export function servePeers(
   view: Pick<ClusterView, "replica">,
 ): void {
   // Writes and reads are short, so they take no signal: making one would cost more.
-  peers.serve("propose", async (_from, body, { timeoutMs, trace }) => {
+  peers.serve("propose", async (_from, body, limits) => {
     const { shard, command } = checked(() => decodeProposal(body));
     const replica = replicaOf(view, shard);
     if (!replica.isLeader) throw notLeader(replica);
-    return replica.propose(command, { timeoutMs, trace });
+    const { timeoutMs, trace } = limits;
+    // The queued prepares of a dead coordinator would each block their keys until recovery.
+    return replica.propose(
+      command,
+      hasTrait(command, "takesLocks") ? limits : { timeoutMs, trace },
+    );
   });
   peers.serve("read", async (_from, body, { timeoutMs, trace }) => {
     const { shard, keyspace, keys, freshness } = checked(() => decodeRead(body));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Bitcask, deflateCodec, restore, verify } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { installRelease } from "./install-release.mjs";
@@ -16,7 +16,7 @@ const HOUR_MS = 3_600_000;
 test("a rolling upgrade loses no call, and can be undone until the feature level rises", () =>
   withUpgradedCluster(
     { from, exactlyOnce: true },
-    async ({ directory, nodes, client, start, replace }) => {
+    async ({ directory, nodes, client, oldClient, start, replace }) => {
       const first = nodes[0]!;
       const level = () =>
         Number(
@@ -29,10 +29,19 @@ test("a rolling upgrade loses no call, and can be undone until the feature level
       for (const node of nodes) await replace(node, "today");
       await replace(first, from);
       expect(level()).toBe(3);
+      const keys = ["a", "b", "c", "d", "e", "f"];
+      const puts = keys.map((key) => ({ type: "put", key, value: key }) as const);
+      await expect(oldClient.batch(puts)).rejects.toMatchObject({ reason: "CROSS_SHARD" });
 
       await replace(first, "today");
+      await expect(client.transaction((tx) => tx.put("a", "1"))).rejects.toThrow("level 6");
       await client.admin.resumeBalancer();
       await expect.poll(level).toBe(FEATURE_LEVEL);
+      // The other nodes learn of the level a moment later.
+      await vi.waitFor(() => oldClient.batch(puts));
+      const txn = await oldClient.txn({ if: [{ key: "a", value: "a" }], then: puts });
+      expect(txn.succeeded).toBe(true);
+      expect(await client.getMany(keys, { consistent: true })).toEqual(keys);
       await first.process.terminate();
       start(first, from);
       await expect(first.process.listening()).rejects.toThrow("nothing was changed");

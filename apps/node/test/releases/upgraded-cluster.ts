@@ -23,6 +23,7 @@ export interface UpgradedCluster {
   readonly directory: string;
   readonly nodes: readonly ClusterNode[];
   readonly client: TitanClient;
+  readonly oldClient: TitanClient;
   /** Starts a node that is stopped. */
   readonly start: (node: ClusterNode, release: Release) => void;
   /** Stops a node, starts it as `release`, and waits until it serves and the load goes on. */
@@ -123,7 +124,7 @@ export function withUpgradedCluster(
       };
       const run = async (): Promise<void> => {
         await progress();
-        await steps({ directory, nodes, client, start, replace });
+        await steps({ directory, nodes, client, oldClient, start, replace });
         for (const load of loads) load.stop();
       };
       await Promise.all([run(), ...loads.map(({ ended }) => ended)]);

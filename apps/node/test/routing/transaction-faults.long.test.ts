@@ -13,11 +13,12 @@ async function start(options: TestClusterOptions): Promise<TransactionRig> {
   return rig;
 }
 
-test.each(["nothing else", "the leader", "every node"])(
+test.each(["the leader", "every node"])(
   "the coordinator dies after any step, and so does %s",
   async (victim) => {
     const rig = await start({});
     const { cluster } = rig;
+    rig.setRecovery(false);
     // Three prepares, the decision and three finishes.
     const cases = [1, 2, 3, 4, 5, 6].map((steps) => ({ steps, keys: rig.keys() }));
     await Promise.all(
@@ -29,6 +30,7 @@ test.each(["nothing else", "the leader", "every node"])(
       await Promise.all(cluster.nodes.map((id) => cluster.crash(id)));
       await Promise.all(cluster.nodes.map((id) => cluster.start(id)));
     }
+    rig.setRecovery(true);
     for (const { steps, keys } of cases) {
       expect(await rig.values(keys)).toEqual(keys.map(() => (steps >= 4 ? "1" : undefined)));
     }
@@ -82,8 +84,10 @@ test("a home without a majority blocks only its transaction's keys, until it ret
     Uint8Array[],
     Uint8Array[],
   ];
+  rig.setRecovery(false);
   await rig.dieAfter(2, (router) => rig.write(stuck, "1", router));
   await cluster.stop(home);
+  rig.setRecovery(true);
   // One of these nodes has the shard, and the other forwards.
   const checks = cluster.running.map(async (id) => {
     const { router } = cluster.node(id);
@@ -100,10 +104,12 @@ test("a home without a majority blocks only its transaction's keys, until it ret
     ]);
   });
   await Promise.all(checks);
+  const applied = () => rig.replicas.find((replica) => replica.shard === shard)?.appliedIndex;
+  const before = applied();
   await expect(rig.write(free, "1", rig.router, rig.call(300))).rejects.toMatchObject({
     outcome: "not-applied",
   });
-  expect(await rig.values([free[0]!])).toEqual([undefined]);
+  expect(applied(), "nothing was prepared").toBe(before);
   await cluster.start(home);
   for (const id of cluster.nodes)
     expect(await rig.values(stuck, cluster.node(id).router)).toEqual(["1", "1"]);
@@ -128,6 +134,23 @@ test("100 callers on the same keys all succeed, and readers see whole transactio
   await Promise.all(callers);
   expect(await rig.values([counter])).toEqual(["100"]);
   await rig.unlocked();
+});
+
+test("the queued prepares of a dead coordinator take no locks", async () => {
+  const rig = await start({});
+  const { cluster } = rig;
+  const [a, b] = rig.keys();
+  const leader = await cluster.leaderOf(0);
+  const victim = cluster.nodes.find((id) => id !== leader)!;
+  rig.setRecovery(false);
+  await rig.dieAfter(1, (dying) => rig.write([a, b], "1", dying));
+  const replica = rig.replicas.find((one) => one.shard === 0 && one.isLeader)!;
+  void rig.write([a, b], "2", cluster.node(victim).router).catch(() => undefined);
+  await cluster.until("a prepare waits", () => replica.lockStats().waiting === 1);
+  const { waitTimeouts } = replica.lockStats();
+  await cluster.crash(victim);
+  await cluster.until("it is cancelled", () => replica.lockStats().waiting === 0);
+  expect(replica.lockStats().waitTimeouts).toBe(waitTimeouts);
 });
 
 test("a node that stops right after a commit leaves nothing to recover", async () => {

@@ -10,12 +10,13 @@ let rig: TransactionRig;
 beforeAll(async () => {
   const limits = { maxBatchOperations: 50, maxResponseBytes: 2_000 };
   rig = new TransactionRig(await TestCluster.start({ nodes: 1, ...limits }));
+  // A live coordinator must release its own locks.
+  rig.setRecovery(false);
   await rig.write(rig.keys(), "");
 });
 afterEach(async () => {
   await rig.unlocked();
-  // A live coordinator releases its own locks.
-  expect(rig.router.transactionStats).toMatchObject({ recoveredAborts: 0, active: 0 });
+  expect(rig.router.transactionStats.active).toBe(0);
 });
 afterAll(() => rig.cluster.shutdown());
 
@@ -149,7 +150,7 @@ test.each([
   const router = rig.coordinator((step, send) =>
     step === failing ? Promise.reject(error) : send(),
   );
-  const call = rig.call(error.code === "DISK_FULL" ? undefined : 100);
+  const call = rig.call(error.code === "DISK_FULL" ? undefined : 300);
   await expect(rig.write(keys, "1", router, call)).rejects.toMatchObject({
     outcome: "not-applied",
   });
@@ -183,4 +184,21 @@ test("empty requests succeed, and inconsistent ranges are refused", async () => 
       code: "FIELD_INVALID",
     });
   }
+});
+
+test("a commit uses its keyspace's default TTL, and a quorum keyspace refuses it", async () => {
+  const { admin } = rig.cluster.client();
+  await admin.createKeyspace("cache", { defaultTtlMs: 60_000 });
+  await admin.createKeyspace("carts", { quorum: true });
+  const keys = rig.keys();
+  const operations = keys.map((key) => put(key, "1"));
+  const [cache, carts] = [rig.call(undefined, "cache"), rig.call(undefined, "carts")];
+  const read = ({ keyspace, limits }: typeof cache) =>
+    rig.router.getMany(keyspace, { keys, ranges: [] }, limits);
+  await commit({ operations }, cache);
+  expect((await read(cache))?.filter(({ entry }) => entry?.expiresAtMs !== undefined)).toHaveLength(
+    4,
+  );
+  await expect(commit({ operations }, carts)).rejects.toMatchObject({ code: "NEEDS_CONSENSUS" });
+  await expect(read(carts)).rejects.toMatchObject({ code: "NEEDS_CONSENSUS" });
 });

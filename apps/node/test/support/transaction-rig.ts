@@ -79,6 +79,15 @@ export class TransactionRig {
     );
   }
 
+  /** Switches recovery on the running nodes, so that a test need not race against it. */
+  setRecovery(isOn: boolean): void {
+    for (const id of this.cluster.running) {
+      const { recovery } = this.cluster.node(id).router;
+      recovery.stop();
+      if (isOn) recovery.start(console);
+    }
+  }
+
   unlocked(): Promise<void> {
     return this.cluster.until("no lock remains", () =>
       this.replicas.every((replica) => replica.preparedParts().length === 0),

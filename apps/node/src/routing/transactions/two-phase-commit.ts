@@ -34,7 +34,7 @@ import {
   tally,
 } from "./votes.js";
 
-export interface CommitDeps extends Pick<RoutingDeps, "view" | "clock" | "random"> {
+export interface CommitDeps extends Pick<RoutingDeps, "view" | "routes" | "clock" | "random"> {
   readonly requests: ShardRequests;
   readonly finisher: Finisher;
   readonly stats: TransactionStats;
@@ -102,6 +102,7 @@ export class TwoPhaseCommit {
 
   async #attempt(): Promise<TransactionOutcome | RetryReason> {
     const { home, others } = this.#plan;
+    if (others.length > 0 && !this.#hasLeader(home.shard)) await this.#waitForHome();
     const id = randomBytes(this.#deps.random, ID_BYTES);
     const attempt: Attempt = { id, votes: [], refusal: undefined, failure: undefined };
     if (this.#isOrdered) {
@@ -118,6 +119,21 @@ export class TwoPhaseCommit {
     }
     // A condition may be false because an earlier call with this write id committed. The home knows.
     return this.#decide(id, emptyPart(home.shard, home), [], votes.filter(isFalse));
+  }
+
+  #hasLeader(shard: number): boolean {
+    const { view, routes } = this.#deps;
+    return view.replica(shard)?.isLeader === true || routes.likelyLeader(shard) !== undefined;
+  }
+
+  /** Waits without locks, so that a home that is down does not block keys on healthy shards. */
+  async #waitForHome(): Promise<void> {
+    const { home } = this.#plan;
+    try {
+      await this.#deps.requests.inspect(emptyPart(home.shard, home), this.#call.deadline.limits());
+    } catch (error) {
+      throw asNotApplied(error);
+    }
   }
 
   #isRejected({ votes }: Attempt): boolean {
