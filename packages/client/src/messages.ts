@@ -125,6 +125,10 @@ export class MessageCodec<V, K extends Key> {
     this.#conditionContext = { codec: values, hasRevisions: true, encode };
   }
 
+  withValues<T>(values: ResolvedCodec<T>): MessageCodec<T, K> {
+    return new MessageCodec(values, this.#keys, this.#maxMessageBytes, this.#keyspace);
+  }
+
   /** @throws TypeError if the codec refuses the value, RangeError if no message could hold it */
   value(value: V): Uint8Array {
     let bytes: Uint8Array;

@@ -19,7 +19,7 @@ import {
   TransactionRunner,
 } from "@titan/platform";
 import { keyBytes, valueBytes } from "../bytes.js";
-import type { Coding } from "../coding.js";
+import { type Coding, createCoding } from "../coding.js";
 import type { Key } from "../entries.js";
 import { asNotApplied, BitcaskError, notApplied, storeReadOnly } from "../errors.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
@@ -56,13 +56,19 @@ export function createRunner({ clock, random }: ResolvedOptions): TransactionRun
 
 export function transactionCoding<V, K extends Key, W>(
   coding: Coding<V, K, W>,
-  { maxKeyBytes, maxValueBytes }: ResolvedOptions,
+  options: ResolvedOptions,
 ): TransactionCoding<V, K, W> {
+  const { maxKeyBytes, maxValueBytes } = options;
   return {
     encodeKey: (key) => keyBytes(key, maxKeyBytes),
     encodeValue: (value) => valueBytes(coding.encode(value), maxValueBytes),
     decodeKey: (key) => coding.key(key, NOT_APPLIED),
     decodeValue: (value, key) => coding.value(value, key, NOT_APPLIED),
+    withValues: (values) =>
+      transactionCoding(
+        { ...createCoding({ values }), key: (key, write) => coding.key(key, write) },
+        options,
+      ),
     spanOf(range) {
       const { from, to } = toTextRange(range);
       if (from >= to) return undefined;

@@ -180,6 +180,17 @@ test("a slow scan is not starved by transactions that keep inserting", async () 
   expect(db.stats().keys).toBe(3);
 });
 
+test("a view of tx shares its reads and writes", async () => {
+  const { db } = await open();
+  await db.transaction(async (tx) => {
+    const strings = tx.view({ values: "string" });
+    await add(tx);
+    strings.put("label", `n is ${await strings.get("n")}`);
+    expect(await collect(strings.entries({ prefix: "n" }))).toEqual([{ key: "n", value: "1" }]);
+  });
+  expect(text(db.raw.getSync("label"))).toBe("n is 1");
+});
+
 test("buffers and values are copied", async () => {
   const { raw } = await open();
   await raw.put("stored", "old");

@@ -1,5 +1,6 @@
 /** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
 import {
+  resolveValues,
   spanOf,
   type TransactionCallback,
   type TransactionCoding,
@@ -63,6 +64,7 @@ function codingOf<V, K extends Key>(codec: MessageCodec<V, K>): TransactionCodin
     encodeValue: (value) => codec.value(value),
     decodeKey: (key) => codec.key(key),
     decodeValue: (value, key) => codec.decode(value, key),
+    withValues: (values) => codingOf(codec.withValues(resolveValues(values))),
     spanOf(bounds) {
       const range = toKeyRange(bounds);
       return range && spanOf(range);

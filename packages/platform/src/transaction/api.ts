@@ -1,5 +1,7 @@
 /** The public types of `transaction()`, shared by the store and the SDK. */
 
+import type { InputOf, ValueOf, ValuesOption } from "../values.js";
+
 export type Key = string | Uint8Array;
 
 export interface TransactionOptions {
@@ -50,6 +52,12 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
   entries(range?: TransactionRange): AsyncIterableIterator<TransactionEntry<V, K>>;
   put(key: Key, value: W, options?: TransactionPutOptions): void;
   delete(key: Key): void;
+  /** The same transaction with other values, for keys that hold another type. */
+  view<const O extends ValuesOption>(options: {
+    readonly values: O;
+  }): Transaction<ValueOf<O>, K, InputOf<O>>;
+  /** The same transaction with JSON of an unchecked type: `tx.view<User>({ values: "json" })`. */
+  view<T>(options: { readonly values: "json" }): Transaction<T, K>;
 }
 
 export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (

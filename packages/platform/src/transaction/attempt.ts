@@ -2,6 +2,7 @@
 
 import { checkOptions, type OptionNames } from "../option-names.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
+import type { ValuesOption } from "../values.js";
 import type {
   Key,
   Transaction,
@@ -68,12 +69,22 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   constructor(owner: AttemptOwner<V, K, W, Read>) {
     this.#owner = owner;
     owner.guard.active += 1;
-    this.tx = {
-      attempt: owner.attempt,
-      get: (key) => this.#track(this.#read([key], (values) => values[0])),
-      getMany: (keys) => this.#track(this.#read(keys, (values) => values)),
-      entries: (range) => this.#entries(range ?? {}),
-      put: (key, value, options) => this.#put(key, value, options),
+    this.tx = this.#view(owner.coding);
+  }
+
+  #view(coding: TransactionCoding<V, K, W>): Transaction<V, K, W> {
+    return {
+      attempt: this.#owner.attempt,
+      view: (options: { readonly values: ValuesOption }) => {
+        checkOptions(options, { values: true }, "tx.view()");
+        if (options?.values === undefined) throw new TypeError("tx.view() requires { values }");
+        // The overloads of `Transaction.view` work out the types.
+        return this.#view(coding.withValues(options.values) as typeof coding) as never;
+      },
+      get: (key) => this.#track(this.#read(coding, [key], (values) => values[0])),
+      getMany: (keys) => this.#track(this.#read(coding, keys, (values) => values)),
+      entries: (range) => this.#entries(coding, range ?? {}),
+      put: (key, value, options) => this.#put(coding, key, value, options),
       delete: (key) => {
         this.#checkOpen();
         this.#write(key, undefined, undefined);
@@ -120,28 +131,32 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     if (--this.#pendingReads === 0 && this.#state === "open") this.#owner.guard.active += 1;
   };
 
-  async #read<T>(keys: readonly Key[], pick: (values: (V | undefined)[]) => T): Promise<T> {
+  async #read<T>(
+    coding: TransactionCoding<V, K, W>,
+    keys: readonly Key[],
+    pick: (values: (V | undefined)[]) => T,
+  ): Promise<T> {
     this.#checkOpen();
     if (!Array.isArray(keys)) throw new TypeError("tx.getMany() requires an array of keys");
     const owner = this.#owner;
-    const missing = new Map<string, Uint8Array>();
+    const missing: Uint8Array[] = [];
+    const names: string[] = [];
     // Writes are looked up now, so that a later put does not change this read.
     const sources: (KeyRead | string)[] = [];
     for (const key of keys as readonly Key[]) {
       const bytes = this.#keyBytes(key);
       const name = nameOfGiven(key, bytes);
       const known = this.#writes.get(name) ?? this.#reads.get(name);
-      if (known === undefined) missing.set(name, bytes);
       sources.push(known ?? name);
+      if (known !== undefined) continue;
+      missing.push(bytes);
+      names.push(name);
     }
     try {
-      const names = [...missing.keys()];
       this.#checkReads(names.length);
       const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
       if (turn !== undefined) await turn;
-      const found = await (names.length > 0
-        ? owner.backend.read([...missing.values()], owner, names)
-        : []);
+      const found = await (names.length > 0 ? owner.backend.read(missing, owner, names) : []);
       names.forEach((name, index) => {
         // Of two overlapping reads of a key, the first result counts for both.
         if (this.#reads.has(name)) return;
@@ -153,12 +168,15 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     }
     return pick(
       sources.map((one) =>
-        this.#valueOf(typeof one === "string" ? (this.#reads.get(one) as Read) : one),
+        this.#valueOf(coding, typeof one === "string" ? (this.#reads.get(one) as Read) : one),
       ),
     );
   }
 
-  #entries(range: TransactionRange): AsyncIterableIterator<TransactionEntry<V, K>> {
+  #entries(
+    coding: TransactionCoding<V, K, W>,
+    range: TransactionRange,
+  ): AsyncIterableIterator<TransactionEntry<V, K>> {
     this.#checkOpen();
     checkOptions(range, RANGE_OPTIONS, "tx.entries()");
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = range;
@@ -168,6 +186,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     }
     const span = this.#owner.coding.spanOf(range);
     const rows = this.#rows(
+      coding,
       span && { from: copyOf(span.from), to: copyOf(span.to), reverse, limit },
     );
     const next = rows.next.bind(rows);
@@ -175,7 +194,10 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     return rows;
   }
 
-  async *#rows(range: PageRequest | undefined): AsyncIterableIterator<TransactionEntry<V, K>> {
+  async *#rows(
+    coding: TransactionCoding<V, K, W>,
+    range: PageRequest | undefined,
+  ): AsyncIterableIterator<TransactionEntry<V, K>> {
     this.#checkOpen();
     if (range === undefined) return;
     const owner = this.#owner;
@@ -195,19 +217,24 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       if (found === undefined) return;
       const entry = {
         key: owner.coding.decodeKey(new Uint8Array(found.key)),
-        value: this.#valueOf(found) as V,
+        value: this.#valueOf(coding, found) as V,
       };
       yield found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs };
       this.#checkOpen();
     }
   }
 
-  #put(key: Key, value: W, options: TransactionPutOptions | undefined): void {
+  #put(
+    coding: TransactionCoding<V, K, W>,
+    key: Key,
+    value: W,
+    options: TransactionPutOptions | undefined,
+  ): void {
     this.#checkOpen();
     checkOptions(options, PUT_OPTIONS, "tx.put()");
     const ttlMs = options?.ttlMs;
     checkPositive(ttlMs, "ttlMs");
-    const bytes = this.#owner.coding.encodeValue(value);
+    const bytes = coding.encodeValue(value);
     this.#write(key, bytes === value ? copyOf(bytes) : bytes, ttlMs);
   }
 
@@ -265,9 +292,9 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     return bytes === key ? copyOf(bytes) : bytes;
   }
 
-  #valueOf({ key, value }: KeyRead): V | undefined {
+  #valueOf(coding: TransactionCoding<V, K, W>, { key, value }: KeyRead): V | undefined {
     if (value === undefined) return undefined;
-    const decoded = this.#owner.coding.decodeValue(value, key);
+    const decoded = coding.decodeValue(value, key);
     // Custom codecs get a copy from `resolveValues`, so only plain bytes can be shared.
     return decoded === value ? (new Uint8Array(value) as V) : decoded;
   }

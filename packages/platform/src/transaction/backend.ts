@@ -1,5 +1,7 @@
 /** What the transaction loop needs from a store or a client. */
+
 import type { KeySpan } from "../key-span.js";
+import type { ValuesOption } from "../values.js";
 import type { Key, TransactionRange } from "./api.js";
 
 /** Error codes without their `BITCASK_` or `CLIENT_`. All have the outcome "not-applied". */
@@ -80,6 +82,7 @@ export interface TransactionCoding<V, K extends Key, W> {
   decodeValue(value: Uint8Array, key: Uint8Array): V;
   /** @returns `undefined` if the bounds leave no key */
   spanOf(range: TransactionRange): KeySpan | undefined;
+  withValues(values: ValuesOption): TransactionCoding<unknown, K, unknown>;
 }
 
 export interface TransactionBackend<Read extends KeyRead> {
