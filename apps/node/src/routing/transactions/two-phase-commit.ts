@@ -68,6 +68,7 @@ const FIRST_PATIENCE_MS = 1_000;
 const MAX_PATIENCE_MS = 8_000;
 const FIRST_PAUSE_MS = 5;
 const MAX_PAUSE_MS = 100;
+const QUOTA_RETRY = { rounds: 10, firstMs: 20, maxMs: 500 };
 
 export class TwoPhaseCommit {
   readonly #deps: CommitDeps;
@@ -89,13 +90,30 @@ export class TwoPhaseCommit {
     const { stats, random } = this.#deps;
     const { deadline } = this.#call;
     for (let round = 0; ; round += 1) {
-      const end = await this.#attempt();
+      const end = await this.#attemptWithinQuota();
       if (typeof end !== "string") return end;
       if (end !== "gated") stats.lockRetries += 1;
       if (end === "aborted") this.#patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#patienceMs);
       if (end === "locked" && !this.#isOrdered) this.#isOrdered = true;
       else if (!(await deadline.pause(backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS)))) {
         throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
+      }
+    }
+  }
+
+  /** Prepared parts reserve quota, so transactions that compete for the last of it could all fail. */
+  async #attemptWithinQuota(): Promise<TransactionOutcome | RetryReason> {
+    const { deadline } = this.#call;
+    const { rounds, firstMs, maxMs } = QUOTA_RETRY;
+    for (let round = 0; ; round += 1) {
+      try {
+        return await this.#attempt();
+      } catch (error) {
+        if (!isContended(error) || round === rounds) throw error;
+        const pauseMs = backoffMs(this.#deps.random, round, firstMs, maxMs);
+        // An attempt just before the deadline would replace this error with a timeout.
+        if (deadline.leftMs < pauseMs + maxMs) throw error;
+        await deadline.pause(pauseMs);
       }
     }
   }
@@ -228,4 +246,12 @@ export class TwoPhaseCommit {
     });
     return { succeeded, parts: [...(await Promise.all(parts)), decision] };
   }
+}
+
+function isContended(error: unknown): boolean {
+  return (
+    error instanceof KvError &&
+    error.outcome === "not-applied" &&
+    error.metadata["contended"] === "true"
+  );
 }
