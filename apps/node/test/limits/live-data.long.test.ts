@@ -68,6 +68,16 @@ describe.each([
     }
   });
 
+  test("transactions that compete for the last room do not all fail", async () => {
+    const { db, burst } = await limited("across", { maxKeys: 100 });
+    const applied = await burst(64, (one, key) =>
+      one.batch(["a", "b", "c"].map((end) => put(key + end))),
+    );
+    expect(await db.deleteRange({ prefix: "" })).toBe(3 * applied);
+    expect(applied).toBeGreaterThanOrEqual(30);
+    expect(3 * applied).toBeLessThanOrEqual(100 + overshoot);
+  });
+
   test("of many writes that each need most of the quota, one is applied", async () => {
     const { burst } = await limited("large", { maxBytes: 10_000 });
     expect(await burst(30, (db, key) => db.put(key, "x".repeat(9_000)))).toBe(1);
