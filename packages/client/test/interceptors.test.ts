@@ -10,6 +10,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { ClientOptions, Interceptor, LogEntry } from "../src/index.js";
 import { TitanClient } from "../src/index.js";
 import { openTelemetry } from "../src/opentelemetry/index.js";
+import { createTestServer } from "../src/testing/index.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
 import { failureOf } from "./fakes/harness.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
@@ -206,8 +207,8 @@ describe("OpenTelemetry", () => {
 
   test("gives a transaction a span, without the message of its failure", async () => {
     const { spans, interceptor } = recorder();
-    transport.reply = () => ({ committed: true });
-    const call = clientOf({ interceptors: [interceptor] }).transaction(async (tx) => {
+    await using server = createTestServer();
+    const call = server.client({ interceptors: [interceptor] }).transaction(async (tx) => {
       await tx.get("secret");
       throw new RangeError("secret");
     });

@@ -159,6 +159,18 @@ test("the server's size limit has the code of the client's", async () => {
   await expect(small.client().transaction(append)).rejects.toMatchObject(refusal);
 });
 
+test("a timeout after conflicts names the key", async () => {
+  const client = server.client({ timeoutMs: 200 });
+  server.delay(7);
+  const call = client.transaction((tx) => append(tx).then(() => client.put("b", "")));
+  const message = expect.stringContaining('conflicts on "b"');
+  expect(await ended(call)).toMatchObject({
+    code: "CLIENT_TIMEOUT",
+    outcome: "not-applied",
+    message,
+  });
+});
+
 test("closing the client ends running and later transactions", async () => {
   const client = server.client();
   const running = client.transaction(() => new Promise(() => {})).catch((error) => error);

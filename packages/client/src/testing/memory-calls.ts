@@ -165,17 +165,19 @@ function batch(state: MemoryState, request: BatchRequest): BatchResponse {
   const keys = new Set(quorum && writes.map(({ key }) => toLatin1(key)));
   if (keys.size > 1 && !request.allowNonAtomic) throw needsConsensus("an atomic batch", keyspace);
   const parts = [...partsOf(operations, store)];
-  const apply = ([shard, part]: [MemoryShard, Operation[]]): ShardRevision => {
-    for (const { $case, value } of part) {
-      if (quorum) writeVersion(state, keyspace, value);
-      else if ($case === "delete") store.remove(number, value.key);
-      else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
-    }
-    return { shard: shard.number, revision: quorum ? 0 : shard.revision };
-  };
-  const revisions = request.allowNonAtomic
-    ? parts.map((part) => part[0].write(request.writeId, () => apply(part)))
-    : store.writeTogether(writes, request.writeId, () => parts.map(apply));
+  if (parts.length > 1 && !request.allowNonAtomic) {
+    return { revisions: commit(state, { ...request, reads: [], ranges: [] }).revisions };
+  }
+  const revisions = parts.map(([shard, part]) =>
+    shard.write(request.writeId, (revision) => {
+      for (const { $case, value } of part) {
+        if (quorum) writeVersion(state, keyspace, value);
+        else if ($case === "delete") store.remove(number, value.key);
+        else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
+      }
+      return { shard: shard.number, revision: quorum ? 0 : revision };
+    }),
+  );
   return { revisions: revisions.sort((a, b) => a.shard - b.shard) };
 }
 

@@ -39,6 +39,18 @@ export const TOGETHER: readonly Behaviour[] = [
     gives: [APART_SHARDS.shards, [true, true, true, true]],
   },
   {
+    title: "a watch sees only the last write of each key in a batch across shards",
+    async run({ client, prefix }) {
+      const [a, b] = [`{a}${prefix}`, `{b}${prefix}`];
+      await using watch = client.watch({ key: a });
+      await watch.next();
+      await client.batch([a, b, a].map((key, at) => ({ type: "put", key, value: `${at}` })));
+      for await (const event of watch) if (event.type === "put") return event.value;
+      return undefined;
+    },
+    gives: "2",
+  },
+  {
     title: "a transaction spans shards, and has a revision for each operation",
     async run({ client, prefix }) {
       const keys = APART.map((key) => `{${key}}${prefix}`);
