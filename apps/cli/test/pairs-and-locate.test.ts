@@ -14,7 +14,6 @@ test("batch stores pairs across shards, and the last value of a key wins", async
 
 test.each([
   ["x 1 y", "key 'y' has no value"],
-  ["x 1 y 2 z 3 --atomic", "shard"],
   ["x 1 --atomic --non-atomic", "cannot be used with"],
   ["x.ndjson y.ndjson", "reads one file"],
 ])("batch %s stores nothing", async (words, message) => {
@@ -22,6 +21,34 @@ test.each([
   expect(code).not.toBe(0);
   expect(stderr).toContain(message);
   expect(await server.client().getMany(["x", "x.ndjson"])).toEqual([undefined, undefined]);
+});
+
+test("an atomic batch spans shards", async () => {
+  expect(await run("batch e 1 f 2 g 3 --atomic")).toMatchObject({ code: 0, stderr: "" });
+  expect(await server.client().getMany(["e", "f", "g"])).toEqual(["1", "2", "3"]);
+});
+
+test("pairs that cannot be atomic are stored with a warning, or refused with --atomic", async () => {
+  await server.client().admin.createKeyspace("loose", { quorum: {} });
+  expect((await run("batch a 1 b 2 --atomic --keyspace loose")).code).toBe(1);
+  expect((await run("mget a b --non-atomic --keyspace loose")).stdout).toBe("");
+  const warned = { code: 0, stderr: expect.stringContaining("stored separately") };
+  expect(await run("batch a 1 b 2 --keyspace loose")).toMatchObject(warned);
+  expect((await run("mget a b --non-atomic --keyspace loose")).stdout).toBe("a\t1\nb\t2\n");
+  expect((await run("mget a b --keyspace loose")).stderr).toContain("quorum keyspace");
+  server.failNext({ method: "batch", reason: "CROSS_SHARD" });
+  expect(await run("batch h 1 i 2")).toMatchObject(warned);
+});
+
+test("mget prints keys in the order given, and reports missing ones", async () => {
+  await run("batch m one\ntwo n 2");
+  expect(await run("mget n m")).toMatchObject({ code: 0, stdout: "n\t2\nm\tone\\ntwo\n" });
+  expect(await run("mget none n --json")).toMatchObject({
+    code: 3,
+    stdout: '{"found":false,"key":"none"}\n{"found":true,"key":"n","value":"2"}\n',
+  });
+  expect(await run("mget --hex 6e")).toMatchObject({ stdout: "6e\t32\n", stderr: "" });
+  expect((await run("mget")).code).toBe(2);
 });
 
 test("locate goes by the hash tag", async () => {

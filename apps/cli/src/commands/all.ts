@@ -1,4 +1,5 @@
 /** Every command, in the order in which help lists them. */
+
 import type { CliCommand } from "../parse/command.js";
 import { registerAccess } from "./access.js";
 import { registerBackup, registerRestore } from "./backup.js";
@@ -22,6 +23,7 @@ import { registerKeyspaces, registerQuotas } from "./keyspaces.js";
 import { registerLocate } from "./locate.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
+import { registerMget } from "./mget.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
 import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
@@ -30,6 +32,7 @@ import { registerStatus } from "./status.js";
 export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerPut,
   registerGet,
+  registerMget,
   registerDelete,
   registerScan,
   registerWatch,

@@ -6,6 +6,7 @@ import { Option } from "commander";
 import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
+import { isClientError } from "../failure.js";
 import { linesOf } from "../input/lines.js";
 import { parseBatchLine, parseTxn } from "../input/operations.js";
 import { readChunks, readText } from "../input/read.js";
@@ -19,6 +20,9 @@ import { printMissing } from "./keys.js";
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
+/** The reasons with which a quorum keyspace and an older cluster refuse an atomic batch. */
+const CANNOT_BE_ATOMIC: readonly unknown[] = ["NEEDS_CONSENSUS", "CROSS_SHARD"];
+
 interface BatchFlags extends QuorumOptions {
   readonly atomic?: true;
   readonly nonAtomic?: true;
@@ -26,16 +30,16 @@ interface BatchFlags extends QuorumOptions {
 
 export function registerBatch(program: CliCommand): void {
   const usage = program.isShell ? "<file|pairs>" : "[file|pairs] [options]";
-  const atomicHelp = "refuse pairs whose keys are on several shards";
+  const atomicHelp = "fail if pairs cannot be stored atomically";
   withWriteLevels(program.define("batch", usage, "apply several puts and deletes"))
     .description(
-      "Applies puts and deletes from a file atomically. In a cluster their keys must be on " +
-        "one shard, as those with the same {hash tag} are. Given two or more arguments, it stores " +
-        "them as key-value pairs on any shards; each shard's part is applied separately.",
+      "Applies puts and deletes from a file atomically, on any shards. Given two or more " +
+        "arguments, it stores them as key-value pairs. Where pairs cannot be stored atomically, " +
+        "as in a quorum keyspace, it stores them separately and warns.",
     )
     .fileArgument()
     .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
-    .option("--non-atomic", "allow keys on several shards; each shard's part is applied separately")
+    .option("--non-atomic", "apply each shard's part separately, which is faster")
     .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"))
     .addHelpText("after", BATCH_HELP)
     .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {
@@ -44,8 +48,16 @@ export function registerBatch(program: CliCommand): void {
       const operations = hasPairs
         ? putsOf([first, ...rest], context)
         : await readOperations(first ?? "-", context);
-      const allowNonAtomic = hasPairs ? !flags.atomic : flags.nonAtomic;
-      await client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic });
+      const apply = (allowNonAtomic: boolean): Promise<unknown> =>
+        client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic });
+      try {
+        await apply(flags.nonAtomic === true);
+      } catch (error) {
+        const isRefused = isClientError(error) && CANNOT_BE_ATOMIC.includes(error.reason);
+        if (!isRefused || !hasPairs || flags.atomic) throw error;
+        await apply(true);
+        await print.warn("the pairs could not be stored atomically, and were stored separately");
+      }
       const json = { applied: true, operations: operations.length };
       await print.done(`Applied ${counted(operations.length, "operation")}`, json);
     });
@@ -106,7 +118,7 @@ export function registerTxn(program: CliCommand): void {
     .define("txn", usage, "run a conditional transaction")
     .description(
       "Atomically runs one list of operations if all conditions hold, and another list " +
-        "otherwise. In a cluster their keys must be on one shard, as those with the same {hash tag} are.",
+        "otherwise. The keys can be on any shards.",
     )
     .fileArgument()
     .addHelpText("after", TXN_HELP)
@@ -115,9 +127,9 @@ export function registerTxn(program: CliCommand): void {
 
 const TXN_HELP = `
 The file is a JSON object:
-  {"if":[{"key":"{cart}owner","value":"Ada"},{"key":"{cart}closed","exists":false}],
-   "then":[{"type":"put","key":"{cart}total","value":"3"},{"type":"get","key":"{cart}note"}],
-   "otherwise":[{"type":"get","key":"{cart}owner"}]}
+  {"if":[{"key":"cart:owner","value":"Ada"},{"key":"cart:closed","exists":false}],
+   "then":[{"type":"put","key":"cart:total","value":"3"},{"type":"get","key":"cart:note"}],
+   "otherwise":[{"type":"get","key":"cart:owner"}]}
 A condition tests a value, a revision (0: no such key) or existence. For the first two, "is" can be equal
 (the default), not-equal, less or greater. Keys and values that are not text are {"base64":"…"} or {"hex":"…"}.
 A "value" that is a JSON number is compared as a number (9 < 30); a string is compared by bytes ("9" > "30").

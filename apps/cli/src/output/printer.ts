@@ -94,7 +94,7 @@ export class Printer {
     return `${lead} ${message}\n${advice === undefined ? "" : `${advice}\n`}`;
   }
 
-  entryLine({ key, value }: ShownEntry): string {
+  entryLine({ key, value }: Pick<ShownEntry, "key" | "value">): string {
     const name = this.colors.cyan(printable(key, this.#encodings.key));
     if (value === undefined) return `${name}\n`;
     return `${name}\t${printable(value, this.#encodings.value)}\n`;

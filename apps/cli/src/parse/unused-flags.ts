@@ -11,6 +11,7 @@ const KEY_AND_VALUE = [...KEY, "value-encoding"];
 const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   put: KEY_AND_VALUE,
   get: KEY_AND_VALUE,
+  mget: KEY_AND_VALUE,
   cas: KEY_AND_VALUE,
   scan: KEY_AND_VALUE,
   take: KEY_AND_VALUE,
@@ -92,7 +93,7 @@ function partlyUsed(command: Command): string[] {
     [raw && json, "--raw has no effect with --json"],
     [raw && !json && encodesValues, `--raw prints the bytes of the value, not ${encoding}`],
     [
-      json && encodesValues && ["get", "scan", "take", "watch"].includes(name),
+      json && encodesValues && ["get", "mget", "scan", "take", "watch"].includes(name),
       `${encoding} applies to arguments only: --json prints text, or {"base64":"…"} for other bytes`,
     ],
     [
