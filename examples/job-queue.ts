@@ -1,6 +1,6 @@
 /**
  * A job queue with delays, retries and dead letters. Jobs start in the order of their due times,
- * and each runs at least once. The hash tag keeps all keys of a queue on one shard:
+ * and each runs at least once. With the hash tag, a worker polls one shard instead of all:
  *
  *   {name}:jobs:asap:DUE:ID   a job that is due     running:{name}:jobs:ID   its worker's lock
  *   {name}:jobs:later:DUE:ID  a delayed job         tries:{name}:jobs:ID     how often it started

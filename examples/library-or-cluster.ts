@@ -16,20 +16,20 @@ export async function planTheDay(
       : new TitanClient<Task>({ endpoints: where.endpoints, values: "json" });
 
   for (const title of ["wake up", "write", "walk", "sleep"]) {
-    const { value: id } = await db.increment("{day}:last-id");
-    await db.cas(`{day}:task:${id}`, { expected: "absent", value: { title, done: false } });
+    const { value: id } = await db.increment("day:last-id");
+    await db.cas(`day:task:${id}`, { expected: "absent", value: { title, done: false } });
   }
-  await db.update("{day}:task:2", (task) => task && { ...task, done: true });
-  await db.expire("{day}:task:2", 3_600_000);
+  await db.update("day:task:2", (task) => task && { ...task, done: true });
+  await db.expire("day:task:2", 3_600_000);
   await db.txn({
-    if: [{ key: "{day}:rain", exists: false }],
-    then: [{ type: "put", key: "{day}:task:3", value: { title: "swim", done: false } }],
+    if: [{ key: "day:rain", exists: false }],
+    then: [{ type: "put", key: "day:task:3", value: { title: "swim", done: false } }],
   });
 
-  const [first] = await db.take({ prefix: "{day}:task:" });
+  const [first] = await db.take({ prefix: "day:task:" });
   const lines = [`now: ${first?.value.title}`];
-  for await (const { key, value } of db.entries({ prefix: "{day}:task:", lte: "{day}:task:3" })) {
+  for await (const { key, value } of db.entries({ prefix: "day:task:", lte: "day:task:3" })) {
     lines.push(`${key} ${value.title}${value.done ? ", done" : ""}`);
   }
-  return [...lines, `${await db.deleteRange({ prefix: "{day}:" })} keys cleared`];
+  return [...lines, `${await db.deleteRange({ prefix: "day:" })} keys cleared`];
 }

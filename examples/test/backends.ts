@@ -27,15 +27,17 @@ export const BACKENDS: Readonly<Record<string, () => Promise<Backend>>> = {
     const client = server.client({ timeoutMs });
     return { view: (values) => client.view({ values }), close: () => server.close() };
   },
-  async node() {
-    const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: timeoutMs });
-    const client = new TitanClient({
-      endpoints: cluster.nodes.map((id) => cluster.endpoint(id)),
-      timeoutMs,
-    });
-    return {
-      view: (values) => client.view({ values }),
-      close: () => client.close().then(() => cluster.shutdown()),
-    };
-  },
+  node: () => startCluster(1),
 };
+
+export async function startCluster(nodes = 3): Promise<Backend> {
+  const cluster = await TestCluster.start({ nodes, waitTimeoutMs: timeoutMs });
+  const client = new TitanClient({
+    endpoints: cluster.nodes.map((id) => cluster.endpoint(id)),
+    timeoutMs,
+  });
+  return {
+    view: (values) => client.view({ values }),
+    close: () => client.close().then(() => cluster.shutdown()),
+  };
+}

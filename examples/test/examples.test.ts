@@ -43,7 +43,7 @@ const SERVERS = {
     return () => cluster.shutdown();
   },
 };
-const DAY = ["now: wake up", "{day}:task:2 write, done", "{day}:task:3 swim", "4 keys cleared"];
+const DAY = ["now: wake up", "day:task:2 write, done", "day:task:3 swim", "4 keys cleared"];
 
 function connect() {
   const client = new TitanClient();

@@ -239,7 +239,7 @@ test("the leaderboard sorts any score and loses no concurrent points", async () 
   await times(20, () => Promise.all([addPoints("a:b", -50), elsewhere("a:b", 50)]));
   for (const bad of [NaN, Infinity, "1", null, 1])
     await expect(addPoints("a", bad)).rejects.toThrow(RangeError);
-  expect(await all(json().values({ prefix: "{board}:rank:", reverse: true }))).toEqual(
+  expect(await all(json().values({ prefix: "board:{rank}:", reverse: true }))).toEqual(
     NAMES.map((player, at) => ({ player, score: scores[at] })),
   );
 });
@@ -262,7 +262,7 @@ test("one user gets a name, however it is spelled", async () => {
 test("relays lose neither a failed message nor one that is rewritten", async () => {
   const db = json();
   const relay = await recipe("relay", db);
-  await times(150, (at) => db.put(`outbox:{${at}}`, at));
+  await times(150, (at) => db.put(`outbox:${at}`, at));
   const publish = vi.fn(async (key: string, message: number) => {
     if (message === 0) throw new Error("refused");
     if (message === 1) await db.put(key, null);
@@ -297,7 +297,7 @@ test("one guest gets the seat, and not the banned one", async () => {
   const log = vi.spyOn(console, "log").mockImplementation(() => {});
   onTestFinished(() => log.mockRestore());
   const book = await recipe("book");
-  await server.client().put("{show}:banned", "a");
+  await server.client().put("show:banned", "a");
   await Promise.all(NAMES.map((name) => book(name)));
   expect(log.mock.calls.filter(([text]) => text === "booked for")).toEqual([["booked for", "a:b"]]);
 });

@@ -47,6 +47,12 @@ for (const counters of [
   (await counters.get("visits")) satisfies { count: number } | undefined;
   // @ts-expect-error: the schema asks for a number
   await counters.put("visits", { count: "1" });
+  (await counters.transaction(async (tx) => {
+    tx.put("visits", {});
+    // @ts-expect-error: the schema asks for a number
+    tx.put("visits", { count: "1" });
+    return (await tx.get("visits"))?.count;
+  })) satisfies number | undefined;
 }
 
 export class TextClient extends TitanClient {}
