@@ -164,7 +164,7 @@ export interface InternalOptions extends BitcaskOptions {
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
   readonly maxHolds?: number | undefined;
-  /** Entries at which a memtable is flushed. Below 256, runs are tiny too. @default 262_144 */
+  /** Entries at which a memtable is flushed. Below 256, runs are tiny too. @default 32_768 */
   readonly memtableEntries?: number | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`. @default none */
   readonly cacheGroup?: object | undefined;
@@ -293,7 +293,7 @@ const DEFAULTS = {
   blockingSyncs: true,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
-  memtableEntries: 262_144,
+  memtableEntries: 32_768,
 };
 
 /** Options with checks of their own. */

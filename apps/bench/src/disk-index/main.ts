@@ -20,6 +20,8 @@ const USAGE = `usage: bench:disk-index [options]    (Linux only)
   --directory DIR  on the disk to measure`;
 const MIB = 2 ** 20;
 const STORES = ["titan", "classic-level", "rocksdb"] as const;
+/** The replay after a kill depends on how full the memtable was. */
+const KILLS_AFTER_WRITES = [70_000, 75_000, 80_000, 85_000, 90_000, 95_000];
 
 const { values: options } = parseArgs({
   options: {
@@ -101,6 +103,12 @@ async function scale(setup: Setup): Promise<Column> {
   const first = run(setup, "open", "load", "settle", ...reads, "overwrite", "kill");
   const killed = run(setup, "open", "verify", "close");
   const closed = run(setup, "open", "verify", "close");
+  const afterKill = [killed.open.ms];
+  const afterClose = KILLS_AFTER_WRITES.map((rewrites) => {
+    const { open } = run({ ...setup, rewrites }, "open", "rewrite", "kill");
+    afterKill.push(run(setup, "open", "verify", "close").open.ms);
+    return open.ms;
+  });
   return {
     "Load, keys/s": rate(first.load),
     "Gets/s": rate(first.gets),
@@ -108,8 +116,9 @@ async function scale(setup: Setup): Promise<Column> {
     "Ranges of 100, rows/s": rate(first.ranges),
     "Scan of all keys, keys/s": rate(first.allKeys),
     "Overwrites/s": rate(first.overwrite),
-    "Open after close, ms": closed.open.ms,
-    "Open after `kill -9`, ms": killed.open.ms,
+    "Open after close, ms": median([closed.open.ms, ...afterClose]),
+    "Open after `kill -9`, ms": median(afterKill),
+    "Slowest open after `kill -9`, ms": Math.max(...afterKill),
     "Longest stall while writing, ms": stall(first.load, first.settle, first.overwrite),
     "Peak resident memory, MiB": resident(first.overwrite, killed.close, closed.close),
     "Index on disk, MiB": await indexSize(setup),

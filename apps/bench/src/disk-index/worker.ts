@@ -18,6 +18,8 @@ export interface Job {
   readonly memoryBytes: number;
   /** The duration of each step that reads with a warm page cache. */
   readonly seconds: number;
+  /** The number of keys that the step `rewrite` writes again. */
+  readonly rewrites?: number;
   readonly steps: readonly Step[];
 }
 
@@ -52,10 +54,10 @@ function valueOf(number: number, version: number): Buffer {
   return values[(number + version) % values.length] as Buffer;
 }
 
-async function write(count: number, version: number): Promise<number> {
+async function write(count: number, version: number, start = 0): Promise<number> {
   const batchSize = job.valueBytes > 1000 ? 100 : 500;
-  for (let first = 0; first < count; first += batchSize) {
-    const keys = keySpace.keys(first, Math.min(batchSize, count - first));
+  for (let first = start; first < start + count; first += batchSize) {
+    const keys = keySpace.keys(first, Math.min(batchSize, start + count - first));
     await engine.load(keys.map((key, at) => ({ key, value: valueOf(first + at, version) })));
   }
   await engine.sync();
@@ -122,6 +124,7 @@ const STEPS = {
   },
   load: () => write(job.keys, 0),
   overwrite: () => write(overwritten, 1),
+  rewrite: () => write(Math.min(job.rewrites ?? 0, job.keys - overwritten), 0, overwritten),
   /** Waits for background compaction, that is, until the process uses under 5 % of a core. */
   async settle(): Promise<void> {
     for (let second = 0; second < MAX_SETTLE_SECONDS; second += 1) {

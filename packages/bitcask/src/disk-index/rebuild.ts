@@ -65,7 +65,7 @@ function sortLimits({ options }: RunFiles, memoryBytes: number): SortLimits {
   const bufferBytes = Math.min(
     MAX_BUFFER_BYTES,
     memoryBytes / 3,
-    128 * options.sizes.memtableEntries,
+    64 * options.sizes.runEntries,
   );
   const fanIn = Math.floor(Math.min(bufferBytes / INPUT_BYTES, options.maxOpenFiles));
   return { bufferBytes, fanIn: Math.max(4, fanIn) };

@@ -60,7 +60,7 @@ function openRunFiles(target: Target, { storeId }: Manifest, layout: RunLayout):
   const { directory, keys, options } = target;
   const { fileSystem, clock, random, maxOpenFiles } = options;
   const { cache, flushEntries } = MemoryPool.of(options.indexMemory);
-  const sizes = runSizes(Math.min(options.memtableEntries, flushEntries));
+  const sizes = runSizes(Math.min(options.memtableEntries, flushEntries), flushEntries);
   const ports = { fileSystem, clock, random };
   return RunFiles.open({ ...ports, directory, keys, storeId, cache, sizes, maxOpenFiles }, layout);
 }

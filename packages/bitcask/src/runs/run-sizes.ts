@@ -18,17 +18,23 @@ export interface RunSizes {
   readonly growth: number;
 }
 
-/** Tests use memtables below 256 entries, with which a few entries fill several levels. */
-export function runSizes(memtableEntries: number): RunSizes {
+/**
+ * Tests use memtables below 256 entries, with which a few entries fill several levels.
+ * @param budgetEntries what a memtable could hold if memory were its only limit
+ */
+export function runSizes(memtableEntries: number, budgetEntries = memtableEntries): RunSizes {
   const isTiny = memtableEntries < 256;
-  const runEntries = Math.min(memtableEntries * (isTiny ? 2 : 4), 2 ** 19);
+  const entries = isTiny ? memtableEntries : Math.min(budgetEntries, 8 * memtableEntries);
+  const runEntries = Math.min(entries * (isTiny ? 2 : 4), 2 ** 19);
+  // A large budget suggests a large index, and has room for the filters of more tiers.
+  const tieredLevels = entries >= 4 * memtableEntries ? 4 : 3;
   return {
     memtableEntries,
     blockBytes: isTiny ? 96 : PAGE_BYTES - TAG_BYTES,
     runEntries,
     runBytes: Math.max(40 * runEntries, 2 ** 20),
-    bufferBytes: isTiny ? 512 : Math.min(Math.max(4 * memtableEntries, 2 ** 15), 2 ** 19),
-    tieredLevels: isTiny ? 2 : 3,
+    bufferBytes: isTiny ? 512 : Math.min(Math.max(4 * entries, 2 ** 15), 2 ** 19),
+    tieredLevels: isTiny ? 2 : tieredLevels,
     tiersPerLevel: isTiny ? 2 : 4,
     growth: isTiny ? 2 : 10,
   };
