@@ -21,6 +21,7 @@ import { raft } from "./parts/raft.js";
 import { raftCore } from "./parts/raft-core.js";
 import { restart } from "./parts/restart.js";
 import { security } from "./parts/security.js";
+import { transactions } from "./parts/transactions.js";
 import { transfer } from "./parts/transfer.js";
 import { unary } from "./parts/unary.js";
 import { watches } from "./parts/watches.js";
@@ -29,6 +30,7 @@ import { type Part, type Sampler, Stage } from "./stage.js";
 
 const PARTS = new Map<string, Part>([
   ["client", client],
+  ["transactions", transactions],
   ["cost", cost],
   ["floor", floor],
   ["cores", cores],

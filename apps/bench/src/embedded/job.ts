@@ -1,10 +1,12 @@
 /** Messages to and from a worker process. */
+import type { Contention } from "../bank.js";
 import type { StoreName } from "./engines/engine.js";
 
 /** What is measured, or prepared, by one process. */
 export type Phase =
   | { readonly kind: "load" }
   | { readonly kind: "durable-put"; readonly callers: number }
+  | { readonly kind: "transfer"; readonly callers: number; readonly contention: Contention }
   | {
       readonly kind: "read";
       readonly keys: "uniform" | "zipf" | "missing";

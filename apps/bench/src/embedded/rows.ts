@@ -1,4 +1,5 @@
 /** The rows of the tables. */
+import { ACCOUNTS, type Contention } from "../bank.js";
 import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
 import type { Phase, ValueCache } from "./job.js";
 
@@ -24,8 +25,8 @@ export interface Row {
   readonly unit: Unit;
   /** About Titan alone: peers are not run for it. @default false */
   readonly isOwn?: boolean;
-  /** The only peer that is run for it. @default all */
-  readonly peer?: PeerName;
+  /** The only peers that are run for it. @default all */
+  readonly peers?: readonly PeerName[];
   /** Its position in a separate table that shows only Titan. */
   readonly grid?: { readonly title: string; readonly line: string; readonly column: string };
 }
@@ -52,6 +53,18 @@ function durablePuts(dataset: Dataset, suffix: string): Row[] {
     phase: { kind: "durable-put", callers },
     ...RATE,
   }));
+}
+
+function transfer(callers: number, contention: Contention): Row {
+  const accounts = `${ACCOUNTS[contention].toLocaleString("en")} accounts`;
+  return {
+    id: `transfer-${callers}-${contention}`,
+    label: `durable transfer, ${callers} ${callers === 1 ? "caller" : "callers"}, ${accounts}`,
+    dataset: SMALL,
+    phase: { kind: "transfer", callers, contention },
+    ...RATE,
+    peers: ["lmdb", "better-sqlite3"],
+  };
 }
 
 const FLOOR: Omit<Row, "dataset"> = {
@@ -92,12 +105,12 @@ function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
     phase: read(keys, "default"),
     titanPhase: { kind: "read", keys, cache: "default", isAwaited },
     ...RATE,
-    peer: "lmdb",
+    peers: ["lmdb"],
   };
 }
 
 /** No peer reads its keys when it opens, so one stands for all. Each takes minutes to load. */
-const OPEN_HUGE = { ...OPEN, dataset: HUGE, peer: "lmdb" } as const;
+const OPEN_HUGE = { ...OPEN, dataset: HUGE, peers: ["lmdb"] } as const;
 const CLOSE = { dataset: HUGE, phase: { kind: "close" }, unit: "ms", isOwn: true } as const;
 
 const MANY_ROWS: readonly Row[] = [
@@ -229,6 +242,9 @@ const COST_ROWS: readonly Row[] = [
 export const ROWS: readonly Row[] = [
   load(SMALL, ""),
   ...durablePuts(SMALL, ""),
+  transfer(1, "low"),
+  transfer(64, "low"),
+  transfer(64, "high"),
   { ...OPEN, id: "open", label: "open to first get", dataset: SMALL },
   { ...FLOOR, dataset: SMALL },
   ...GET_ROWS.map((row) => ({ ...row, dataset: SMALL })),
@@ -299,7 +315,7 @@ export const ROWS: readonly Row[] = [
 ];
 
 export function isMeasured(row: Row, store: StoreName): boolean {
-  return !isPeer(store) || (row.isOwn !== true && (row.peer ?? store) === store);
+  return !isPeer(store) || (row.isOwn !== true && (row.peers?.includes(store) ?? true));
 }
 
 /** The phase by which `store` gets its figure of `row`. */

@@ -31,7 +31,7 @@ export function speedsOf(row: Row, figures: Outcome["figures"]): number[] {
 
 const LOAD: Phase = { kind: "load" };
 /** Phases that begin with an empty store of their own. */
-const FRESH: readonly Phase["kind"][] = ["durable-put", "space", "order-cost"];
+const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space", "order-cost"];
 /** What does not vary, or takes so long that it is measured in the first round only. */
 const ONCE: readonly Phase["kind"][] = ["space", "call-cost"];
 

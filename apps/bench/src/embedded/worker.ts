@@ -14,6 +14,7 @@ import { runClose, runOpen, runRecovery } from "./phases/opening.js";
 import { runOrderCost } from "./phases/order-cost.js";
 import type { PhaseRun } from "./phases/phase.js";
 import { readKeys, readMany, runReadFloor, runScan } from "./phases/reads.js";
+import { transfers } from "./phases/transfers.js";
 import { durablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
 
 /** The phases that have no parameters. */
@@ -76,6 +77,7 @@ process.disconnect?.();
 
 function phaseRun(phase: Phase): PhaseRun {
   if (phase.kind === "durable-put") return durablePut(phase.callers);
+  if (phase.kind === "transfer") return transfers(phase.callers, phase.contention);
   if (phase.kind === "read") return readKeys(phase);
   if (phase.kind === "get-many") return readMany(phase);
   if (phase.kind === "mix") return mix(phase.readShare);

@@ -62,11 +62,7 @@ export function rebuildIndex(
 }
 
 function sortLimits({ options }: RunFiles, memoryBytes: number): SortLimits {
-  const bufferBytes = Math.min(
-    MAX_BUFFER_BYTES,
-    memoryBytes / 3,
-    64 * options.sizes.runEntries,
-  );
+  const bufferBytes = Math.min(MAX_BUFFER_BYTES, memoryBytes / 3, 64 * options.sizes.runEntries);
   const fanIn = Math.floor(Math.min(bufferBytes / INPUT_BYTES, options.maxOpenFiles));
   return { bufferBytes, fanIn: Math.max(4, fanIn) };
 }

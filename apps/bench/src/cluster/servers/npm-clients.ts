@@ -7,18 +7,26 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { freeAddress } from "@titan/testkit";
+import { plus, type Transfer } from "../../bank.js";
 import { PEERS_DIRECTORY } from "../../checkout.js";
 import type { Store } from "../load.js";
 import type { Stage } from "../stage.js";
 import { adopt } from "./processes.js";
 
+interface EtcdCalls {
+  put(key: Buffer | string): { value(value: Buffer): { exec(): Promise<unknown> } };
+  get(key: Buffer | string): { buffer(): Promise<Buffer | null> };
+}
+
+/** Isolation 2, repeatable reads, is the fastest that keeps the total: it reads without a quorum. */
+const STM_OPTIONS = { isolation: 2, retries: 10_000 };
+
 interface Clients {
   etcd3: {
     Etcd3: new (
       options: object,
-    ) => {
-      put(key: Buffer): { value(value: Buffer): { exec(): Promise<unknown> } };
-      get(key: Buffer): { buffer(): Promise<unknown> };
+    ) => EtcdCalls & {
+      stm(options: object): { transact(work: (tx: EtcdCalls) => unknown): Promise<unknown> };
       close(): void;
     };
   };
@@ -44,12 +52,21 @@ function load<Name extends keyof Clients>(name: Name): Clients[Name] {
   return createRequire(join(cwd, "package.json"))(name) as Clients[Name];
 }
 
-export function connectEtcd3(stage: Stage, addresses: readonly string[]): Store {
+export function connectEtcd3(
+  stage: Stage,
+  addresses: readonly string[],
+): Store & { transfer: Transfer } {
   const hosts = addresses.map((address) => `http://${address}`);
   const client = stage.use(new (load("etcd3").Etcd3)({ hosts }));
   return {
     put: (key, value) => client.put(key).value(value).exec(),
     get: (key) => client.get(key).buffer(),
+    transfer: (from, to) =>
+      client.stm(STM_OPTIONS).transact(async (tx) => {
+        const [source, target] = await Promise.all([tx.get(from).buffer(), tx.get(to).buffer()]);
+        await tx.put(from).value(plus(source, -1)).exec();
+        await tx.put(to).value(plus(target, 1)).exec();
+      }),
   };
 }
 

@@ -2,6 +2,7 @@
  * What a store must do to be measured. Each adapter uses its store as well as its documentation
  * allows; where a store has several ways to the same end, the fastest measured one is taken.
  */
+import type { Transfer } from "../../bank.js";
 
 export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "rocksdb"] as const;
 export type PeerName = (typeof PEERS)[number];
@@ -57,6 +58,8 @@ export interface Engine {
   put(key: string, value: Buffer): Promise<unknown>;
   /** Writes that so many callers of one turn issued; resolves when all are visible. */
   putTurn(puts: readonly Put[]): Promise<unknown>;
+  /** Durable like `put`; `undefined` in a store without transactions. */
+  readonly transfer?: Transfer;
   /** A large batch of new keys. */
   load(puts: readonly Put[]): Promise<unknown>;
   /** A large batch of removals. */

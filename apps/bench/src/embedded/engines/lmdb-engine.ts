@@ -1,17 +1,19 @@
 import { open } from "node:fs/promises";
 import { join } from "node:path";
+import { plus } from "../../bank.js";
 import { loadPeer } from "../peers.js";
-import type { Engine, EngineSettings, Put, ReadValue } from "./engine.js";
+import type { Engine, EngineSettings, Put } from "./engine.js";
 
 interface Lmdb {
   readonly open: (options: Record<string, unknown>) => LmdbDatabase;
 }
 
 interface LmdbDatabase {
-  getBinaryFast(key: string): ReadValue | undefined;
+  getBinaryFast(key: string): Buffer | undefined;
   put(key: string, value: Buffer): Promise<unknown>;
   putSync(key: string, value: Buffer): void;
   removeSync(key: string): void;
+  transaction(work: () => void): Promise<unknown>;
   transactionSync(work: () => void): void;
   getRange(options: { start: string; limit: number }): Iterable<{ key: string; value: Buffer }>;
   readonly flushed: PromiseLike<unknown>;
@@ -50,6 +52,12 @@ export function openLmdb(settings: EngineSettings): Engine {
     getSync: (key) => db.getBinaryFast(key),
     put: isOverlapping ? putDurably : (key, value) => db.put(key, value),
     putTurn: putAll,
+    // lmdb runs the callbacks of concurrent callers in one transaction, with one sync.
+    transfer: (from, to) =>
+      db.transaction(() => {
+        db.putSync(from, plus(db.getBinaryFast(from), -1));
+        db.putSync(to, plus(db.getBinaryFast(to), 1));
+      }),
     load: putAll,
     async removeAll(keys) {
       db.transactionSync(() => {

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { plus } from "../../bank.js";
 import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
 import { type Engine, type EngineSettings, PEER_CACHE_BYTES, type Put } from "./engine.js";
@@ -44,7 +45,17 @@ export function openSqlite(settings: EngineSettings): Engine {
     write(puts);
     return undefined;
   });
+  const update = db.prepare("UPDATE kv SET v = ? WHERE k = ?");
+  // Concurrent callers share one transaction and one sync, as they do in lmdb.
+  const transferAll = db.transaction((pairs: readonly { key: string; value: string }[]) => {
+    for (const { key: from, value: to } of pairs) {
+      update.run(plus(select.get(from) as Buffer, -1), from);
+      update.run(plus(select.get(to) as Buffer, 1), to);
+    }
+  });
+  const transfers = new TurnBatcher<string>((pairs) => void transferAll(pairs));
   return {
+    transfer: (from, to) => transfers.put(from, to),
     getSync: (key) => select.get(key) as Buffer | undefined,
     put: (key, value) => batcher.put(key, value),
     putTurn: async (puts) => write(puts),

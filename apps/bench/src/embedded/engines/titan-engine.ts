@@ -1,4 +1,5 @@
 import type { Bitcask } from "@titan/bitcask";
+import { plus } from "../../bank.js";
 import { importFrom } from "../../checkout.js";
 import type { Engine, EngineSettings, Put } from "./engine.js";
 
@@ -33,6 +34,12 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     put: (key, value) => store.put(key, value),
     // The store coalesces by itself what callers put in one turn.
     putTurn: (puts) => Promise.all(puts.map(({ key, value }) => store.put(key, value))),
+    transfer: (from, to) =>
+      store.transaction(async (tx) => {
+        const [source, target] = await tx.getMany([from, to]);
+        tx.put(from, plus(source, -1));
+        tx.put(to, plus(target, 1));
+      }),
     load: batch,
     removeAll: (keys) => store.batch(keys.map((key) => ({ type: "delete", key }))),
     scan(from, limit) {

@@ -2,24 +2,28 @@
  * Group commit on the user's side, for stores that sync once per call: what is put while a batch is
  * under way, or in the same turn, goes into the next batch together.
  */
-import type { Put } from "./engine.js";
 
-interface Waiting extends Put {
+interface Item<Value> {
+  readonly key: string;
+  readonly value: Value;
+}
+
+interface Waiting<Value> extends Item<Value> {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
-export class TurnBatcher {
-  readonly #commit: (puts: readonly Put[]) => Promise<unknown> | undefined;
-  #waiting: Waiting[] = [];
+export class TurnBatcher<Value = Buffer> {
+  readonly #commit: (puts: readonly Item<Value>[]) => Promise<unknown> | undefined;
+  #waiting: Waiting<Value>[] = [];
   #isBusy = false;
 
   /** @param commit writes one batch durably; blocking ones return `undefined` */
-  constructor(commit: (puts: readonly Put[]) => Promise<unknown> | undefined) {
+  constructor(commit: (puts: readonly Item<Value>[]) => Promise<unknown> | undefined) {
     this.#commit = commit;
   }
 
-  put(key: string, value: Buffer): Promise<void> {
+  put(key: string, value: Value): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ key, value, resolve, reject });
       if (this.#isBusy) return;

@@ -1,0 +1,70 @@
+/** Transfers between two accounts, compared with the STM of the etcd3 package. */
+import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
+import { fixed, table } from "../../figures.js";
+import { measure, pick, repeat, type Store } from "../load.js";
+import { Etcd } from "../servers/etcd.js";
+import { connectEtcd3 } from "../servers/npm-clients.js";
+import { Titan } from "../servers/titan.js";
+import type { Cell, Part } from "../stage.js";
+
+const CALLERS = { low: [1, 16, 64, 256], high: [16, 64] } as const;
+const CONTENTIONS = ["low", "high"] as const;
+const WARM_UP_MS = { low: 15_000, high: 2_000 } as const;
+
+interface Subject {
+  readonly name: string;
+  readonly store: Store;
+  readonly transfer: Transfer;
+  readonly prefix?: string;
+}
+
+export const transactions: Part = async (stage) => {
+  const titan = await Titan.start(stage);
+  await titan.leaders();
+  const db = await titan.connect();
+  const transferInTitan: Transfer = (from, to) =>
+    db.transaction(async (tx) => {
+      const [source, target] = await tx.getMany([from, to]);
+      tx.put(from, plus(source, -1));
+      tx.put(to, plus(target, 1));
+    });
+  const subjects: Subject[] = [
+    { name: "Titan", store: db, transfer: transferInTitan },
+    { name: "Titan, one shard", store: db, transfer: transferInTitan, prefix: "{a}" },
+  ];
+  const etcd = await Etcd.start(stage);
+  if (etcd !== undefined) {
+    const store = connectEtcd3(stage, [(await etcd.leader()).address]);
+    subjects.push({ name: "etcd", store, transfer: store.transfer });
+  }
+  const cells: Cell[] = [];
+  const checks: (() => Promise<void>)[] = [];
+  for (const contention of CONTENTIONS) {
+    for (const { name, store, transfer, prefix } of subjects) {
+      const bank = new Bank(contention, prefix);
+      const keys = bank.keys.map((key) => Buffer.from(key));
+      const call = () => bank.run(transfer);
+      const check = async (at: number) => bank.check(at, await store.get(pick(keys, at)));
+      await repeat((at) => store.put(pick(keys, at), OPENING_BALANCE), 256, keys.length);
+      await measure(call, 32, WARM_UP_MS[contention]);
+      for (const callers of CALLERS[contention]) {
+        const run = () => measure(call, callers, stage.settings.ms);
+        cells.push([`${contention} ${callers}, ${name}`, run]);
+      }
+      checks.push(() => repeat(check, 256, keys.length));
+    }
+  }
+  await stage.interleave(cells);
+  for (const check of checks) await check();
+
+  const names = subjects.map(({ name }) => name);
+  const rows = CONTENTIONS.flatMap((contention) =>
+    CALLERS[contention].map((callers) => {
+      const label = (name: string): string => `${contention} ${callers}, ${name}`;
+      const ratio = stage.median(label("Titan")) / stage.median(label("etcd"));
+      const figures = names.map((name) => stage.describe(label(name)));
+      return [contention, callers, ...figures, fixed(ratio, 2)];
+    }),
+  );
+  return table(["Contention", "Callers", ...names, "Titan ÷ etcd"], rows);
+};
