@@ -166,6 +166,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly maxHolds?: number | undefined;
   /** Entries at which a memtable is flushed. Below 256, runs are tiny too. @default 32_768 */
   readonly memtableEntries?: number | undefined;
+  /** Whether a disk index may count replayed keys after opening; `stats()` then blocks. @default true */
+  readonly deferCounts?: boolean | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`. @default none */
   readonly cacheGroup?: object | undefined;
 }
@@ -294,6 +296,7 @@ const DEFAULTS = {
   minSpareBytes: 65_536,
   maxHolds: 100_000,
   memtableEntries: 32_768,
+  deferCounts: true,
 };
 
 /** Options with checks of their own. */

@@ -106,6 +106,7 @@ export class Store {
   }
 
   stats(): BitcaskStats {
+    this.parts.diskIndex?.replayCounts?.finishNow();
     const files = this.files.list().map((file) => ({
       id: file.id,
       bytes: file.size,

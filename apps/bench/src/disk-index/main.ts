@@ -21,7 +21,7 @@ const USAGE = `usage: bench:disk-index [options]    (Linux only)
 const MIB = 2 ** 20;
 const STORES = ["titan", "classic-level", "rocksdb"] as const;
 /** The replay after a kill depends on how full the memtable was. */
-const KILLS_AFTER_WRITES = [70_000, 75_000, 80_000, 85_000, 90_000, 95_000];
+const KILLS_AFTER_WRITES = [40_000, 46_000, 52_000, 58_000, 64_000, 70_000];
 
 const { values: options } = parseArgs({
   options: {
@@ -104,7 +104,10 @@ async function scale(setup: Setup): Promise<Column> {
   const killed = run(setup, "open", "verify", "close");
   const closed = run(setup, "open", "verify", "close");
   const afterKill = [killed.open.ms];
-  const afterClose = KILLS_AFTER_WRITES.map((rewrites) => {
+  const afterClose = KILLS_AFTER_WRITES.map((writes, at) => {
+    // Keys that were written recently would be cheaper to find.
+    const share = Math.floor(setup.keys / 7);
+    const rewrites = { first: (at + 1) * share, count: Math.min(writes, share) };
     const { open } = run({ ...setup, rewrites }, "open", "rewrite", "kill");
     afterKill.push(run(setup, "open", "verify", "close").open.ms);
     return open.ms;

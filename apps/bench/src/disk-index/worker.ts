@@ -18,8 +18,8 @@ export interface Job {
   readonly memoryBytes: number;
   /** The duration of each step that reads with a warm page cache. */
   readonly seconds: number;
-  /** The number of keys that the step `rewrite` writes again. */
-  readonly rewrites?: number;
+  /** The keys that the step `rewrite` writes again. */
+  readonly rewrites?: { readonly first: number; readonly count: number };
   readonly steps: readonly Step[];
 }
 
@@ -124,7 +124,7 @@ const STEPS = {
   },
   load: () => write(job.keys, 0),
   overwrite: () => write(overwritten, 1),
-  rewrite: () => write(Math.min(job.rewrites ?? 0, job.keys - overwritten), 0, overwritten),
+  rewrite: () => write(job.rewrites?.count ?? 0, 0, job.rewrites?.first),
   /** Waits for background compaction, that is, until the process uses under 5 % of a core. */
   async settle(): Promise<void> {
     for (let second = 0; second < MAX_SETTLE_SECONDS; second += 1) {

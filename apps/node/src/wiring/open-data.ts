@@ -137,6 +137,8 @@ export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): 
     store: {
       ...cache,
       indexMemory: new IndexMemory(memory.indexBytes),
+      // The node reads `stats()` right after opening, which would block.
+      deferCounts: false,
       encryption: keys?.storeEncryption,
       compression: compression === "none" ? undefined : { codec: CODECS[compression]() },
       mergeDeadFraction: settings.mergeDeadFraction,

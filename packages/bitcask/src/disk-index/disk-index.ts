@@ -37,6 +37,7 @@ import { EmptySpans } from "./empty-spans.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
 import { PinnedLayers } from "./pinned-layers.js";
+import type { ReplayCounts } from "./replay-counts.js";
 
 const MAX_SNAPSHOTS = 4096;
 /** The oldest snapshots are ended when flushed memtables take more than this and half the budget. */
@@ -69,6 +70,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
   writeStalls = 0;
   isDamaged = false;
   changedKeys: ChangedKeys | undefined;
+  /** Present while `size` and the live bytes include entries that the replay has replaced. */
+  replayCounts: ReplayCounts | undefined;
   listener: IndexListener | undefined;
   onFlushWanted: (() => void) | undefined;
   readonly #options: ResolvedOptions;
@@ -319,6 +322,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
   /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
   close(): Promise<void> {
     this.endSnapshots();
+    this.replayCounts = undefined;
     this.pool.leave(this);
     this.#closing ??= this.tree.close();
     return this.#closing;

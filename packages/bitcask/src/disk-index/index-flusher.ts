@@ -82,6 +82,7 @@ export class IndexFlusher implements IndexListener {
   /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
   async rotate(): Promise<void> {
     if (this.#capture !== undefined) await this.#drain();
+    if (this.#index.replayCounts !== undefined) await this.#index.replayCounts.finish();
     const { log, files, health } = this.#parts;
     const index = this.#index;
     health.assertSound();

@@ -75,6 +75,13 @@ export class Memtable {
     return at;
   }
 
+  /** Adds a key as absent without knowing the layers below. It must be changed next. */
+  insertBlind(probe: KeyProbe): number {
+    const at = this.insert(probe, undefined);
+    (this.words[at + META] as number) &= ~NEW_KEY;
+    return at;
+  }
+
   set(at: number, location: Location): void {
     this.#store(at, location, this.#beginChange(at));
     const { expiresAt } = location;

@@ -112,7 +112,9 @@ export class Merger {
   /** Checks a store that has just been opened for garbage and expired keys. */
   begin(): void {
     this.sweep.expect(0);
-    this.#collect();
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts === undefined) this.#collect();
+    else void this.#enqueue(() => counts.start().then(() => this.#collect()));
   }
 
   /**
@@ -196,6 +198,8 @@ export class Merger {
     this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts !== undefined && this.#parts.flusher !== undefined) await counts.start();
     // Programs that run only briefly must still keep the garbage within its bound.
     if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
       this.#abortAtMs = this.#options.clock.monotonicMs() + CLOSING_MS;
@@ -327,6 +331,8 @@ export class Merger {
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts !== undefined) await counts.finish();
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
     const { flusher } = this.#parts;

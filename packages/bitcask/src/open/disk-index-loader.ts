@@ -3,6 +3,7 @@ import { DiskIndex, isRunDamage } from "../disk-index/disk-index.js";
 import { indexedFileOf } from "../disk-index/index-state.js";
 import { MemoryPool } from "../disk-index/memory-pool.js";
 import { rebuildIndex } from "../disk-index/rebuild.js";
+import { ReplayCounts } from "../disk-index/replay-counts.js";
 import { isBitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
@@ -19,6 +20,9 @@ import type { KeySlice } from "../tables/key-probe.js";
 import { WorkSlices } from "../work-slices.js";
 import { type FileScan, loadRecords } from "./file-loader.js";
 import type { LoadedRecord } from "./index-loader.js";
+
+/** A replay up to this share of a memtable, as closing leaves it, is counted during the opening. */
+const COUNTED_SHARE = 1 / 64;
 
 type Target = Pick<LogParts, "directory" | "options" | "files" | "keys">;
 
@@ -122,6 +126,9 @@ async function replay(
     loadedBytes += file.size;
     options.onOpenProgress({ loadedBytes, totalBytes });
   }
+  keydir.replayCounts = new ReplayCounts(keydir, files, options.clock);
+  const isShort = keydir.active.count <= options.memtableEntries * COUNTED_SHARE;
+  if (isShort || !options.deferCounts) await keydir.replayCounts.finish();
   const { highestSequence, timeFloorMs } = sink;
   return { keydir, state, scan, highestSequence, timeFloorMs, report: { recordsScanned } };
 }
@@ -150,7 +157,9 @@ class Replay {
     }
     const index = this.#index;
     const old = this.#old;
-    const existed = index.active.read(index.preload(key), old);
+    const { active, probe } = index;
+    probe.load(key);
+    const existed = active.read(active.find(probe) || active.insertBlind(probe), old);
     // Single records may be delivered before an earlier batch.
     if (old.sequence > sequence) return;
     if (existed) this.#files.get(old.fileId).liveBytes -= old.size;

@@ -13,7 +13,10 @@ import type { FileSystem } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
 import type { ShardStore, StoreChange } from "./shard-store.js";
 
-export type EngineOptions = BitcaskOptions & { readonly cacheGroup?: object };
+export type EngineOptions = BitcaskOptions & {
+  readonly cacheGroup?: object;
+  readonly deferCounts?: boolean;
+};
 export type EnginePorts = BitcaskPorts;
 export type StoreOptions = EngineOptions & { readonly ports: EnginePorts };
 
