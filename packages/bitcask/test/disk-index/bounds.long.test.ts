@@ -66,7 +66,8 @@ test("old snapshots and scans move to temporary runs", async () => {
 });
 
 test("scans yield among tombstones, and range deletes continue after them", async () => {
-  await using db = await new Bench().open({ index: "disk", sync: "never" });
+  // A flush would drop the tombstones.
+  await using db = await new Bench().open({ ...DISK, memtableEntries: 262_144 });
   await fill(db, 20_000);
   await Promise.all(Array.from({ length: 19_996 }, (_, key) => db.delete(keyOf(key + 2))));
   const scan = db.keys({ lt: keyOf(10_000), reverse: true });
