@@ -619,3 +619,41 @@ tests:
             exp_annotations:
               summary: Writes keep waiting for the disk index on n1.
               runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanindexcompactionbehind
+
+  - interval: 1m
+    input_series:
+      - series: titan_transactions_blocked{job="titan-healthy", instance="n1", deciding_shard="3"}
+        values: _x6 1 stale
+      - series: titan_transactions_blocked{job="titan", instance="n1", deciding_shard="3"}
+        values: 2+0x90
+    alert_rule_test:
+      - alertname: TitanTransactionsBlocked
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, deciding_shard: "3" }
+            exp_annotations:
+              summary: Keys are locked by transactions that wait for shard 3.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantransactionsblocked
+
+  - interval: 1m
+    input_series:
+      - series: titan_transactions_total{job="titan-healthy", instance="n1", result="committed"}
+        values: 0+6000x90
+      - series: titan_transactions_total{job="titan-healthy", instance="n1", result="conflict"}
+        values: 0+600x90
+      - series: titan_transactions_total{job="titan-idle", instance="n1", result="committed"}
+        values: 0+1x90
+      - series: titan_transactions_total{job="titan-idle", instance="n1", result="conflict"}
+        values: 0+5x90
+      - series: titan_transactions_total{job="titan", instance="n1", result="committed"}
+        values: 0+300x90
+      - series: titan_transactions_total{job="titan", instance="n1", result="conflict"}
+        values: 0+600x90
+    alert_rule_test:
+      - alertname: TitanTransactionConflicts
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: Most commits have a conflict.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantransactionconflicts

@@ -48,6 +48,25 @@ groups:
           summary: "The meta group has no leader."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannometaleader
 
+      - alert: TitanTransactionsBlocked
+        expr: sum by (cluster, namespace, job, deciding_shard) (titan_transactions_blocked) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Keys are locked by transactions that wait for shard {{ $labels.deciding_shard }}."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantransactionsblocked
+
+      - alert: TitanTransactionConflicts
+        expr: |
+          sum by (cluster, namespace, job) (rate(titan_transactions_total{result="conflict"}[5m]))
+            > sum by (cluster, namespace, job) (rate(titan_transactions_total{result="committed"}[5m]))
+            > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most commits have a conflict."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantransactionconflicts
+
       - alert: TitanPeerUnreachable
         expr: titan_peer_up == 0
         for: 5m

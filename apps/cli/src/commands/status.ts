@@ -140,7 +140,9 @@ function statusText(status: NodeStatus, { dim }: Colors): string {
   ];
   if (activity !== undefined) rows.push(...activityRows(activity));
   if (store !== undefined) rows.push(...storeRows(store));
-  const quorum = cluster?.nodes.find(({ nodeId }) => nodeId === status.nodeId)?.quorum;
+  const { quorum, transactions } =
+    cluster?.nodes.find(({ nodeId }) => nodeId === status.nodeId) ?? {};
+  if (transactions !== undefined) rows.push(...transactionRows(transactions));
   if (quorum !== undefined) {
     const pending = `${counted(quorum.tombstones, "tombstone")}, ${counted(quorum.hints, "hint")}`;
     rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
@@ -173,6 +175,16 @@ function activityRows(activity: NonNullable<NodeStatus["activity"]>): Row[] {
     if (writeBytesPerSecond > 0) text += `; writes limited to ${formatSize(writeBytesPerSecond)}/s`;
   }
   return [...rows, ["memory", text]];
+}
+
+function transactionRows(
+  status: NonNullable<ClusterStatus["nodes"][number]["transactions"]>,
+): Row[] {
+  const { committed, conflicts, failed, prepared, waitingCalls } = status;
+  if (committed + conflicts + failed + prepared + waitingCalls === 0) return [];
+  const totals = `${formatCount(committed)} committed, ${counted(conflicts, "conflict")}, ${formatCount(failed)} failed`;
+  const now = `${formatCount(prepared)} prepared, ${counted(waitingCalls, "call")} waiting`;
+  return [["transactions", `${totals}; ${now}`]];
 }
 
 function shareText(part: number, rest: number, what: string): string {
@@ -236,6 +248,11 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   if (divergent.length > 0) {
     const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
     rows.push(["DIVERGED", `${places}: data differs from the majority`]);
+  }
+  for (const blocked of nodes.flatMap(({ transactions }) => transactions?.blocked ?? [])) {
+    const what = `${counted(blocked.count, "transaction")} on shard ${blocked.shard}`;
+    const age = formatDuration(blocked.oldestMs);
+    rows.push(["BLOCKED", `${what} for ${age}, waiting for shard ${blocked.decidingShard}`]);
   }
   for (const { nodeId, troubles = [] } of nodes) {
     for (const trouble of troubles) rows.push(["TROUBLE", `${nodeId}: ${trouble}`]);

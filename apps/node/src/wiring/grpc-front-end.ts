@@ -14,10 +14,12 @@ import type { PlacedSettings, Settings } from "../model/settings/settings.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
 import { Router } from "../routing/router.js";
-import { servePeers } from "../routing/shard-access.js";
+import { ShardAccess, servePeers } from "../routing/shard-access.js";
+import { ShardRoutes } from "../routing/shard-routes.js";
 import type { AccessControl } from "../services/access/access-control.js";
 import type { Cluster } from "../services/admin/cluster.js";
 import { raiseFeatureLevel, whileFounding } from "../services/admin/raise-feature-level.js";
+import { BackupCuts } from "../services/backup/backup-cuts.js";
 import { createBackupService } from "../services/backup/backup-service.js";
 import { ClusterPins, type PageReader, servePins } from "../services/backup/cluster-pins.js";
 import { LocalPins } from "../services/backup/local-pins.js";
@@ -174,7 +176,10 @@ export class GrpcFrontEnd {
         ? localPins.read(request)
         : readQuorumPage({ view, router, clock }, request, scope);
     servePins(parts.calls, localPins, read);
-    this.#routing = { router, pins: new ClusterPins(view, localPins, read) };
+    const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
+    const cuts = new BackupCuts({ view, clock, random, ...routing });
+    const pins = new ClusterPins({ view, local: localPins, read, cuts, clock });
+    this.#routing = { router, pins };
   }
 
   open(cluster: Cluster): void {
@@ -211,6 +216,7 @@ export class GrpcFrontEnd {
       status: Buffer.from(status).toString("base64"),
       reads: this.#recent.read.summary(CHART_SLOTS),
       writes: this.#recent.write.summary(CHART_SLOTS),
+      transactions: this.#routing?.router.transactionStats,
       slowCalls: this.#deps.monitor?.deps.slowLog?.recent ?? [],
     });
   }

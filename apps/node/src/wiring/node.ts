@@ -218,6 +218,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     self,
     log: sync.logs,
     logger: outside.logger,
+    transactionStats: () => front.router.transactionStats,
     servePeers: (parts) => {
       serveLogLevels(parts.calls, logger.levels);
       front.servePeers(parts);

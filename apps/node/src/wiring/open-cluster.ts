@@ -41,6 +41,7 @@ import { troublesOf } from "../services/cluster/node-report.js";
 import { NodeReports } from "../services/cluster/node-reports.js";
 import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
+import { TransactionReporter } from "../services/cluster/transaction-report.js";
 import { Auditor, serveAudits } from "../services/integrity/auditor.js";
 import { ReplicaRepairer } from "../services/integrity/replica-repairer.js";
 import { AddressReconciler } from "../services/join/address-reconciler.js";
@@ -78,6 +79,7 @@ interface ClusterSetup {
   readonly failure: StoreFailure;
   /** Registers further calls of peers, before the first one can come. */
   readonly servePeers: (parts: ClusterFoundation) => void;
+  readonly transactionStats: TransactionReporter["stats"];
   /** Called when the node has left the cluster for good. */
   readonly onLeft: () => void;
 }
@@ -212,6 +214,7 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
   const quorumUsage = new QuorumUsage(quorum);
   const quotas: Quotas = new Quotas({ ...shared, replicas, quorumUsage, askMs });
   const leaders = new LeaderReporter({ ...shared, replicas, cpuUsage: data.ports.cpuUsage });
+  const transactions = new TransactionReporter({ clock, replicas, stats: setup.transactionStats });
   const reports: NodeReports = new NodeReports({
     ...shared,
     leaders,
@@ -224,12 +227,13 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     findings: () => ({
       ...findingsOf(late, map, replicas, keyMemory),
       quorum: late.repair && quorumReportOf(quorum, late.repair),
+      transactions: transactions.report(),
     }),
     onLeft,
     onSilence: () => finder.look(),
   });
   const memory: Cluster["memory"] = createGovernor(data, reports, logger);
-  return { quorum, replicas, reports, leaders, keyMemory, memory, quotas };
+  return { quorum, replicas, reports, leaders, keyMemory, memory, quotas, transactions };
 }
 
 function countRequest(replica: OpenShardReplica | undefined): void {
@@ -359,6 +363,7 @@ async function startWork(
   replicas.start(presentShards(log, map.current));
   for (const part of [parts.detector, reports, quotas, parts.quorum, parts.repair, parts.memory])
     part.start();
+  parts.transactions.start();
   const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
   finder.start();
   map.onChange((next) => {
@@ -387,6 +392,7 @@ async function startWork(
     parts.detector,
     parts.repair,
     parts.memory,
+    parts.transactions,
     finder,
     announcer,
     reports,

@@ -246,7 +246,7 @@ describe("with three nodes", () => {
     const laterMs = Date.now();
     const options = { resume: true, ...onPage("backup", 1, () => cluster.crash("n1")) };
     const manifest = await backup(connect(cluster, "n2"), at("crash"), options);
-    expect(Date.parse(manifest.moment.to)).toBeGreaterThanOrEqual(laterMs);
+    expect(Date.parse(manifest.moment.to)).toBeLessThanOrEqual(laterMs);
     await ledger.compare(manifest, readBackup(at("crash")));
 
     await writeMore();

@@ -3,6 +3,7 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Bitcask, deflateCodec, restore, verify } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
+import { backup } from "@titan/client/backup";
 import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
 import { expect, test, vi } from "vitest";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
@@ -27,6 +28,8 @@ test("a rolling upgrade loses no call, and can be undone until the feature level
       await expect.poll(level).toBe(3);
       await client.admin.pauseBalancer();
       for (const node of nodes) await replace(node, "today");
+      // A backup must log nothing that prevents the rollback.
+      await backup(client, join(directory, "backup"));
       await replace(first, from);
       expect(level()).toBe(3);
       const keys = ["a", "b", "c", "d", "e", "f"];

@@ -179,6 +179,32 @@ export interface ClusterNodeStatus {
         readonly collectionStalledMs: number;
       }
     | undefined;
+  /** Absent if the node did not answer or runs an earlier release. */
+  readonly transactions?: TransactionStatus | undefined;
+}
+
+/** A node's part in transactions. Counts start with the node. */
+export interface TransactionStatus {
+  readonly committed: number;
+  /** Commits that were rejected because something that they had read had changed. */
+  readonly conflicts: number;
+  readonly failed: number;
+  /** Prepared parts that the node finished in place of their coordinator. */
+  readonly recovered: number;
+  /** The commits and conflicts of about the last minute. */
+  readonly recentCommitted: number;
+  readonly recentConflicts: number;
+  /** Prepared parts on the shards that the node leads. */
+  readonly prepared: number;
+  /** Calls that are waiting for a lock. */
+  readonly waitingCalls: number;
+  /** Transactions that have locked keys on `shard` for over 5 s, waiting for `decidingShard`. */
+  readonly blocked: readonly {
+    readonly shard: number;
+    readonly decidingShard: number;
+    readonly count: number;
+    readonly oldestMs: number;
+  }[];
 }
 
 /** A shard, as its leader sees it, or else the replica that knows most. */

@@ -7,12 +7,7 @@ import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { ClusterCalls, readSettings } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { Frames } from "./frames.js";
-import {
-  type BackupKeyspace,
-  type BackupManifest,
-  type BackupPlan,
-  checkManifest,
-} from "./manifest.js";
+import { type BackupManifest, type BackupPlan, checkManifest } from "./manifest.js";
 import {
   type BackupClient,
   type BackupOptions,
@@ -22,7 +17,8 @@ import {
   TRANSFER_OPTIONS,
   toSelection,
 } from "./options.js";
-import { BackupWriter } from "./records.js";
+import { isSnapshotLost, Pins } from "./pins.js";
+import { BackupWriter, SPLIT_TRANSACTIONS } from "./records.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
 import { verifyBackup } from "./verify.js";
@@ -30,6 +26,7 @@ import { verifyBackup } from "./verify.js";
 const OPTIONS = { ...TRANSFER_OPTIONS, base: true, stale: true, allowMissingShards: true } as const;
 /** How often one shard may lose its pin before the backup gives up. */
 const MAX_LOSSES = 5;
+const MAX_STARTS = 3;
 
 interface Job {
   readonly calls: ClusterCalls;
@@ -46,7 +43,8 @@ interface Copy extends Job {
 }
 
 /**
- * Backs up a cluster while it serves, with each shard at exactly one revision.
+ * Backs up a cluster while it serves, with each shard at exactly one revision. Unless it is
+ * stale, the backup has all of a transaction or none of it.
  * @param destination a new or empty directory, which is synced to disk, or a stream
  * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
  */
@@ -63,14 +61,25 @@ export async function backup(
   }
   const calls = new ClusterCalls(client, options);
   const base = await loadBase(options);
-  const sink = isDirectory
-    ? await openDirectorySink(destination, options.resume === true)
-    : streamSink(destination, options.signal);
-  try {
-    const writer = await BackupWriter.open(sink, options);
-    return await run({ calls, writer, base, options }, isDirectory);
-  } finally {
-    await sink.close();
+  for (let starts = 1; ; starts += 1) {
+    const sink = isDirectory
+      ? await openDirectorySink(destination, options.resume === true)
+      : streamSink(destination, options.signal);
+    try {
+      const writer = await BackupWriter.open(sink, options);
+      return await run({ calls, writer, base, options }, isDirectory);
+    } catch (cause) {
+      if (!isSnapshotLost(cause)) throw cause;
+      if (sink.discard === undefined || starts === MAX_STARTS) {
+        throw new BackupError("BACKUP_SHARD_UNAVAILABLE", cause.message, { cause });
+      }
+      await options.onWarning?.(
+        "the snapshots of a shard are lost, so the backup starts over to keep transactions whole",
+      );
+      await sink.discard();
+    } finally {
+      await sink.close();
+    }
   }
 }
 
@@ -111,11 +120,15 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
       await writer.append({ type: "start", plan, settings });
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
-      await pins.recover();
+      await pins.recover({ begun: writer.tally.shards.at(-1)?.pin });
     } else pins.current = shards.length;
     const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
     for (; pins.current < shards.length; pins.current += 1) await copyShard(copy);
+    if (writer.tally.maySplitTransactions) await options.onWarning?.(SPLIT_TRANSACTIONS);
     return await writer.finish(plan);
+  } catch (error) {
+    if (isResumable && isSnapshotLost(error)) await pins.release();
+    throw error;
   } finally {
     pins.stopRenewing();
     const { start, manifest } = writer.tally;
@@ -155,7 +168,7 @@ async function copyShard(copy: Copy): Promise<void> {
       const message = `reading shard ${shard} failed ${losses} times (${lost})`;
       throw new BackupError("BACKUP_SHARD_UNAVAILABLE", `${message}: run \`titan doctor\``);
     }
-    await pins.recover(pin);
+    await pins.recover({ lost: pin });
   }
 }
 
@@ -209,87 +222,4 @@ async function reportProgress({ writer, pins, options }: Copy, pin: ShardPin): P
   const copied = writer.tally.shards[pin.shard]?.counts.keys ?? 0;
   const fraction = (pin.shard + copied / Math.max(1, copied, pin.keys)) / pins.shardCount;
   await options.onProgress?.({ phase: "backup", keys, bytes, fraction });
-}
-
-const RENEW_MS = 10_000;
-const RELEASE_MS = 2_000;
-
-interface PinsInit {
-  readonly backupId: string;
-  readonly shardCount: number;
-  readonly stale: boolean;
-  readonly allowMissingShards: boolean;
-}
-
-/** Keeps the shards of a backup pinned until they have been read. */
-class Pins {
-  /** The shard that is being read. Those below it are done. */
-  current = 0;
-  readonly shardCount: number;
-  readonly #calls: ClusterCalls;
-  readonly #init: PinsInit;
-  readonly #pins = new Map<number, ShardPin>();
-  #cancelRenewal: () => void;
-
-  constructor(calls: ClusterCalls, init: PinsInit) {
-    this.shardCount = init.shardCount;
-    this.#calls = calls;
-    this.#init = init;
-    this.#cancelRenewal = this.#scheduleRenewal();
-  }
-
-  /** The pin of the current shard; `undefined` if the shard is missing. */
-  get pin(): ShardPin | undefined {
-    return this.#pins.get(this.current);
-  }
-
-  /** Pins the remaining shards that have no pin, in one call. @returns all keyspaces */
-  async take(avoidNode = 0): Promise<readonly BackupKeyspace[]> {
-    const { backupId, stale, allowMissingShards } = this.#init;
-    const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
-    const shards = all.slice(this.current).filter((shard) => !this.#pins.has(shard));
-    const request = { backupId, shards: shards.map((shard) => ({ shard })), stale, avoidNode };
-    const answer = await this.#calls.read("pinShards", request);
-    for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
-    const missing = shards.filter((shard) => !this.#pins.has(shard));
-    if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
-    const message =
-      `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
-      "hosts them, or omit their keys with --allow-missing-shards";
-    throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
-  }
-
-  /** Finds the pins that the nodes still hold, and replaces the others. */
-  async recover(lost?: ShardPin): Promise<void> {
-    const { pins } = await this.#renew();
-    this.#pins.clear();
-    for (const pin of pins.sort((a, b) => a.revision - b.revision)) {
-      if (pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
-    }
-    await this.take(lost?.node);
-  }
-
-  /** Leaves the pins to expire, so that a resumed backup can still use them. */
-  stopRenewing(): void {
-    this.#cancelRenewal();
-  }
-
-  /** Never rejects, since pins also expire by themselves. */
-  async release(): Promise<void> {
-    const request = { backupId: this.#init.backupId, fromShard: this.shardCount };
-    await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
-  }
-
-  #renew() {
-    const request = { backupId: this.#init.backupId, fromShard: this.current };
-    return this.#calls.read("renewPins", request);
-  }
-
-  #scheduleRenewal(): () => void {
-    return this.#calls.clock.schedule(RENEW_MS, () => {
-      this.#cancelRenewal = this.#scheduleRenewal();
-      // A pin that expires is replaced when it is read.
-      this.#renew().catch(() => {});
-    });
-  }
 }

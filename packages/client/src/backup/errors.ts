@@ -15,7 +15,7 @@ export type BackupErrorCode =
   | "BACKUP_MISMATCH"
   /** The target directory or cluster already contains data. */
   | "BACKUP_NOT_EMPTY"
-  /** A shard has no reachable replica, or lost its snapshot five times. */
+  /** A shard has no reachable replica, or its lost snapshot cannot be replaced. */
   | "BACKUP_SHARD_UNAVAILABLE"
   /** The local disk is full. */
   | "BACKUP_DISK_FULL"

@@ -31,6 +31,9 @@ export type BackupRecord =
   | PageRecord
   | { readonly type: "end"; readonly manifest: BackupManifest };
 
+export const SPLIT_TRANSACTIONS =
+  "this stale backup may contain only part of a cross-shard transaction: check related keys after restoring it";
+
 const NEWLINE = 0x0a;
 
 export function encodeRecord(record: BackupRecord): Buffer {
@@ -90,6 +93,13 @@ export class Tally {
       const counts = { keys: 0, changed: 0, bytes: 0 };
       this.shards[record.shard] = { pin: record.pin, section: this.#sections, counts };
     }
+  }
+
+  get maySplitTransactions(): boolean {
+    return (
+      this.start?.plan.stale === true &&
+      this.shards.some(({ pin }) => pin?.lastCommit !== undefined)
+    );
   }
 
   totals(): BackupCounts {

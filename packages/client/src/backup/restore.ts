@@ -17,6 +17,7 @@ import {
   TRANSFER_OPTIONS,
   toSelection,
 } from "./options.js";
+import { SPLIT_TRANSACTIONS } from "./records.js";
 import { checkLimits } from "./restore-limits.js";
 import {
   type AccessPlan,
@@ -119,6 +120,7 @@ async function prepare(job: Job, maxSiblingBytes: number): Promise<Prepared> {
     ...protectionWarnings(chain.settings, status),
     ...target.warnings,
     ...omissions(job),
+    ...(chain.tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : []),
   ];
   for (const warning of warnings) await options.onWarning?.(warning);
   return { access, warnings };

@@ -17,6 +17,8 @@ export interface Sink {
   write(bytes: Uint8Array): Promise<void>;
   /** Makes the backup durable and marks it as complete. */
   finish(manifest: BackupManifest): Promise<void>;
+  /** Deletes the unfinished backup. A stream cannot. */
+  discard?(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -113,6 +115,11 @@ class DirectorySink implements Sink {
       await syncDirectory(this.#directory);
       await syncDirectory(dirname(this.#directory));
     });
+  }
+
+  async discard(): Promise<void> {
+    await this.close();
+    await io(`remove ${this.#path}`, () => rm(this.#path, { force: true }));
   }
 
   async close(): Promise<void> {

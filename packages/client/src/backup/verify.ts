@@ -34,7 +34,7 @@ interface Verified {
   readonly settings: ClusterSettings;
 }
 
-export interface Chain extends Pick<Verified, "manifest" | "settings"> {
+export interface Chain extends Pick<Verified, "manifest" | "settings" | "tally"> {
   /** The contents at the newest backup, with all values. */
   pages(): AsyncGenerator<Page>;
   close(): Promise<void>;
@@ -115,7 +115,8 @@ export async function openChain(
     checkLinks(backups);
     const pages = () => backups.map((one) => pagesOf(one, options.signal)).reduce(withValues);
     if (backups.length > 1) await checkValues(pages(), newest.manifest, options);
-    return { manifest: newest.manifest, settings: newest.settings, pages, close };
+    const { manifest, settings, tally } = newest;
+    return { manifest, settings, tally, pages, close };
   } catch (error) {
     await close();
     throw error;

@@ -31,6 +31,7 @@ import {
 } from "./node-checks.js";
 import { checkQuorum } from "./quorum-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
+import { checkTransactions } from "./transaction-checks.js";
 
 export interface Diagnosis {
   /** Problems first, then warnings. */
@@ -117,6 +118,7 @@ function checkCluster(all: readonly View[], others: readonly NodeStatus[]): read
     ...checkLag(cluster),
     ...checkDivergence(cluster),
     ...checkQuorum(cluster),
+    ...checkTransactions(cluster),
     ...checkBalancer(cluster),
     ...checkEvenness(cluster),
   ];

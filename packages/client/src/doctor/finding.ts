@@ -27,6 +27,7 @@ export type Check =
   | "lag"
   | "divergence"
   | "quorum"
+  | "transactions"
   | "balancer"
   | "even-leaders";
 

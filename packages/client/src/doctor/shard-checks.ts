@@ -18,6 +18,10 @@ import { howToReplace, isOfReplica } from "./node-checks.js";
 const LAG_ENTRIES = 1_000;
 
 const votersOf = ({ replicas }: ShardStatus) => replicas.filter(({ voter }) => voter);
+const upOf = (shard: ShardStatus): number =>
+  votersOf(shard).filter(({ reachable }) => reachable).length;
+export const hasMajority = (shard: ShardStatus): boolean =>
+  upOf(shard) * 2 > votersOf(shard).length;
 const plural = (shards: readonly unknown[], one: string, many: string): string =>
   shards.length === 1 ? one : many;
 
@@ -42,9 +46,6 @@ export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
 /** Reports shards that have lost their majority, lack a replica, or have fewer than wanted. */
 export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
   const { shards, replicationFactor } = cluster;
-  const upOf = (shard: ShardStatus): number =>
-    votersOf(shard).filter(({ reachable }) => reachable).length;
-  const hasMajority = (shard: ShardStatus): boolean => upOf(shard) * 2 > votersOf(shard).length;
   const isWhole = (shard: ShardStatus): boolean => upOf(shard) === votersOf(shard).length;
   const lost = shards.filter((shard) => !hasMajority(shard));
   const thin = shards.filter((shard) => hasMajority(shard) && !isWhole(shard));
@@ -98,7 +99,7 @@ function tooFew(
 }
 
 /** Nodes whose replicas of these shards do not answer. */
-function awayFrom(shards: readonly ShardStatus[]): readonly string[] {
+export function awayFrom(shards: readonly ShardStatus[]): readonly string[] {
   const away = shards.flatMap((shard) => votersOf(shard).filter(({ reachable }) => !reachable));
   return [...new Set(away.map(({ nodeId }) => nodeId))].toSorted();
 }

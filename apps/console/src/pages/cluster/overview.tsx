@@ -17,6 +17,7 @@ import { Moves } from "./moves.js";
 import { Nodes } from "./nodes.js";
 import { lacksReplicas, ShardMap } from "./shard-map.js";
 import { SlowCalls } from "./slow-calls.js";
+import { Transactions } from "./transactions.js";
 
 const READS = "#5b78f6";
 const WRITES = "#d9822b";
@@ -68,6 +69,7 @@ export function OverviewPage(): VNode {
       </div>
       {cluster && (
         <>
+          <Transactions cluster={cluster} samples={samples} />
           <Nodes cluster={cluster} reports={nodes} />
           <ShardMap cluster={cluster} />
           <Moves cluster={cluster} />

@@ -10,6 +10,7 @@ import type { Balancer } from "../balancer/balancer.js";
 import type { FailureDetector } from "../cluster/gossip/failure-detector.js";
 import type { KeyMemory } from "../cluster/key-memory.js";
 import type { LeaderReporter } from "../cluster/leader-report.js";
+import type { TransactionReporter } from "../cluster/transaction-report.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
 import type { PeerAddresses } from "../join/peer-addresses.js";
@@ -29,6 +30,7 @@ export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly addresses: PeerAddresses;
   readonly balancer: Balancer;
   readonly leaders: LeaderReporter;
+  readonly transactions: TransactionReporter;
   readonly auditor: Auditor;
   readonly host: RaftHost;
 }

@@ -34,10 +34,10 @@ export function createBackupService(
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
     bytes: number,
-    answer: (request: Request, timeoutMs: number) => Promise<Response>,
+    answer: (request: Request, limits: RequestScope) => Promise<Response>,
   ) => {
-    const serve = async (request: Request, { timeoutMs }: RequestScope) => {
-      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, timeoutMs);
+    const serve = async (request: Request, limits: RequestScope) => {
+      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, limits);
       throw invalidField("backup_id", "must be 32 hex digits");
     };
     return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
@@ -47,9 +47,16 @@ export function createBackupService(
     maxSiblingBytes,
   });
   return {
-    pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {
-      const { pins, map, meta } = parts();
-      const taken = await pins.pin(request, timeoutMs);
+    pinShards: read(0, async (request: PinShardsRequest, limits) => {
+      const { pins, map, meta, router } = parts();
+      const { timeoutMs } = limits;
+      router.checkShards(
+        "shards",
+        request.shards.map(({ shard }) => shard),
+      );
+      // An outdated map may not show that the cluster has cross-shard transactions.
+      if (!request.stale) await meta.refresh({ timeoutMs });
+      const taken = await pins.pin(request, limits);
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
       const keyspaces = map.current.keyspaces.map((keyspace) => ({
@@ -58,10 +65,10 @@ export function createBackupService(
       }));
       return { pins: taken, keyspaces };
     }),
-    renewPins: read(0, async (request: RenewPinsRequest, timeoutMs) => ({
+    renewPins: read(0, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),
-    readPin: read(PAGE_BYTES, async (request: ReadPinRequest, timeoutMs) => {
+    readPin: read(PAGE_BYTES, async (request: ReadPinRequest, { timeoutMs }) => {
       const { keyspaceId } = request;
       if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
         throw invalidField("keyspace_id", `must be 1 to ${MAX_KEYSPACE_NUMBER}`);

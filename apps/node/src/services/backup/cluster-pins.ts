@@ -7,18 +7,32 @@ import {
   RenewPinsRequest,
   RenewPinsResponse,
   ShardPin,
+  type ShardToPin,
 } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { type Timers, waitFor } from "../../model/waiting.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
+import { type BackupCuts, type Cut, isCutLost } from "./backup-cuts.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
 /** Reads a page on the node that holds its pin. */
 export type PageReader = (request: ReadPinRequest, scope: RequestScope) => Promise<ReadPinResponse>;
 
+interface ClusterPinsDeps {
+  readonly view: ClusterView;
+  readonly local: LocalPins;
+  readonly read: PageReader;
+  readonly cuts: BackupCuts;
+  readonly clock: Timers;
+}
+
+/** How long transactions wait for the slower replicas of a shard to be pinned. */
+const SPARE_MS = 250;
 /** A node that hangs holds up a renewal no longer than this. */
 const RENEW_MS = 5_000;
 /** Failures which mean that a replica is gone, and not just busy. */
@@ -40,7 +54,7 @@ export function servePins(
 ): void {
   peers.serve("pinShard", async (_from, body, limits) => {
     const { backupId, shards, stale } = PinShardsRequest.decode(body);
-    const pin = await local.pin(backupId, shards[0]?.shard ?? 0, stale, limits);
+    const pin = await local.pin(backupId, shards[0] ?? { shard: 0 }, stale, limits);
     return ShardPin.encode(pin).finish();
   });
   peers.serve("renewPins", async (_from, body) => {
@@ -56,20 +70,30 @@ export class ClusterPins {
   readonly #view: ClusterView;
   readonly #local: LocalPins;
   readonly #read: PageReader;
+  readonly #cuts: BackupCuts;
+  readonly #clock: Timers;
 
-  constructor(view: ClusterView, local: LocalPins, read: PageReader) {
+  constructor({ view, local, read, cuts, clock }: ClusterPinsDeps) {
     this.#view = view;
     this.#local = local;
     this.#read = read;
+    this.#cuts = cuts;
+    this.#clock = clock;
   }
 
-  async pin(request: PinShardsRequest, timeoutMs: number): Promise<ShardPin[]> {
-    const pins = [...new Set(request.shards.map(({ shard }) => shard))].map((shard) =>
-      request.stale
-        ? this.#pinNewest(shard, request, timeoutMs)
-        : this.#pinCurrent(shard, request, timeoutMs),
-    );
-    return (await Promise.all(pins)).filter((pin) => pin !== undefined);
+  async pin(request: PinShardsRequest, limits: RequestScope): Promise<ShardPin[]> {
+    const shards = [...new Set(request.shards.map(({ shard }) => shard))];
+    if (request.stale) {
+      const pins = shards.map((shard) => this.#pinNewest(shard, request, limits.timeoutMs));
+      return (await Promise.all(pins)).filter((pin) => pin !== undefined);
+    }
+    const deadline = new Deadline(this.#clock, limits);
+    const cut =
+      this.#hasTransactions && shards.length === this.#view.map.shards.length
+        ? await this.#takeCut(request, limits)
+        : await this.#findCut(request.backupId, limits);
+    const wanted = shards.map((shard) => ({ shard, lastCommit: cut[shard] }));
+    return Promise.all(wanted.map((one) => this.#pinCurrent(one, request, deadline.leftMs)));
   }
 
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
@@ -84,7 +108,11 @@ export class ClusterPins {
     const theirs = answers.flatMap((answer) =>
       answer.status === "fulfilled" ? RenewPinsResponse.decode(answer.value).pins : [],
     );
-    return [...own, ...theirs];
+    const pins = [...own, ...theirs];
+    if (pins.every(({ stale }) => stale === true)) return pins;
+    // An attempt that failed may have left pins of another cut.
+    const cut = await this.#findCut(request.backupId, { timeoutMs: timeoutMs / 2 });
+    return pins.filter(({ shard, lastCommit = 0 }) => lastCommit === (cut[shard] ?? 0));
   }
 
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
@@ -101,29 +129,63 @@ export class ClusterPins {
     }
   }
 
+  get #hasTransactions(): boolean {
+    return featureLevelOf(this.#view.map) >= FEATURE_LEVELS.transactions;
+  }
+
+  /** The empty cut admits only snapshots without any cross-shard transaction. */
+  async #findCut(backupId: string, limits: RequestScope): Promise<Cut> {
+    return this.#hasTransactions ? this.#cuts.find(backupId, limits) : [];
+  }
+
+  /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
+  async #takeCut(request: PinShardsRequest, limits: RequestScope): Promise<Cut> {
+    const started: Promise<ShardPin>[] = [];
+    const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
+      const pins = this.#holders(wanted.shard, 0)
+        .filter((node, rank) => rank === 0 || this.#view.peers.isReachable(node))
+        .map((node) => this.#pinAt(node, wanted, request, left));
+      started.push(...pins);
+      await Promise.any(pins).catch(({ errors }: AggregateError) => {
+        throw pinFailure(wanted.shard, errors);
+      });
+      await waitFor(this.#clock, SPARE_MS, left.signal, (wake) => {
+        void Promise.allSettled(pins).then(wake);
+      });
+    };
+    const pinAll = async (cut: Cut, left: RequestScope): Promise<void> => {
+      await Promise.all(cut.map((lastCommit, shard) => pinReplicas({ shard, lastCommit }, left)));
+    };
+    try {
+      return await this.#cuts.take(request.backupId, pinAll, limits);
+    } finally {
+      // A pin that arrived after the backup's release would stay until its lease ends.
+      await Promise.allSettled(started);
+    }
+  }
+
   /** Any replica will do, because it first catches up with what its leader has committed. */
-  async #pinCurrent(shard: number, request: PinShardsRequest, timeoutMs: number) {
-    const nodes = this.#holders(shard, request.avoidNode);
+  async #pinCurrent(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
+    const nodes = this.#holders(wanted.shard, request.avoidNode);
     const limits = { timeoutMs: timeoutMs / (nodes.length + 1) };
-    let failure: KvError | undefined;
+    const errors: KvError[] = [];
     for (const node of nodes) {
       try {
-        return await this.#pinAt(node, shard, request, limits);
+        return await this.#pinAt(node, wanted, request, limits);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        if (failure === undefined || failure.code === "NOT_IMPLEMENTED") failure = error;
+        errors.push(error);
       }
     }
-    const code = failure?.code ?? "NO_LEADER";
-    const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : failure?.message;
-    const message = `shard ${shard} cannot be backed up: ${why}`;
-    throw new KvError({ code, message }, { cause: failure });
+    throw pinFailure(wanted.shard, errors);
   }
 
   async #pinNewest(shard: number, request: PinShardsRequest, timeoutMs: number) {
     const limits = { timeoutMs: timeoutMs / 2 };
     const asked = this.#holders(shard, request.avoidNode).map((node) =>
-      this.#pinAt(node, shard, request, limits).catch((error: unknown) => void goneOrThrow(error)),
+      this.#pinAt(node, { shard }, request, limits).catch(
+        (error: unknown) => void goneOrThrow(error),
+      ),
     );
     // A replica that was just being added must not pass for an empty shard.
     const added = this.#view.map.shards[shard]?.move?.add;
@@ -134,10 +196,11 @@ export class ClusterPins {
     return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }
 
-  async #pinAt(node: number, shard: number, request: PinShardsRequest, limits: RequestScope) {
+  async #pinAt(node: number, wanted: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
     const { nodeNumber, peers } = this.#view;
-    if (node === nodeNumber) return this.#local.pin(request.backupId, shard, request.stale, limits);
-    const body = PinShardsRequest.encode({ ...request, shards: [{ shard }] }).finish();
+    if (node === nodeNumber)
+      return this.#local.pin(request.backupId, wanted, request.stale, limits);
+    const body = PinShardsRequest.encode({ ...request, shards: [wanted] }).finish();
     return ShardPin.decode(await peers.call(node, "pinShard", body, limits));
   }
 
@@ -153,6 +216,20 @@ export class ClusterPins {
     };
     return [...holdersOf(place)].sort((a, b) => rank(a) - rank(b));
   }
+}
+
+/** The most informative of the replicas' errors. @throws any unexpected one */
+function pinFailure(shard: number, errors: readonly unknown[]): KvError {
+  const known = errors.map((error) => {
+    if (error instanceof KvError) return error;
+    throw error;
+  });
+  const cause =
+    known.find(isCutLost) ?? known.find(({ code }) => code !== "NOT_IMPLEMENTED") ?? known[0];
+  const { code = "NO_LEADER", metadata = {} } = cause ?? {};
+  const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : cause?.message;
+  const message = `shard ${shard} cannot be backed up: ${why}`;
+  return new KvError({ code, message, metadata }, { cause });
 }
 
 function goneOrThrow(error: unknown): KvError {

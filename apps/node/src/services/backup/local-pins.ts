@@ -1,7 +1,7 @@
 /** The snapshots that this node holds for running backups. */
 
 import type { Clock } from "@titan/platform";
-import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
+import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin, ShardToPin } from "@titan/proto";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -11,7 +11,9 @@ import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
+import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
+import { cutLost } from "./backup-cuts.js";
 
 interface LocalPinsDeps {
   readonly self: number;
@@ -29,12 +31,14 @@ interface Pinned {
 }
 
 interface Lease {
-  readonly shards: Map<number, Pinned>;
+  /** Retries may overlap, so a shard has a pin for each cut that was tried. */
+  readonly pins: Set<Pinned>;
   readonly cancel: () => void;
 }
 
 const LEASE_MS = 600_000;
 const MAX_BACKUPS = 16;
+const MAX_PINS_PER_SHARD = 8;
 const PAGE_KEYS = 4096;
 export const PAGE_BYTES = 1024 * 1024;
 /** Bounds the time of a page whose values are mostly left out. */
@@ -53,24 +57,52 @@ export class LocalPins {
     this.#deps = deps;
   }
 
-  /** @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running */
-  async pin(id: string, shard: number, stale: boolean, limits: RequestScope): Promise<ShardPin> {
+  /**
+   * @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running, or the replica
+   *   is past `lastCommit`
+   */
+  async pin(
+    id: string,
+    wanted: ShardToPin,
+    stale: boolean,
+    limits: RequestScope,
+  ): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
+    const { shard } = wanted;
+    const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
+    const held = (): ShardPin | undefined => {
+      const earlier = this.#pinsOf(id, shard).find(
+        ({ pin, view }) => view.isOpen && fits(pin.lastCommit),
+      );
+      if (earlier === undefined) return undefined;
+      this.#extend(id);
+      return earlier.pin;
+    };
+    const spare = held();
+    if (spare !== undefined) return spare;
     const replica = this.#deps.replica(shard);
     if (replica === undefined) throw noReplica(shard);
     const { view, nowMs } = await replica.pin(stale ? ANY_AGE : { type: "linearizable" }, limits);
     try {
-      const shards = this.#extend(id);
-      const earlier = shards.get(shard);
-      if (earlier?.view.isOpen === true) {
+      const concurrent = held();
+      if (concurrent !== undefined) {
         view.release();
-        return earlier.pin;
+        return concurrent;
       }
       const head = readShardHead(view);
+      const lastCommit = lastCommitOf(view);
+      if (!fits(lastCommit)) throw cutLost();
+      const pins = this.#extend(id);
       const pinnedAtMs = Math.floor(clock.wallMs());
       const revision = head.index + (head.revisionOffset ?? 0);
-      const pin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
-      shards.set(shard, { pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });
+      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
+      if (lastCommit > 0) pin.lastCommit = lastCommit;
+      if (stale) pin.stale = true;
+      pins.add({ pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });
+      for (const oldest of this.#pinsOf(id, shard).slice(0, -MAX_PINS_PER_SHARD)) {
+        oldest.view.release();
+        pins.delete(oldest);
+      }
       return pin;
     } catch (error) {
       view.release();
@@ -81,21 +113,22 @@ export class LocalPins {
   /** Releases the pins below `fromShard`. @returns the others */
   renew(id: string, fromShard: number): ShardPin[] {
     if (!this.#leases.has(id)) return [];
-    const shards = this.#extend(id);
-    for (const [shard, { view }] of shards) {
-      if (shard < fromShard) view.release();
-      if (!view.isOpen) shards.delete(shard);
+    const pins = this.#extend(id);
+    for (const held of pins) {
+      if (held.pin.shard < fromShard) held.view.release();
+      if (!held.view.isOpen) pins.delete(held);
     }
-    if (shards.size === 0) this.#release(id);
-    return [...shards.values()].map(({ pin }) => pin);
+    if (pins.size === 0) this.#release(id);
+    return [...pins].map(({ pin }) => pin);
   }
 
   /** @throws what reading the store throws */
   async read(request: ReadPinRequest): Promise<ReadPinResponse> {
     const { backupId, pin } = request;
-    const held = pin && this.#leases.get(backupId)?.shards.get(pin.shard);
-    const isSame = held?.pin.revision === pin?.revision && held?.pin.pinnedAtMs === pin?.pinnedAtMs;
-    if (held === undefined || !isSame) return lostPin("the node no longer holds its snapshot");
+    const held = this.#pinsOf(backupId, pin?.shard).find(
+      (one) => one.pin.revision === pin?.revision && one.pin.pinnedAtMs === pin.pinnedAtMs,
+    );
+    if (held === undefined) return lostPin("the node no longer holds its snapshot");
     this.#extend(backupId);
     try {
       return await readPage(held, request, this.#deps.clock);
@@ -109,7 +142,11 @@ export class LocalPins {
     for (const id of this.#leases.keys()) this.#release(id);
   }
 
-  #extend(id: string): Lease["shards"] {
+  #pinsOf(id: string, shard: number | undefined): Pinned[] {
+    return [...(this.#leases.get(id)?.pins ?? [])].filter(({ pin }) => pin.shard === shard);
+  }
+
+  #extend(id: string): Lease["pins"] {
     const lease = this.#leases.get(id);
     if (lease === undefined && this.#leases.size >= MAX_BACKUPS) {
       const message =
@@ -118,17 +155,17 @@ export class LocalPins {
       throw new KvError({ code: "CLUSTER_STATE", message });
     }
     lease?.cancel();
-    const shards = lease?.shards ?? new Map<number, Pinned>();
+    const pins = lease?.pins ?? new Set<Pinned>();
     const cancel = this.#deps.clock.schedule(LEASE_MS, () => this.#release(id));
-    this.#leases.set(id, { shards, cancel });
-    return shards;
+    this.#leases.set(id, { pins, cancel });
+    return pins;
   }
 
   #release(id: string): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
     lease.cancel();
-    for (const { view } of lease.shards.values()) view.release();
+    for (const { view } of lease.pins) view.release();
     this.#leases.delete(id);
   }
 }

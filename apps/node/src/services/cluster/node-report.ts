@@ -8,6 +8,7 @@ import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { KeyMemory } from "./key-memory.js";
 import { leaderReportSchema } from "./leader-report.js";
 import type { ReplicaReconciler } from "./replica-reconciler.js";
+import { transactionReportSchema } from "./transaction-report.js";
 
 /** A `clock` report leaves out what takes work: findings, silent nodes and shards. */
 export type ReportKind = "clock" | "all";
@@ -76,6 +77,7 @@ export const reportSchema = z.object({
   keyId: count.optional(),
   /** The fields of `QuorumStatus` in cluster.proto. */
   quorum: quorumSchema.optional(),
+  transactions: transactionReportSchema.optional(),
   leaders: leaderReportSchema.optional(),
   /** The nodes that do not answer it, with the milliseconds since it noticed. */
   silent: countsByNode.prefault([]),

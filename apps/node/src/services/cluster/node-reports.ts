@@ -36,7 +36,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** How long a peer may take to answer. @default 1_000 */
   readonly askMs?: number;
   /** The parts of a full report that come from the balancer, the auditor and the replicas. */
-  readonly findings: () => Pick<NodeReport, keyof typeof NOTHING | "quorum">;
+  readonly findings: () => Pick<NodeReport, keyof typeof NOTHING | "quorum" | "transactions">;
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**

@@ -52,6 +52,8 @@ export interface Sample {
   readonly atMs: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
+  readonly commitsPerSecond: number;
+  readonly conflictsPerSecond: number;
   readonly readP50Ms: number;
   readonly readP99Ms: number;
   readonly writeP50Ms: number;

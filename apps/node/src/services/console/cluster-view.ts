@@ -27,6 +27,7 @@ const activitySchema = z.object({
   status: z.string(),
   reads: callsSchema,
   writes: callsSchema,
+  transactions: z.object({ committed: z.number(), conflicts: z.number() }).optional(),
   slowCalls: z.array(z.looseObject({ atMs: z.number() })),
 });
 
@@ -145,13 +146,13 @@ export class ClusterView {
 type Answers = readonly (Activity | undefined)[];
 
 function sampleOf(atMs: number, before: Answers, after: Answers): Sample {
-  const rate = (kind: "reads" | "writes"): number => {
+  const rate = (totalOf: (node: Activity) => number): number => {
     let sum = 0;
     for (const [at, now] of after.entries()) {
       const last = before[at];
       if (now === undefined || last === undefined) continue;
       // A restart resets the counters.
-      const calls = Math.max(0, now[kind].total - last[kind].total);
+      const calls = Math.max(0, totalOf(now) - totalOf(last));
       sum += (1000 * calls) / Math.max(1, now.receivedMs - last.receivedMs);
     }
     return Math.round(10 * sum) / 10;
@@ -160,8 +161,10 @@ function sampleOf(atMs: number, before: Answers, after: Answers): Sample {
     Math.max(0, ...after.map((node) => node?.[kind][field] ?? 0)) / 1000;
   return {
     atMs,
-    readsPerSecond: rate("reads"),
-    writesPerSecond: rate("writes"),
+    readsPerSecond: rate(({ reads }) => reads.total),
+    writesPerSecond: rate(({ writes }) => writes.total),
+    commitsPerSecond: rate(({ transactions }) => transactions?.committed ?? 0),
+    conflictsPerSecond: rate(({ transactions }) => transactions?.conflicts ?? 0),
     readP50Ms: slowest("reads", "medianMicros"),
     readP99Ms: slowest("reads", "p99Micros"),
     writeP50Ms: slowest("writes", "medianMicros"),

@@ -7,7 +7,7 @@ import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
 import { indexTotals } from "../admin/index-totals.js";
 import { HEALTH_STATES } from "../cluster/gossip/swim.js";
-import { Sampler } from "./sampler.js";
+import { runningTotal, Sampler } from "./sampler.js";
 
 /** @returns a function that samples all of them */
 export function clusterMetrics(registry: Registry): (cluster: Cluster | undefined) => void {
@@ -267,19 +267,4 @@ function declareIndexes(add: Sampler<Stores>): void {
       help,
       runningTotal(({ index }) => index?.[field] ?? 0),
     );
-}
-
-/** A sum that does not fall when a replica moves away, or a snapshot replaces its store. */
-function runningTotal(read: StoreFigure): (stores: Stores) => number {
-  const seen = new WeakMap<object, number>();
-  let total = 0;
-  return (stores) => {
-    for (const [replica, stats] of stores) {
-      if (stats === undefined) continue;
-      const [before, now] = [seen.get(replica) ?? 0, read(stats)];
-      total += now >= before ? now - before : now;
-      seen.set(replica, now);
-    }
-    return total;
-  };
 }

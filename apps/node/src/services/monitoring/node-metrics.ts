@@ -10,6 +10,7 @@ import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
 import { quorumMetrics } from "./quorum-metrics.js";
 import { Sampler } from "./sampler.js";
+import { transactionMetrics } from "./transaction-metrics.js";
 
 type Watched = WatchedParts & { readonly calls: CallMonitor };
 
@@ -29,6 +30,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const stopProbe = probeEventLoop(registry, clock);
   const sampleCluster = clusterMetrics(registry);
   const sampleQuorum = quorumMetrics(registry);
+  const sampleTransactions = transactionMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
@@ -36,6 +38,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
     node.sample(watched);
     sampleCluster(watched.cluster);
     sampleQuorum(watched.cluster);
+    sampleTransactions(watched.cluster);
     const text = await registry.metrics();
     const endMs = clock.monotonicMs();
     reuseUntilMs = endMs + Math.min(MAX_REUSE_MS, REUSE_FACTOR * (endMs - startMs));

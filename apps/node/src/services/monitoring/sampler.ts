@@ -39,3 +39,20 @@ export class Sampler<Source> {
     for (const update of this.#updates) update(source);
   }
 }
+
+/** A sum that does not fall when a replica moves away, or a snapshot replaces its store. */
+export function runningTotal<Stats>(
+  read: (stats: Stats) => number,
+): (all: readonly (readonly [replica: object, stats: Stats | undefined])[]) => number {
+  const seen = new WeakMap<object, number>();
+  let total = 0;
+  return (all) => {
+    for (const [replica, stats] of all) {
+      if (stats === undefined) continue;
+      const [before, now] = [seen.get(replica) ?? 0, read(stats)];
+      total += now >= before ? now - before : now;
+      seen.set(replica, now);
+    }
+    return total;
+  };
+}

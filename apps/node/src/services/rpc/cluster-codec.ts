@@ -121,6 +121,7 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
         cpuPercent: report?.leaders && Math.round(100 * report.leaders.utilization),
         version: report?.version ?? "",
         quorum: report?.quorum,
+        transactions: report?.transactions,
         troubles: (report?.troubles ?? []).map((meaning) => ({ meaning })),
       };
     }),

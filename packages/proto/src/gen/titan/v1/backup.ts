@@ -24,6 +24,12 @@ export interface ShardPin {
   pinnedAtMs: number;
   /** Roughly how many keys the shard has, in all keyspaces. */
   keys: number;
+  /** Identifies the last cross-shard transaction that wrote to the snapshot, if any did. */
+  lastCommit?:
+    | number
+    | undefined;
+  /** Set if it was taken with `stale`. */
+  stale?: boolean | undefined;
 }
 
 /** A keyspace at the time of a backup. */
@@ -42,6 +48,8 @@ export interface PinnedKeyspace {
 export interface ShardToPin {
   /** The number of the shard. */
   shard: number;
+  /** Between nodes: the `last_commit` that the pin must have, or 0 for none. */
+  lastCommit?: number | undefined;
 }
 
 /** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
@@ -74,7 +82,7 @@ export interface RenewPinsRequest {
 
 /** The pins that were renewed. */
 export interface RenewPinsResponse {
-  /** Those of all nodes that answered. */
+  /** Those of all nodes that answered. A shard may have several, of which any one can be read. */
   pins: ShardPin[];
 }
 
@@ -146,6 +154,10 @@ export interface BackupServiceImplementation<CallContextExt = {}> {
   /**
    * Pins shards, all at once. A pin is a snapshot of one replica. It lasts for ten minutes after
    * its last use, or until the replica closes.
+   *
+   * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
+   * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
+   * metadata `snapshot: lost`.
    */
   pinShards(request: PinShardsRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PinShardsResponse>>;
   /** Renews the pins that a backup still needs and releases the others. */
@@ -163,6 +175,10 @@ export interface BackupServiceClient<CallOptionsExt = {}> {
   /**
    * Pins shards, all at once. A pin is a snapshot of one replica. It lasts for ten minutes after
    * its last use, or until the replica closes.
+   *
+   * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
+   * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
+   * metadata `snapshot: lost`.
    */
   pinShards(request: DeepPartial<PinShardsRequest>, options?: CallOptions & CallOptionsExt): Promise<PinShardsResponse>;
   /** Renews the pins that a backup still needs and releases the others. */

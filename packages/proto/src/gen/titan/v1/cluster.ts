@@ -263,7 +263,45 @@ export interface NodeStatus {
     | number
     | undefined;
   /** Absent if it did not answer, or the cluster has never had a quorum keyspace. */
-  quorum?: QuorumStatus | undefined;
+  quorum?:
+    | QuorumStatus
+    | undefined;
+  /** Absent if it did not answer, or its release has no cross-shard transactions. */
+  transactions?: TransactionStatus | undefined;
+}
+
+/** A node's part in transactions. */
+export interface TransactionStatus {
+  /** Transactions that it has coordinated and committed since it started. */
+  committed: number;
+  /** Commits that it rejected because something that they had read had changed. */
+  conflicts: number;
+  /** Transactions that ended with an error. */
+  failed: number;
+  /** Prepared parts that it finished in place of their coordinator. */
+  recovered: number;
+  /** The commits of about the last minute. */
+  recentCommitted: number;
+  /** The conflicts of about the last minute. */
+  recentConflicts: number;
+  /** Prepared parts on the shards that it leads. */
+  prepared: number;
+  /** Calls that are waiting for a lock. */
+  waitingCalls: number;
+  /** The prepared parts that are older than five seconds. */
+  blocked: BlockedTransactions[];
+}
+
+/** Transactions that lock keys on one shard while they wait for another. */
+export interface BlockedTransactions {
+  /** The shard with the locked keys. */
+  shard: number;
+  /** The shard that decides whether they commit. */
+  decidingShard: number;
+  /** The number of transactions. */
+  count: number;
+  /** The age of the oldest. */
+  oldestMs: number;
 }
 
 /** A node's part of all quorum keyspaces. */

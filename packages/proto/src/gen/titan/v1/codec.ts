@@ -1753,6 +1753,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.lastSeenAgoMs != null) { $w.uint64(80, $m.lastSeenAgoMs); }
   if ($m.cpuPercent != null) { $w.uint32(120, $m.cpuPercent); }
   if ($m.quorum != null) { $w.open(130); writeQuorumStatus($w, $m.quorum); $w.close(); }
+  if ($m.transactions != null) { $w.open(138); writeTransactionStatus($w, $m.transactions); $w.close(); }
 }
 
 function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
@@ -1768,6 +1769,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let lastSeenAgoMs: cluster.NodeStatus["lastSeenAgoMs"] = undefined;
   let cpuPercent: cluster.NodeStatus["cpuPercent"] = undefined;
   let quorum: cluster.NodeStatus["quorum"] = undefined;
+  let transactions: cluster.NodeStatus["transactions"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1807,12 +1809,15 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
       case 130:
         quorum = readQuorumStatus($r, $r.nestedEnd());
         break;
+      case 138:
+        transactions = readTransactionStatus($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum };
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles, health, incarnation, lastSeenAgoMs, cpuPercent, quorum, transactions };
 }
 
 function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
@@ -1829,6 +1834,7 @@ function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluste
     lastSeenAgoMs: $m.lastSeenAgoMs ?? undefined,
     cpuPercent: $m.cpuPercent ?? undefined,
     quorum: $m.quorum == null ? undefined : completeQuorumStatus($m.quorum),
+    transactions: $m.transactions == null ? undefined : completeTransactionStatus($m.transactions),
   };
 }
 
@@ -1837,6 +1843,141 @@ export const NodeStatus = /* @__PURE__ */ messageType<cluster.NodeStatus, cluste
   completeNodeStatus,
   writeNodeStatus,
   readNodeStatus,
+);
+
+function writeTransactionStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.TransactionStatus>): void {
+  if ($m.committed != null && !($m.committed === 0)) $w.uint64(8, $m.committed);
+  if ($m.conflicts != null && !($m.conflicts === 0)) $w.uint64(16, $m.conflicts);
+  if ($m.failed != null && !($m.failed === 0)) $w.uint64(24, $m.failed);
+  if ($m.recovered != null && !($m.recovered === 0)) $w.uint64(32, $m.recovered);
+  if ($m.recentCommitted != null && !($m.recentCommitted === 0)) $w.uint64(40, $m.recentCommitted);
+  if ($m.recentConflicts != null && !($m.recentConflicts === 0)) $w.uint64(48, $m.recentConflicts);
+  if ($m.prepared != null && !($m.prepared === 0)) $w.uint64(56, $m.prepared);
+  if ($m.waitingCalls != null && !($m.waitingCalls === 0)) $w.uint64(64, $m.waitingCalls);
+  if ($m.blocked != null) {
+    checkCount($m.blocked);
+    for (const $element of $m.blocked) { $w.open(74); writeBlockedTransactions($w, $element); $w.close(); }
+  }
+}
+
+function readTransactionStatus($r: WireReader, $end: number): cluster.TransactionStatus {
+  let committed: cluster.TransactionStatus["committed"] = 0;
+  let conflicts: cluster.TransactionStatus["conflicts"] = 0;
+  let failed: cluster.TransactionStatus["failed"] = 0;
+  let recovered: cluster.TransactionStatus["recovered"] = 0;
+  let recentCommitted: cluster.TransactionStatus["recentCommitted"] = 0;
+  let recentConflicts: cluster.TransactionStatus["recentConflicts"] = 0;
+  let prepared: cluster.TransactionStatus["prepared"] = 0;
+  let waitingCalls: cluster.TransactionStatus["waitingCalls"] = 0;
+  let blocked: cluster.TransactionStatus["blocked"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        committed = $r.safeUint64();
+        break;
+      case 16:
+        conflicts = $r.safeUint64();
+        break;
+      case 24:
+        failed = $r.safeUint64();
+        break;
+      case 32:
+        recovered = $r.safeUint64();
+        break;
+      case 40:
+        recentCommitted = $r.safeUint64();
+        break;
+      case 48:
+        recentConflicts = $r.safeUint64();
+        break;
+      case 56:
+        prepared = $r.safeUint64();
+        break;
+      case 64:
+        waitingCalls = $r.safeUint64();
+        break;
+      case 74:
+        append(blocked, readBlockedTransactions($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { committed, conflicts, failed, recovered, recentCommitted, recentConflicts, prepared, waitingCalls, blocked };
+}
+
+function completeTransactionStatus($m: cluster.DeepPartial<cluster.TransactionStatus>): cluster.TransactionStatus {
+  return {
+    committed: $m.committed ?? 0,
+    conflicts: $m.conflicts ?? 0,
+    failed: $m.failed ?? 0,
+    recovered: $m.recovered ?? 0,
+    recentCommitted: $m.recentCommitted ?? 0,
+    recentConflicts: $m.recentConflicts ?? 0,
+    prepared: $m.prepared ?? 0,
+    waitingCalls: $m.waitingCalls ?? 0,
+    blocked: $m.blocked?.map(completeBlockedTransactions) ?? [],
+  };
+}
+
+export type TransactionStatus = cluster.TransactionStatus;
+export const TransactionStatus = /* @__PURE__ */ messageType<cluster.TransactionStatus, cluster.DeepPartial<cluster.TransactionStatus>>(
+  completeTransactionStatus,
+  writeTransactionStatus,
+  readTransactionStatus,
+);
+
+function writeBlockedTransactions($w: WireWriter, $m: cluster.DeepPartial<cluster.BlockedTransactions>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.decidingShard != null && !($m.decidingShard === 0)) $w.uint32(16, $m.decidingShard);
+  if ($m.count != null && !($m.count === 0)) $w.uint64(24, $m.count);
+  if ($m.oldestMs != null && !($m.oldestMs === 0)) $w.uint64(32, $m.oldestMs);
+}
+
+function readBlockedTransactions($r: WireReader, $end: number): cluster.BlockedTransactions {
+  let shard: cluster.BlockedTransactions["shard"] = 0;
+  let decidingShard: cluster.BlockedTransactions["decidingShard"] = 0;
+  let count: cluster.BlockedTransactions["count"] = 0;
+  let oldestMs: cluster.BlockedTransactions["oldestMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        decidingShard = $r.uint32();
+        break;
+      case 24:
+        count = $r.safeUint64();
+        break;
+      case 32:
+        oldestMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, decidingShard, count, oldestMs };
+}
+
+function completeBlockedTransactions($m: cluster.DeepPartial<cluster.BlockedTransactions>): cluster.BlockedTransactions {
+  return {
+    shard: $m.shard ?? 0,
+    decidingShard: $m.decidingShard ?? 0,
+    count: $m.count ?? 0,
+    oldestMs: $m.oldestMs ?? 0,
+  };
+}
+
+export type BlockedTransactions = cluster.BlockedTransactions;
+export const BlockedTransactions = /* @__PURE__ */ messageType<cluster.BlockedTransactions, cluster.DeepPartial<cluster.BlockedTransactions>>(
+  completeBlockedTransactions,
+  writeBlockedTransactions,
+  readBlockedTransactions,
 );
 
 function writeQuorumStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.QuorumStatus>): void {
@@ -5666,6 +5807,8 @@ function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>):
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(24, $m.revision);
   if ($m.pinnedAtMs != null && !($m.pinnedAtMs === 0)) $w.uint64(32, $m.pinnedAtMs);
   if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
+  if ($m.lastCommit != null) { $w.uint64(48, $m.lastCommit); }
+  if ($m.stale != null) { $w.bool(56, $m.stale); }
 }
 
 function readShardPin($r: WireReader, $end: number): backup.ShardPin {
@@ -5674,6 +5817,8 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
   let revision: backup.ShardPin["revision"] = 0;
   let pinnedAtMs: backup.ShardPin["pinnedAtMs"] = 0;
   let keys: backup.ShardPin["keys"] = 0;
+  let lastCommit: backup.ShardPin["lastCommit"] = undefined;
+  let stale: backup.ShardPin["stale"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5692,12 +5837,18 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
       case 40:
         keys = $r.safeUint64();
         break;
+      case 48:
+        lastCommit = $r.safeUint64();
+        break;
+      case 56:
+        stale = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, node, revision, pinnedAtMs, keys };
+  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale };
 }
 
 function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.ShardPin {
@@ -5707,6 +5858,8 @@ function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.Shard
     revision: $m.revision ?? 0,
     pinnedAtMs: $m.pinnedAtMs ?? 0,
     keys: $m.keys ?? 0,
+    lastCommit: $m.lastCommit ?? undefined,
+    stale: $m.stale ?? undefined,
   };
 }
 
@@ -5770,27 +5923,33 @@ export const PinnedKeyspace = /* @__PURE__ */ messageType<backup.PinnedKeyspace,
 
 function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPin>): void {
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.lastCommit != null) { $w.uint64(16, $m.lastCommit); }
 }
 
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let shard: backup.ShardToPin["shard"] = 0;
+  let lastCommit: backup.ShardToPin["lastCommit"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
         break;
+      case 16:
+        lastCommit = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard };
+  return { shard, lastCommit };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
   return {
     shard: $m.shard ?? 0,
+    lastCommit: $m.lastCommit ?? undefined,
   };
 }
 

@@ -1,0 +1,131 @@
+/**
+ * Finds a cut through the shards that splits no transaction.
+ *
+ * All shards are polled until two successive rounds give the same last commits and the second finds
+ * nothing prepared. A transaction in that cut was decided before the second round began, so all its
+ * parts are applied. The gate only lets this happen under load: safety depends on no timeout.
+ */
+
+import type { Random } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import { randomHex } from "../../model/random-hex.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
+import type { RoutingDeps } from "../../routing/attempts.js";
+import { ShardRequests } from "../../routing/shard-requests.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+
+/** For each shard, its last cross-shard commit that the backup includes, or 0. */
+export type Cut = readonly number[];
+
+/** Pins every shard at the cut. */
+type PinAll = (cut: Cut, limits: RequestScope) => Promise<void>;
+
+/** Stores the cuts of recent backups, so that any node can replace a lost pin. */
+const REGISTER_SHARD = 0;
+/** The gate opens by itself after this long. Each further attempt doubles it. */
+const FIRST_HOLD_MS = 2_000;
+const MAX_CLOSE_MS = 60_000;
+const MAX_ATTEMPTS = 3;
+const MAX_POLL_MS = 100;
+
+export class BackupCuts {
+  readonly #view: ClusterView;
+  readonly #requests: ShardRequests;
+  readonly #clock: Timers;
+  readonly #random: Random;
+
+  constructor(deps: RoutingDeps) {
+    this.#view = deps.view;
+    this.#requests = new ShardRequests(deps);
+    this.#clock = deps.clock;
+    this.#random = deps.random;
+  }
+
+  /** @returns an empty cut if none is recorded */
+  find(backupId: string, limits: RequestScope): Promise<Cut> {
+    return this.#record(backupId, [], limits);
+  }
+
+  /** @returns the recorded cut, which is another one if a retry of this call was faster */
+  async take(backupId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
+    const deadline = new Deadline(this.#clock, limits);
+    // A retry of this call must not open its gates.
+    const gateId = randomHex(this.#random, 32);
+    let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#view.electionMs ?? 0));
+    for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
+      // While a shard has no majority, closing the other gates would only block transactions.
+      await Promise.all(this.#setGates(gateId, 0, deadline.limits()));
+      const recorded = await this.find(backupId, deadline.limits());
+      if (recorded.length > 0) return recorded;
+      try {
+        const cut = await this.#pinBehindGates(gateId, pinAll, deadline.limits(holdMs));
+        return await this.#record(backupId, cut, deadline.limits());
+      } catch (error) {
+        if (!isTemporary(error)) throw error;
+        // The transactions that have waited get their turn.
+        if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
+          const message = `the shards could not be pinned between transactions: ${error.message}`;
+          throw new KvError({ code: "TIMED_OUT", message }, { cause: error });
+        }
+      }
+    }
+  }
+
+  async #pinBehindGates(gateId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
+    const hold = new Deadline(this.#clock, limits);
+    try {
+      const cut = await this.#drain(gateId, hold);
+      await pinAll(cut, hold.limits());
+      return cut;
+    } finally {
+      await Promise.allSettled(this.#setGates(gateId, 0, hold.limits()));
+    }
+  }
+
+  async #drain(gateId: string, hold: Deadline): Promise<Cut> {
+    let cut: Cut = [];
+    for (let round = 0; ; round += 1) {
+      const holdMs = Math.max(1, Math.ceil(hold.leftMs));
+      const shards = await Promise.all(this.#setGates(gateId, holdMs, hold.limits()));
+      const busy = shards.find((one) => one.prepared > 0 || one.lastCommit !== cut[one.shard]);
+      if (busy === undefined) return cut;
+      cut = shards.map(({ lastCommit }) => lastCommit);
+      if (!(await hold.pause(Math.min(MAX_POLL_MS, 2 ** round - 1)))) {
+        throw hold.timedOut(`the transactions on shard ${busy.shard} did not finish`);
+      }
+    }
+  }
+
+  /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
+  #setGates(gateId: string, holdMs: number, limits: RequestScope) {
+    const body = {
+      type: "gate",
+      id: Buffer.from(gateId, "hex"),
+      closeMs: Math.min(holdMs, MAX_CLOSE_MS),
+    } as const;
+    const { shards } = this.#view.map;
+    return shards.map(({ shard }) => this.#requests.write(shard, body, undefined, limits));
+  }
+
+  async #record(backupId: string, commits: Cut, limits: RequestScope): Promise<Cut> {
+    const body = { type: "backup-cut", id: Buffer.from(backupId, "hex"), commits } as const;
+    return (await this.#requests.write(REGISTER_SHARD, body, undefined, limits)).commits;
+  }
+}
+
+export function cutLost(): KvError {
+  return new KvError({
+    code: "CLUSTER_STATE",
+    message: "its snapshots are lost, and a new one could split a transaction: start a new backup",
+    metadata: { snapshot: "lost" },
+  });
+}
+
+export function isCutLost(error: KvError): boolean {
+  return error.metadata["snapshot"] === "lost";
+}
+
+function isTemporary(error: unknown): error is KvError {
+  return error instanceof KvError && (error.code === "TIMED_OUT" || isCutLost(error));
+}

@@ -1,0 +1,103 @@
+/** The snapshots that the nodes hold for one backup. */
+
+import type { ShardPin } from "@titan/proto";
+import { type ClientError, isClientError } from "../errors.js";
+import type { ClusterCalls } from "./cluster-calls.js";
+import { BackupError } from "./errors.js";
+import type { BackupKeyspace } from "./manifest.js";
+
+const RENEW_MS = 10_000;
+const RELEASE_MS = 2_000;
+
+interface PinsInit {
+  readonly backupId: string;
+  readonly shardCount: number;
+  readonly stale: boolean;
+  readonly allowMissingShards: boolean;
+}
+
+/** Keeps the shards of a backup pinned until they have been read. */
+export class Pins {
+  /** The shard that is being read. Those below it are done. */
+  current = 0;
+  readonly shardCount: number;
+  readonly #calls: ClusterCalls;
+  readonly #init: PinsInit;
+  readonly #pins = new Map<number, ShardPin>();
+  #cancelRenewal: () => void;
+
+  constructor(calls: ClusterCalls, init: PinsInit) {
+    this.shardCount = init.shardCount;
+    this.#calls = calls;
+    this.#init = init;
+    this.#cancelRenewal = this.#scheduleRenewal();
+  }
+
+  /** The pin of the current shard; `undefined` if the shard is missing. */
+  get pin(): ShardPin | undefined {
+    return this.#pins.get(this.current);
+  }
+
+  /** Pins the remaining shards that have no pin, in one call. @returns all keyspaces */
+  async take(avoidNode = 0): Promise<readonly BackupKeyspace[]> {
+    const { backupId, stale, allowMissingShards } = this.#init;
+    const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
+    const shards = all.slice(this.current).filter((shard) => !this.#pins.has(shard));
+    const request = { backupId, shards: shards.map((shard) => ({ shard })), stale, avoidNode };
+    const answer = await this.#calls.read("pinShards", request);
+    for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
+    const missing = shards.filter((shard) => !this.#pins.has(shard));
+    if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
+    const message =
+      `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
+      "hosts them, or omit their keys with --allow-missing-shards";
+    throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
+  }
+
+  /** Finds the pins that the nodes still hold, and replaces the others. It prefers `begun`. */
+  async recover({
+    lost,
+    begun,
+  }: {
+    lost?: ShardPin | undefined;
+    begun?: ShardPin | undefined;
+  }): Promise<void> {
+    const { pins } = await this.#renew();
+    this.#pins.clear();
+    const isBegun = ({ shard, node }: ShardPin): number =>
+      Number(shard === begun?.shard && node === begun.node);
+    for (const pin of pins.sort((a, b) => isBegun(a) - isBegun(b) || a.revision - b.revision)) {
+      if (pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
+    }
+    await this.take(lost?.node);
+  }
+
+  /** Leaves the pins to expire, so that a resumed backup can still use them. */
+  stopRenewing(): void {
+    this.#cancelRenewal();
+  }
+
+  /** Never rejects, since pins also expire by themselves. */
+  async release(): Promise<void> {
+    const request = { backupId: this.#init.backupId, fromShard: this.shardCount };
+    await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
+  }
+
+  #renew() {
+    const request = { backupId: this.#init.backupId, fromShard: this.current };
+    return this.#calls.read("renewPins", request);
+  }
+
+  #scheduleRenewal(): () => void {
+    return this.#calls.clock.schedule(RENEW_MS, () => {
+      this.#cancelRenewal = this.#scheduleRenewal();
+      // A pin that expires is replaced when it is read.
+      this.#renew().catch(() => {});
+    });
+  }
+}
+
+/** Whether a pin cannot be replaced without splitting a transaction. */
+export function isSnapshotLost(error: unknown): error is ClientError {
+  return isClientError(error) && error.metadata["snapshot"] === "lost";
+}

@@ -1,0 +1,55 @@
+/** Checks for transactions that are blocked or keep conflicting. */
+
+import { formatCount, formatDuration } from "@titan/platform";
+import type { ClusterStatus, TransactionStatus } from "../admin/cluster-status.js";
+import { type Finding, listed, ok, orFine, problem, shardsNamed, warning } from "./finding.js";
+import { awayFrom, hasMajority } from "./shard-checks.js";
+
+/** Fewer conflicts in a minute are no burden, whatever their share. */
+const MIN_CONFLICTS = 60;
+
+export function checkTransactions(cluster: ClusterStatus): readonly Finding[] {
+  const reports = cluster.nodes.flatMap(({ transactions }) => transactions ?? []);
+  const found = [...checkBlocked(reports, cluster), ...checkConflicts(reports)];
+  const isUsed = reports.some(({ committed }) => committed > 0);
+  // Only leaders report blocked transactions.
+  if (!isUsed || !cluster.shards.every((shard) => shard.leader !== undefined && hasMajority(shard)))
+    return found;
+  return orFine(found, ok("transactions", "No transaction is blocked."));
+}
+
+function checkBlocked(reports: readonly TransactionStatus[], { shards }: ClusterStatus): Finding[] {
+  const all = reports.flatMap(({ blocked }) => blocked).toSorted((a, b) => a.shard - b.shard);
+  return shards.flatMap((deciding) => {
+    const blocked = all.filter(({ decidingShard }) => decidingShard === deciding.shard);
+    if (blocked.length === 0) return [];
+    const age = formatDuration(Math.max(...blocked.map(({ oldestMs }) => oldestMs)));
+    const meaning =
+      `Transactions have locked keys on ${shardsNamed(blocked, shards.length)} for ${age}, ` +
+      `waiting for shard ${deciding.shard}`;
+    return hasMajority(deciding)
+      ? warning(
+          "transactions",
+          `${meaning}.`,
+          "Recovery is automatic. If this persists, check the disks and connections of those shards' leaders.",
+        )
+      : problem(
+          "transactions",
+          `${meaning}, which has no majority: calls on those keys time out.`,
+          `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`,
+        );
+  });
+}
+
+function checkConflicts(reports: readonly TransactionStatus[]): Finding[] {
+  const conflicts = reports.reduce((sum, one) => sum + one.recentConflicts, 0);
+  const committed = reports.reduce((sum, one) => sum + one.recentCommitted, 0);
+  if (conflicts < MIN_CONFLICTS || conflicts <= committed) return [];
+  return [
+    warning(
+      "transactions",
+      `${formatCount(conflicts)} of ${formatCount(conflicts + committed)} commits in the last minute had a conflict.`,
+      "Keep transactions short, read fewer keys in them, and use `increment` for shared counters.",
+    ),
+  ];
+}
