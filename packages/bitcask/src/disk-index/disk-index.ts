@@ -66,6 +66,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
   highestSequence: number;
   /** Counts writes, relocations and expiries since the replay position at opening. */
   changes = 0;
+  /** Those of them that are in the runs. */
+  flushedChanges = 0;
   activeBytes = 0;
   writeStalls = 0;
   isDamaged = false;
@@ -262,7 +264,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
   }
 
   /** Drops the frozen memtable, whose entries are now in the runs. */
-  dropFrozen(): void {
+  dropFrozen(changesAtFreeze: number): void {
+    this.flushedChanges = changesAtFreeze;
     const { pins, bytes } = this.frozen as Memtable;
     this.frozen = undefined;
     this.#flushes += 1;

@@ -27,6 +27,7 @@ import { MemtableCursor } from "./memtable-cursor.js";
 const MAX_COVERED_BYTES = 64 * 1024 * 1024;
 /** Closing leaves a memtable that is filled less than this to be replayed, which is faster. */
 const MIN_CLOSING_FILL = 1 / 256;
+const MOSTLY_SURPLUS = 3 / 4;
 const ENTRIES_PER_STEP = 1024;
 
 interface Capture {
@@ -117,7 +118,7 @@ export class IndexFlusher implements IndexListener {
     const isDue = ({ keyId }: RunInfo): boolean =>
       isForced || keyId !== this.#parts.keys.currentKeyId;
     if (!tree.current.layout.flat(2).some(isDue)) return;
-    await tree.compactAll().catch((error: unknown) => {
+    await tree.compactAll(this.#isSpending).catch((error: unknown) => {
       throw this.#failure(this.#index.noteFailure(error));
     });
   }
@@ -128,8 +129,11 @@ export class IndexFlusher implements IndexListener {
    */
   async reclaim(): Promise<boolean> {
     const { manifest, log, health } = this.#parts;
-    if (!manifest.spare.isShort || health.isPoisoned) return false;
-    if (surplusBytes(this.#index) < log.disk.fileBytes / 8) return false;
+    const { isShort, holdsCompactionRoom } = manifest.spare;
+    if (!(isShort || holdsCompactionRoom) || health.isPoisoned) return false;
+    // With a complete reserve, pausing the writes pays only if most of the index goes.
+    const leastBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
+    if (surplusBytes(this.#index) < Math.max(leastBytes, log.disk.fileBytes / 8)) return false;
     return this.#withSpareSpace(() => this.rewriteRuns(true), reservedBytes(this.#index)).then(
       () => true,
       () => false,
@@ -158,8 +162,9 @@ export class IndexFlusher implements IndexListener {
 
   onCompacted(error?: unknown): void {
     if (error !== undefined) this.#compactionError = this.#failure(error);
-    // The spare file must get the freed space before new values do.
-    if (this.#parts.manifest.spare.isShort && !this.#isSpending)
+    // The spare file must get the freed space before new values do, and shrinks with the index.
+    const { spare } = this.#parts.manifest;
+    if ((spare.isShort || spare.holdsCompactionRoom) && !this.#isSpending)
       void this.#parts.log.disk.refresh();
     this.#onCompacted?.();
   }
@@ -246,7 +251,7 @@ export class IndexFlusher implements IndexListener {
       await synced;
       await index.tree.add(tier, (layout) => this.#publish({ ...state, layout }));
       this.#capture = undefined;
-      index.dropFrozen();
+      index.dropFrozen(this.#changesAtFreeze);
     } catch (error) {
       await synced;
       throw this.#failure(error);

@@ -20,6 +20,8 @@ const SHARE = 1 / 16;
 const MOST_BYTES = 2 * 1024 * 1024;
 /** If the disk has room for fewer data files, the spare space may grow to half as many. */
 const FEW_FILES = 4;
+/** Room to compact is reserved this early: a file of tiny values can take four times its size. */
+const INDEX_MARGIN_FILES = 3 * FEW_FILES;
 /** The share of the spare space that one data file may take when the store has filled its disk. */
 const FILE_SHARE = 1 / 3;
 const LEAST_FILE_BYTES = 64 * 1024;
@@ -52,14 +54,16 @@ export class SpareSpace {
   needed = 0;
   /** Additional bytes for a disk index, which a merge must flush before it frees any space. */
   indexBytes = 0;
+  /** What a merge's output leaves of them. Its flush borrows the room to compact until its input goes. */
+  keptFromMerges = 0;
   /** The space that a disk index needs to compact. It is reserved once the disk is nearly full. */
   compactionBytes: () => number = () => 0;
   /** Whether the spare file is smaller than it should be, for lack of room. */
   isShort = false;
   /** The size of the spare file when there is room. */
   #share = 0;
-  /** The most that was reserved for compaction. Holding back more would block all deletions. */
-  #obtained = 0;
+  /** The largest size on the nearly full disk. Holding back more would block all deletions. */
+  #peak = 0;
   /** The upper bound of `#share`. It does not fall while the disk is nearly full. */
   #most = MOST_BYTES;
   /** The latest change of the file; changes run one at a time. Never rejects. */
@@ -69,6 +73,10 @@ export class SpareSpace {
     this.#fileSystem = fileSystem;
     this.#path = fileSystem.join(directory, SPARE_NAME);
     this.#imagePath = fileSystem.join(directory, IMAGE_NAME);
+  }
+
+  get holdsCompactionRoom(): boolean {
+    return this.#peak > 0;
   }
 
   /**
@@ -111,10 +119,12 @@ export class SpareSpace {
       const forFlush = hasDiskIndex ? Math.min(this.#share, MAX_INDEX_BYTES) : 0;
       const basic = Math.max(this.#share, this.needed) + forFlush;
       const compaction = this.compactionBytes();
-      const extra = bytes.free < compaction + FEW_FILES * bytes.file ? compaction : 0;
+      const extra = bytes.free < compaction + INDEX_MARGIN_FILES * bytes.file ? compaction : 0;
       this.isShort = await this.#fill(basic + extra).then(() => false, isOutOfSpace);
-      this.#obtained = extra === 0 ? 0 : Math.max(this.#obtained, (await this.#size()) - basic);
-      this.indexBytes = forFlush + Math.min(extra, this.#obtained);
+      this.#peak = extra === 0 ? 0 : Math.max(this.#peak, await this.#size());
+      const forCompaction = Math.min(extra, Math.max(0, this.#peak - basic));
+      this.indexBytes = forFlush + forCompaction;
+      this.keptFromMerges = Math.max(forFlush, forCompaction);
     });
   }
 
@@ -237,7 +247,10 @@ export class DiskRoom {
     const check = async (): Promise<void> => {
       const free = await fileSystem.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       this.freeBytes = free;
-      const store = files.totalBytes;
+      // With small values, a disk index and its reserve take more of the disk than the data does.
+      const runs = manifest.current.indexState?.layout.flat(2) ?? [];
+      const runBytes = runs.reduce((sum, run) => sum + run.bytes, 0);
+      const store = files.totalBytes + runBytes + manifest.spare.indexBytes;
       this.fileBytes = Math.min(dataFileMaxBytes, mergeableFileBytes(store + free));
       const third = Math.max(LEAST_CROWDED_BYTES, (this.#activeBytes() + free) / 3);
       this.crowdedAt = Math.min(third, mergeableFileBytes(store + free));

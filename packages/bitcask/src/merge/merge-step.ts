@@ -351,7 +351,7 @@ export class MergeSpace {
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
       const { spare } = this.#parts.manifest;
-      await this.#withWritesPaused(() => spare.spend(write, spare.indexBytes));
+      await this.#withWritesPaused(() => spare.spend(write, spare.keptFromMerges));
     }
   }
 

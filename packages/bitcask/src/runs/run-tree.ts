@@ -91,10 +91,13 @@ export class RunTree {
     await this.#idle();
   }
 
-  /** Rewrites all runs as one tier, without tombstones and with the current encryption key. */
-  async compactAll(): Promise<void> {
+  /**
+   * Rewrites all runs as one tier, without tombstones and with the current encryption key.
+   * @param isOnePass needs room only for the live entries, but holds up all other compactions
+   */
+  async compactAll(isOnePass = false): Promise<void> {
     while (this.#fullCompaction !== undefined) await Promise.allSettled([this.#fullCompaction]);
-    this.#fullCompaction = this.#rewriteAll().finally(() => {
+    this.#fullCompaction = this.#rewriteAll(isOnePass).finally(() => {
       this.#fullCompaction = undefined;
       this.#firstReservedLane = Infinity;
       this.#schedule();
@@ -159,7 +162,7 @@ export class RunTree {
     }
   }
 
-  async #rewriteAll(): Promise<void> {
+  async #rewriteAll(isOnePass: boolean): Promise<void> {
     const deep = this.#sizes.tieredLevels - 1;
     // The small upper levels are emptied first, so that they can take flushes during the long part.
     this.#firstReservedLane = deep;
@@ -167,16 +170,17 @@ export class RunTree {
     this.#firstReservedLane = 0;
     await Promise.all(this.#jobs.values());
     await this.#loadRuns();
-    for (let level = 0; level < deep; level++) {
+    const top = isOnePass ? 0 : deep;
+    for (let level = 0; level < top; level++) {
       const tiers = chooseInputs(this.#host, level);
       if (tiers.length > 0) await new Compaction(this.#host, tiers, level + 1).run(false);
       this.#firstReservedLane = level + 1;
     }
     const { levels } = this.current;
-    if (levels.length <= deep) return;
+    if (levels.length <= top) return;
     this.#schedule();
     const bottom = Math.max(levels.length - 1, deep + 1);
-    await new Compaction(this.#host, levels.slice(deep, bottom).flat(), bottom).run(true);
+    await new Compaction(this.#host, levels.slice(top, bottom).flat(), bottom).run(true);
     this.#compactions++;
     await this.#files.settle();
   }

@@ -1,4 +1,5 @@
 /** The memory, disk space and blocking time of a disk index. */
+import { createHash } from "node:crypto";
 import { turnOfEventLoop } from "@titan/platform";
 import { expect, test } from "vitest";
 import { IndexMemory } from "../../src/index.js";
@@ -135,6 +136,30 @@ test("a disk full of small values can be emptied through a scan", async () => {
   await idle(bench);
   await db.put("new", new Uint8Array(2 * MIB));
   expect(db.stats().keys).toBe(1);
+});
+
+test.each([
+  { mebibytes: 4, keyBytes: 32, value: "" },
+  { mebibytes: 4, keyBytes: 128, value: "" },
+  { mebibytes: 7, keyBytes: 128, value: "x" },
+])("clear() empties a full disk whose index is as large as its data: %o", async (sizes) => {
+  const capacityBytes = sizes.mebibytes * MIB;
+  const bench = new Bench(undefined, { capacityBytes });
+  await using db = await bench.open({ index: "disk", sync: "never" });
+  let count = 0;
+  const put = () => {
+    const key = createHash("sha512").update(`${count++}`).digest("hex").slice(0, sizes.keyBytes);
+    return { type: "put" as const, key, value: sizes.value };
+  };
+  const overfill = async () => {
+    for (let batch = 0; batch < 1000; batch++) await db.batch(Array.from({ length: 100 }, put));
+  };
+  await expect(overfill()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  await new KeyvBitcask(db).clear();
+  expect(await collect(db.keys())).toEqual([]);
+  await db.merge();
+  await idle(bench);
+  await db.put("new", new Uint8Array(capacityBytes / 2));
 });
 
 test("keys can be deleted after another program has filled the disk", async () => {
