@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Bitcask, type BitcaskOptions, repair, restore, verify } from "../../src/index.js";
+import { INDEX_MODES, type IndexMode } from "../crash/index-modes.js";
 import { Bench, collect, DIRECTORY, text } from "./bench-store.js";
 
 const KEYS: Readonly<Record<number, Uint8Array>> = {
@@ -8,6 +9,19 @@ const KEYS: Readonly<Record<number, Uint8Array>> = {
 };
 const ONE: BitcaskOptions = { encryption: { keyId: 1, key: KEYS[1] as Uint8Array } };
 const NOTE = { autoMerge: false, dataFileMaxBytes: 1024 };
+
+class ModeBench extends Bench {
+  readonly #index: IndexMode;
+
+  constructor(index: IndexMode) {
+    super();
+    this.#index = index;
+  }
+
+  override open(options: BitcaskOptions = {}): Promise<Bitcask> {
+    return super.open({ ...options, index: this.#index, memtableEntries: 8 });
+  }
+}
 
 async function fill(db: Bitcask, count = 30): Promise<void> {
   for (let index = 0; index < count; index += 1) {
@@ -31,9 +45,9 @@ function failure(code: string, keyId?: number) {
   return expect.objectContaining({ code, ...(keyId === undefined ? {} : { keyId }) });
 }
 
-describe("an encrypted store", () => {
-  test("shows neither keys nor values on disk, in data files and in hints", async () => {
-    const bench = new Bench();
+describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
+  test("shows neither keys nor values on disk, in data files, hints or runs", async () => {
+    const bench = new ModeBench(mode);
     const db = await bench.open({ ...ONE, ...NOTE });
     await fill(db);
     await db.delete("secret-key-3");
@@ -43,7 +57,8 @@ describe("an encrypted store", () => {
     ]);
     await db.merge();
     await db.close();
-    expect(bench.names().filter((name) => name.endsWith(".hint")).length).toBeGreaterThan(1);
+    const suffix = mode === "disk" ? ".run" : ".hint";
+    expect(bench.names().filter((name) => name.endsWith(suffix)).length).toBeGreaterThan(1);
     expect(bytesOnDisk(bench).includes("secret")).toBe(false);
 
     const again = await bench.open({ ...ONE, ...NOTE });
@@ -57,7 +72,7 @@ describe("an encrypted store", () => {
   });
 
   test("is read without hints, and after a crash with a torn end", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const db = await bench.open({ ...ONE, sync: "never" });
     await fill(db, 5);
     await db.sync();
@@ -69,7 +84,7 @@ describe("an encrypted store", () => {
   });
 
   test("is refused without its key, with another key of that id, and with a key that is no key", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const db = await bench.open(ONE);
     await fill(db);
     await db.close();
@@ -96,7 +111,7 @@ describe("an encrypted store", () => {
   });
 
   test("refuses options that make no sense", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const open = (encryption: unknown) => bench.open({ encryption } as BitcaskOptions);
     const key = KEYS[1];
     await expect(open({ keyId: 0, key })).rejects.toThrow(RangeError);
@@ -107,7 +122,7 @@ describe("an encrypted store", () => {
   });
 
   test("changes its key: new files at once, old ones by a merge, after which the old key is needless", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const plain = await bench.open(NOTE);
     await fill(plain, 10);
     await plain.close();
@@ -141,7 +156,7 @@ describe("an encrypted store", () => {
   });
 
   test("never encrypts two records with one nonce, also where a torn or refused end is written anew", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const nonces = new Set<string>();
     const collectNonces = (): void => {
       for (const path of bench.fileSystem.paths().filter((name) => name.endsWith(".data"))) {
@@ -171,7 +186,7 @@ describe("an encrypted store", () => {
   });
 
   test("notices a record that was moved from one place to another, as no checksum would", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const db = await bench.open(ONE);
     await db.put("a", "1", { expiresAtMs: 10 ** 13 });
     await db.close();
@@ -183,15 +198,20 @@ describe("an encrypted store", () => {
     const { crc32 } = await import("node:zlib");
     forged.writeUInt32LE(crc32(forged.subarray(68), bytes.readUInt32LE(32)), 64);
     await bench.write(name, forged);
-    await expect(bench.open(ONE)).rejects.toMatchObject({ code: "BITCASK_CORRUPT", offset: 64 });
+    // A disk index opens without reading flushed records.
+    await using opened = mode === "disk" ? await bench.open(ONE) : undefined;
+    await expect(opened?.get("a") ?? bench.open(ONE)).rejects.toMatchObject({
+      code: "BITCASK_CORRUPT",
+      offset: 64,
+    });
     const report = await verify(DIRECTORY, { ...ONE, ports: { fileSystem: bench.fileSystem } });
     expect(report.damages).toMatchObject([{ kind: "data", offset: 64 }]);
   });
 });
 
-describe("looking after an encrypted store", () => {
+describe.each(INDEX_MODES)("looking after an encrypted store with a %s index", (mode) => {
   test("verify, backup, restore, checkpoint and reading beside a writer take the key", async () => {
-    const bench = new Bench();
+    const bench = new ModeBench(mode);
     const db = await bench.open({ ...ONE, ...NOTE });
     await fill(db);
     const ports = { fileSystem: bench.fileSystem, clock: bench.clock };
@@ -219,7 +239,7 @@ describe("looking after an encrypted store", () => {
   ])(
     "repair keeps what is intact when %s is damaged, and keeps it secret",
     async (_, at, hinted) => {
-      const bench = new Bench();
+      const bench = new ModeBench(mode);
       const db = await bench.open({ ...ONE, ...NOTE });
       await fill(db);
       await db.close();

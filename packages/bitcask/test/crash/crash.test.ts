@@ -139,6 +139,7 @@ describe.each(INDEX_MODES)("%s index: a power cut at any change, with any legal 
       const fault = { type: "lying-sync" } as const;
       const rule = { kind, times: Number.POSITIVE_INFINITY, fault };
       const run = await recordRun(fixedWorkload(), base, 1, [rule]);
+      if (index === "disk") run.indexWork.assertAtLeast(2);
       const explorer = new Explorer(base, bounds, new SeededRandom(1));
       await expect(explorer.explore(run)).rejects.toThrow(/power cut that leaves/);
     }

@@ -42,6 +42,12 @@ export class IndexWork {
     this.compactions += index?.compactions ?? 0;
   }
 
+  /** Whether there were a flush and a compaction, including those of the open store. */
+  hasBothWith(db: Bitcask): boolean {
+    const { flushes = 0, compactions = 0 } = db.stats().index ?? {};
+    return this.flushes + flushes > 0 && this.compactions + compactions > 0;
+  }
+
   assertAtLeast(count: number): void {
     assert.ok(Math.min(this.flushes, this.compactions) >= count, JSON.stringify(this));
   }

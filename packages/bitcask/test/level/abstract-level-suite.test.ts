@@ -9,12 +9,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { Bitcask } from "../../src/index.js";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { BitcaskLevel } from "../../src/level/index.js";
-import type { InternalOptions } from "../../src/options.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
-import { INDEX_MODES, IndexWork } from "../crash/index-modes.js";
+import { INDEX_MODES } from "../crash/index-modes.js";
+import { FlushedStores } from "./flushed-stores.js";
 import { runTape, type TapeTest, type TapReport } from "./tape-run.js";
 
 interface SuiteOptions {
@@ -32,22 +31,11 @@ const folder = mkdtempSync(join(tmpdir(), "titan-level-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe.each(INDEX_MODES)("with a %s index", (index) => {
-  const indexWork = new IndexWork();
+  const stores = new FlushedStores();
   let report: TapReport;
 
   beforeAll(async () => {
-    // The adapter passes on only public options, and the size of the memtable is not one.
-    const open = Bitcask.open.bind(Bitcask);
-    using _ = vi.spyOn(Bitcask, "open").mockImplementation(async (path, options) => {
-      const tiny: InternalOptions = { ...options, memtableEntries: 2, minSpareBytes: 0 };
-      const db = await open(path, tiny);
-      const close = db.close.bind(db);
-      db.close = () => {
-        indexWork.add(db);
-        return close();
-      };
-      return db;
-    });
+    using _ = stores.intercept(index);
     let databases = 0;
     // The suite checks the options that hooks receive, so these are added afterwards.
     class Subject extends BitcaskLevel<unknown, unknown> {
@@ -60,7 +48,7 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
     }
     const factory: SuiteOptions["factory"] = (options) =>
       new Subject(join(folder, `${index}-${databases}`), options);
-    report = await runTape((test) => suite({ test, factory }));
+    report = await runTape((test) => suite({ test: stores.observe(test), factory }));
   });
 
   test("every assertion of abstract-level's suite holds", () => {
@@ -77,6 +65,19 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
     // less in `supports`, must be looked at.
     expect(report.tests.length).toBe(1509);
     expect(report.assertions.length).toBe(5168);
-    if (index === "disk") indexWork.assertAtLeast(20);
+  });
+
+  if (index === "memory") return;
+
+  test("each of its tests that changes a key flushes and compacts", () => {
+    const writers = stores.tests.filter(({ changes }) => changes > 0);
+    expect(stores.tests.length).toBe(report.tests.length);
+    expect(
+      writers.filter(
+        ({ entriesFlushed, compactions }) => entriesFlushed === 0 || compactions === 0,
+      ),
+    ).toEqual([]);
+    // The others write nothing, or only delete absent keys.
+    expect(writers.length).toBe(610);
   });
 });

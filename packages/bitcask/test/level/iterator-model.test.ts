@@ -2,12 +2,14 @@
  * Iterators against an array: whatever is written meanwhile, and wherever they seek, they show the
  * database as it was when they were made. `TITAN_SEED` replays a run.
  */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { Bitcask } from "../../src/index.js";
 import type { BitcaskLevel } from "../../src/level/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
+import { INDEX_MODES, IndexWork, TINY_INDEX } from "../crash/index-modes.js";
 import { LevelBench } from "./memory-level.js";
 
-const LIVES = 300;
+const LIVES = { memory: 300, disk: 30 };
 const STEPS = 60;
 const KEYS = ["", "\0", "\0\0", "\0\0\0", "\0a", "a", "a\0", "ab", "b", "ba", "c", "é", "z", "z\0"];
 
@@ -63,9 +65,12 @@ class Life {
     this.#db = new LevelBench().create();
   }
 
-  async run(): Promise<void> {
+  /** @param isEnough is asked after the usual steps; the life continues until it is true */
+  async run(isEnough: () => boolean): Promise<void> {
     await this.#db.open();
     for (let step = 0; step < STEPS; step++) await this.#step();
+    for (let step = 0; step < 10 * STEPS && !isEnough(); step++) await this.#step();
+    expect(isEnough(), "the index has flushed and compacted").toBe(true);
     await Promise.all(this.#writesUnderWay);
     for (const reader of this.#readers) await this.#read(reader, 100);
     await this.#db.close();
@@ -199,21 +204,30 @@ class Life {
   }
 }
 
-test(`iterators keep their view over ${LIVES} random lives of a database`, async () => {
-  const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
-  const random = new SeededRandom(seed);
-  const totals = { seeks: 0, rows: 0, iterators: 0 };
-  try {
-    for (let life = 0; life < LIVES; life++) {
-      const run = new Life(random.fork());
-      await run.run();
-      totals.seeks += run.counts.seeks;
-      totals.rows += run.counts.rows;
-      totals.iterators += run.counts.iterators;
+test.each(INDEX_MODES)(
+  "iterators keep their view over random lives with a %s index",
+  async (index) => {
+    let store: Bitcask;
+    const open = Bitcask.open.bind(Bitcask);
+    using _ = vi.spyOn(Bitcask, "open").mockImplementation(async (path, options) => {
+      store = await open(path, { ...options, ...(index === "disk" && TINY_INDEX) });
+      return store;
+    });
+    const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+    const random = new SeededRandom(seed);
+    const totals = { seeks: 0, rows: 0, iterators: 0 };
+    try {
+      for (let life = 0; life < LIVES[index]; life++) {
+        const run = new Life(random.fork());
+        await run.run(() => index === "memory" || new IndexWork().hasBothWith(store));
+        totals.seeks += run.counts.seeks;
+        totals.rows += run.counts.rows;
+        totals.iterators += run.counts.iterators;
+      }
+    } finally {
+      process.stdout.write(`level iterators, TITAN_SEED=${seed}: ${JSON.stringify(totals)}\n`);
     }
-  } finally {
-    process.stdout.write(`level iterators, TITAN_SEED=${seed}: ${JSON.stringify(totals)}\n`);
-  }
-  expect(totals.seeks).toBeGreaterThan(LIVES);
-  expect(totals.rows).toBeGreaterThan(LIVES);
-});
+    expect(totals.seeks).toBeGreaterThan(LIVES[index]);
+    expect(totals.rows).toBeGreaterThan(LIVES[index]);
+  },
+);

@@ -35,7 +35,10 @@ interface TapeRow {
 }
 
 /** tape's `test`, of a harness of its own. It has no types. */
-export type TapeTest = (title: string, body: (t: unknown) => unknown) => void;
+export type TapeTest = (
+  title: string,
+  body: (t: { teardown(work: () => unknown): void }) => unknown,
+) => void;
 
 interface TapeHarness extends TapeTest {
   createStream(options: { objectMode: true }): NodeJS.ReadableStream;

@@ -3,14 +3,26 @@
  * call order. `TITAN_SEED` replays a run, `TITAN_RUNS` asks for more of them.
  */
 import { expect, test } from "vitest";
-import { type BitcaskOptions, deflateCodec, isBitcaskError } from "../../src/index.js";
+import {
+  type Bitcask,
+  type BitcaskOptions,
+  deflateCodec,
+  isBitcaskError,
+} from "../../src/index.js";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { Bench } from "../behaviour/bench-store.js";
-import { type IndexMode, IndexWork, TINY_INDEX } from "../crash/index-modes.js";
+import { type IndexMode, TINY_INDEX } from "../crash/index-modes.js";
 import { entryOf, type Model, pass, pick, randomCall } from "./atomic-calls.js";
 
 const RUNS = Math.ceil(Number(process.env["TITAN_RUNS"] ?? 120) / 8);
 const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+/** A run continues until its disk index has flushed and compacted. */
+const MAX_BURSTS = 50;
+
+function needsIndexWork(db: Bitcask): boolean {
+  const { index } = db.stats();
+  return index?.flushes === 0 || index?.compactions === 0;
+}
 
 function randomOptions(random: SeededRandom, index: IndexMode): BitcaskOptions {
   return {
@@ -28,7 +40,6 @@ const contentsOf = (model: Model) => [...model.keys()].sort().map((key) => entry
 const codeOf = (error: unknown) => (isBitcaskError(error) ? error.code : error);
 
 async function checkCallOrder(index: IndexMode): Promise<void> {
-  const indexWork = new IndexWork();
   const random = new SeededRandom(SEED);
   let refusals = 0;
   for (let run = 0; run < RUNS; run++) {
@@ -37,7 +48,7 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
     await using raw = await bench.open(options);
     const db = raw.view();
     const model: Model = new Map();
-    for (let burst = 0; burst < 8; burst++) {
+    for (let burst = 0; burst < (needsIndexWork(raw) ? MAX_BURSTS : 8); burst++) {
       if (random.nextInt(3) === 0) {
         const fault = { type: "error", code: "ENOSPC" } as const;
         const skip = random.nextInt(3);
@@ -63,14 +74,12 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
       bench.clock.advance(ms);
       pass(model, ms);
     }
-    indexWork.add(raw);
+    expect(needsIndexWork(raw), `run ${run}`).toBe(false);
   }
   expect(refusals).toBeGreaterThan(0);
-  if (index === "disk") indexWork.assertAtLeast(1);
 }
 
 async function checkPowerCuts(index: IndexMode): Promise<void> {
-  const indexWork = new IndexWork();
   const random = new SeededRandom(SEED);
   for (let run = 0; run < RUNS / 8; run++) {
     const options = randomOptions(random, index);
@@ -82,7 +91,8 @@ async function checkPowerCuts(index: IndexMode): Promise<void> {
     let answered = 0;
     const cut = () => void cuts.push({ disk: bench.fileSystem.snapshot(), answered });
     bench.fileSystem.onOperation = ({ kind }) => (kind === "sync" ? cut() : undefined);
-    for (let burst = 0; burst < (index === "disk" ? 8 : 3); burst++) {
+    const bursts = index === "disk" ? 8 : 3;
+    for (let burst = 0; burst < (needsIndexWork(raw) ? MAX_BURSTS : bursts); burst++) {
       const calls = Array.from({ length: 10 }, async () => {
         const call = randomCall(random, "always", options.maxQueuedBytes === undefined);
         call.twin(model);
@@ -93,7 +103,7 @@ async function checkPowerCuts(index: IndexMode): Promise<void> {
       await Promise.all(calls);
     }
     cut();
-    indexWork.add(raw);
+    expect(needsIndexWork(raw), `run ${run}`).toBe(false);
     for (const { disk, answered } of cuts) {
       const after = new Bench(disk);
       const choice = disk.crashDecisions().map(({ options }) => random.nextInt(options));
@@ -102,7 +112,6 @@ async function checkPowerCuts(index: IndexMode): Promise<void> {
       expect(states.slice(answered)).toContainEqual([...reopened.view().entriesSync()]);
     }
   }
-  if (index === "disk") indexWork.assertAtLeast(1);
 }
 
 export function testAtomicBursts(index: IndexMode): void {

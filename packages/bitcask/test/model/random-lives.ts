@@ -5,11 +5,13 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seedFrom } from "../../src/testing/index.js";
 import { FORM_NAMES } from "../crash/forms.js";
-import { type IndexMode, IndexWork } from "../crash/index-modes.js";
+import type { IndexMode } from "../crash/index-modes.js";
 import { type Action, action } from "./actions.js";
 import { Subject } from "./subject.js";
 
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 50);
+/** A life that is too short to flush and compact its disk index continues until it has. */
+const MAX_EXTRA_ACTIONS = 200;
 
 class Command implements fc.AsyncCommand<object, Subject> {
   readonly #action: Action;
@@ -35,17 +37,19 @@ export function testRandomLives(index: IndexMode): void {
   test(
     `${RUNS} random lives with a ${index} index show what a map with a clock would show`,
     async () => {
-      const indexWork = new IndexWork();
       const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
       const counts = new Map<string, number>();
       // Without `size`, lives end after ten actions, too few for each kind to come up at every seed.
       const length = { maxCommands: 30, size: "max" } as const;
       const commands = fc.commands([action.map((parts) => new Command(parts))], length);
       const forms = fc.constantFrom(...FORM_NAMES);
-      const property = fc.asyncProperty(forms, commands, async (form, life) => {
-        const subject = new Subject(form, index, indexWork);
+      const extras = fc.infiniteStream(action);
+      const property = fc.asyncProperty(forms, commands, extras, async (form, life, extra) => {
+        const subject = new Subject(form, index);
         await subject.start();
         await fc.asyncModelRun(() => ({ model: {}, real: subject }), life);
+        for (let count = 0; count < MAX_EXTRA_ACTIONS && subject.needsIndexWork; count++)
+          await subject.run(extra.next().value);
         await subject.stop();
         for (const [type, count] of subject.counts)
           counts.set(type, (counts.get(type) ?? 0) + count);
@@ -62,7 +66,6 @@ export function testRandomLives(index: IndexMode): void {
       }
       // Each kind of action has come up, or the generator has lost one.
       expect(counts.size).toBe(14);
-      if (index === "disk") indexWork.assertAtLeast(RUNS);
     },
     300_000 + RUNS * 1_000,
   );

@@ -40,13 +40,12 @@ export class Subject {
   readonly #clock = new ManualClock();
   readonly #model = new Model();
   readonly #options: InternalOptions;
-  readonly #indexWork: IndexWork;
+  readonly #indexWork = new IndexWork();
   #machine: Machine;
   #store: Bitcask | undefined;
   #views: View[] = [];
 
-  constructor(form: FormName, index: IndexMode = "memory", indexWork = new IndexWork()) {
-    this.#indexWork = indexWork;
+  constructor(form: FormName, index: IndexMode = "memory") {
     this.#options = { ...OPTIONS, ...FORMS[form], ...(index === "disk" && TINY_INDEX) };
     this.#machine = new Machine({ options: this.#options, clock: this.#clock });
   }
@@ -58,6 +57,12 @@ export class Subject {
   async stop(): Promise<void> {
     await this.#close();
     if (this.#machine.fileSystem.openHandleCount > 0) throw new Error("handles are left open");
+    if (this.#options.index === "disk") this.#indexWork.assertAtLeast(1);
+  }
+
+  /** Whether a disk index has yet to flush and compact, which `stop` requires. */
+  get needsIndexWork(): boolean {
+    return this.#options.index === "disk" && !this.#indexWork.hasBothWith(this.#db);
   }
 
   /** @throws Error when store and model differ */
