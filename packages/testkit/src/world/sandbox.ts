@@ -5,7 +5,13 @@
  */
 import { createRequire, isBuiltin } from "node:module";
 import { compileFunction } from "node:vm";
-import { constants, deflateRawSync, type ZlibOptions } from "node:zlib";
+import {
+  brotliCompressSync,
+  brotliDecompressSync,
+  constants,
+  deflateRawSync,
+  type ZlibOptions,
+} from "node:zlib";
 import { ClientError, Metadata, ServerError, Status } from "nice-grpc-common";
 import { connectivityState, grpcClient } from "./grpc-client.js";
 import { grpcServer } from "./grpc-server.js";
@@ -47,6 +53,12 @@ const timers = {
 const nextTurn = (): Promise<void> => new Promise((resolve) => timers.setImmediate(resolve));
 const ignore = (): undefined => undefined;
 
+/** The real functions answer from the thread pool, at a time that the seed does not decide. */
+const withCallback =
+  (run: (bytes: Uint8Array, options: object) => Buffer) =>
+  (bytes: Uint8Array, options: object, done: (error: null, result: Buffer) => void) =>
+    done(null, run(bytes, { ...options, chunkSize: 1_024 }));
+
 const STAND_INS: Readonly<Record<string, object>> = {
   net,
   timers,
@@ -62,7 +74,13 @@ const STAND_INS: Readonly<Record<string, object>> = {
       throw Object.assign(new Error("simulated machines have no /proc"), { code: "ENOENT" });
     },
   },
+  crypto: {
+    randomBytes: (length: number) =>
+      Buffer.from(Array.from({ length }, () => currentProcess().machine.dice.nextInt(256))),
+  },
   zlib: {
+    brotliCompress: withCallback(brotliCompressSync),
+    brotliDecompress: withCallback(brotliDecompressSync),
     // Builds of zlib find different matches, which would change the bytes of hint files.
     deflateRawSync: (bytes: Uint8Array, options?: ZlibOptions) =>
       deflateRawSync(bytes, { ...options, strategy: constants.Z_HUFFMAN_ONLY }),
