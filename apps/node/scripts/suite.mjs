@@ -17,6 +17,7 @@ const SUITES = [
   "lifecycle",
   "memory",
   "quorum-chaos",
+  "transaction-chaos",
 ];
 const [name, ...flags] = process.argv.slice(2);
 if (!SUITES.includes(name)) {

@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { PLANTED_BUGS } from "./planted/bugs.js";
+import { MODES } from "./scenario.js";
 import { WORKLOADS } from "./workloads/all.js";
 
 export const HELP = `Runs whole clusters under faults, in virtual time. See docs/internals/simulation.md.
@@ -13,6 +14,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
+  --transactions            the same for cross-shard transactions
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -37,6 +39,7 @@ const OPTIONS = {
   plant: TEXT,
   jobs: TEXT,
   quorum: SWITCH,
+  transactions: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,
@@ -62,9 +65,11 @@ export function parseArguments(args: string[]) {
   const bugNames = PLANTED_BUGS.map(({ name }) => name);
   const bug =
     plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))];
+  const modes = MODES.filter((mode) => values[mode] || bug?.part === mode);
+  if (modes.length > 1) throw new Error("specify --quorum or --transactions, not both");
   return {
     ...values,
-    isQuorum: values.quorum || bug?.part === "quorum",
+    mode: modes[0],
     ranges: (seeds ?? `${randomInt(2 ** 31)}..${MAX_SEED}`).split(",").map(toRange),
     minutes: Number(minutes ?? Infinity),
     jobs: jobs === undefined ? availableParallelism() : toWhole("--jobs", jobs, 1, 1_024),

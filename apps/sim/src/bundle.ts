@@ -8,8 +8,21 @@ import { ROOT, SCRATCH, SIM } from "./folders.js";
 import type { PlantedBug } from "./planted/planted-bug.js";
 
 const ENTRY = join(SIM, "src", "product.ts");
-/** The checks look into quorum stores, which no published function exposes. */
-const INTERNALS = 'export { partsOf } from "../node/src/wiring/running-node.js";';
+/** What the checks need beyond the exports of the first release. */
+const INTERNALS = `
+  export { partsOf } from "../node/src/wiring/running-node.js";
+  export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
+  export { backup, readBackup } from "../../packages/client/src/backup/index.js";`;
+
+const BACKUPS_IN_MEMORY: Plugin = {
+  name: "backups in memory",
+  setup: (bundler) =>
+    bundler.onResolve({ filter: /^\.\/sources\.js$/ }, ({ importer }) =>
+      importer.endsWith(join("backup", "verify.ts"))
+        ? { path: join(SIM, "src", "transactions", "backup-source.ts") }
+        : undefined,
+    ),
+};
 
 async function bundle(name: string, options: BuildOptions): Promise<string> {
   const outfile = join(SCRATCH, `${name}.cjs`);
@@ -34,7 +47,7 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
     stdin: { contents: readFileSync(ENTRY, "utf8") + INTERNALS, resolveDir: SIM },
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
-    plugins: bug === undefined ? [] : [planting(bug)],
+    plugins: [BACKUPS_IN_MEMORY, ...(bug === undefined ? [] : [planting(bug)])],
   });
 }
 

@@ -6,14 +6,11 @@ import type { Job, Report } from "./worker.js";
 
 const LAST_LINES = 30;
 
-export function commandOf(
-  { seed, faults, workloads, isQuorum }: Job,
-  bug: string | undefined,
-): string {
+export function commandOf({ seed, faults, workloads, mode }: Job, bug: string | undefined): string {
   const list = (flag: string, items: readonly (string | number)[] | undefined): string =>
     items === undefined ? "" : ` --${flag} ${items.join(",") || "none"}`;
   const planted = bug === undefined ? "" : ` --plant ${bug}`;
-  return `pnpm sim${isQuorum ? " --quorum" : ""} --seed ${seed}${planted}${list("faults", faults)}${list("workloads", workloads)}`;
+  return `pnpm sim${mode ? ` --${mode}` : ""} --seed ${seed}${planted}${list("faults", faults)}${list("workloads", workloads)}`;
 }
 
 /** Leaves out faults and workloads, until none can go without the same judge being content. */

@@ -34,18 +34,11 @@ class Totals {
   }
 }
 
-function* jobsOf({
-  ranges,
-  minutes,
-  faults,
-  workloads,
-  history,
-  isQuorum,
-}: Arguments): Generator<Job> {
+function* jobsOf({ ranges, minutes, faults, workloads, history, mode }: Arguments): Generator<Job> {
   const endMs = performance.now() + minutes * 60_000;
   for (const [first, last] of ranges) {
     for (let seed = first; seed <= last && performance.now() < endMs; seed++) {
-      yield { seed, faults, workloads, isQuorum, isVerbose: history };
+      yield { seed, faults, workloads, mode, isVerbose: history };
     }
   }
 }
@@ -101,7 +94,7 @@ async function main(args: Arguments): Promise<boolean> {
   }
   const bug = args.planted ? undefined : args.bug;
   // No quorum scenario starts on the first release.
-  const first = args.isQuorum ? "" : bundleFirstRelease();
+  const first = args.mode === "quorum" ? "" : bundleFirstRelease();
   const bundles = await Promise.all([bundleCheckout(bug), first]);
   return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
 }

@@ -6,6 +6,7 @@ import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
+import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
 import { WORKLOADS } from "./workloads/all.js";
 
 const HEAL_WITHIN_MS = 120_000;
@@ -17,11 +18,12 @@ const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
   const cluster = new SimCluster(scenario, releases);
   const { world, clients } = cluster;
-  const { quorum } = scenario;
+  const { quorum, transactions } = scenario;
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
+    if (transactions) await prepareTransactions(cluster);
     cluster.beganMs = world.nowMs;
     addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
@@ -33,9 +35,11 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     await finish(cluster, clients);
     if (quorum?.checksLoneNode) await checkLoneNode(cluster).then(() => settle(cluster));
     if (quorum) await awaitRepair(cluster);
+    if (transactions) await awaitUnlocked(cluster);
     const judge = new SimClient(cluster, "judge", { discovery: false });
     for (const verdict of verdicts) judge.run(() => verdict(judge));
     await finish(cluster, [judge]);
+    if (transactions) await checkRecords(cluster);
     await closeClients(cluster, [...clients, judge]);
     await settle(cluster);
     await probeNodes(cluster);
@@ -47,7 +51,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
 
 function addClients(cluster: SimCluster): void {
   const { dice } = cluster.world;
-  for (const name of cluster.scenario.quorum ? ["c1", "c2", "c3"] : ["c1", "c2"]) {
+  const spreadsCalls = (cluster.scenario.quorum ?? cluster.scenario.transactions) !== undefined;
+  for (const name of spreadsCalls ? ["c1", "c2", "c3"] : ["c1", "c2"]) {
     const options = {
       pipelining: dice.chance(0.8),
       discovery: dice.chance(0.5),
@@ -55,13 +60,13 @@ function addClients(cluster: SimCluster): void {
     };
     const client = new SimClient(cluster, name, options);
     client.impatience = dice.pick([0, 0, 0.2]);
-    if (cluster.scenario.quorum && name !== "c1") client.chooseAddress = () => anyAddress(client);
+    if (spreadsCalls && name !== "c1") client.chooseAddress = () => anyAddress(client);
     cluster.world.note(name, "connects", options);
     cluster.clients.push(client);
   }
 }
 
-/** The SDK avoids a node in trouble, but quorum runs need writes on both sides of a fault. */
+/** The SDK avoids a node in trouble, but some runs need writes on both sides of a fault. */
 function anyAddress({ cluster, dice }: SimClient): string | undefined {
   const node = (dice.chance(0.5) && cluster.faultTarget) || dice.pick(cluster.nodes);
   return node.raft === undefined ? undefined : node.address;

@@ -3,14 +3,20 @@
  * uses only a few kinds of faults and workloads, since a mix of all would hide most situations
  * (Groce et al., "Swarm Testing", 2012).
  */
+import { sample } from "@titan/testkit/transactions";
 import { Dice } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
+import { TRANSACTION_FAULTS } from "./transactions/faults.js";
 import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
-export const ALL_FAULTS = { ...FAULTS, ...QUORUM_FAULTS };
+export const ALL_FAULTS = { ...FAULTS, ...QUORUM_FAULTS, ...TRANSACTION_FAULTS };
 export type FaultName = keyof typeof ALL_FAULTS;
+
+/** In each mode, a seed stands for a different scenario. */
+export const MODES = ["quorum", "transactions"] as const;
+export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
   /** Its place in the whole schedule, which stays when others are left out. */
@@ -29,8 +35,7 @@ export interface Scenario extends ClusterPlan {
 
 /** The part of a scenario that is run; all of it by default. */
 export interface Selection {
-  /** Whether the seed stands for a scenario with a quorum keyspace. */
-  readonly isQuorum?: boolean;
+  readonly mode?: Mode | undefined;
   readonly faults?: readonly number[] | undefined;
   readonly workloads?: readonly string[] | undefined;
 }
@@ -85,17 +90,18 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
   "last holder lost",
 ];
 
-export function scenarioOf(
-  seed: number,
-  { faults, workloads, isQuorum }: Selection = {},
-): Scenario {
+export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
-  const plain = (isQuorum ? quorumScenario : raftScenario)(seed, dice);
+  const makers = { raft: raftScenario, quorum: quorumScenario, transactions: transactionScenario };
+  const plain = makers[mode ?? "raft"](seed, dice);
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
   const whole = mixesModes ? withDiskIndex(plain, dice) : plain;
   return {
     ...whole,
+    ...(mode === "transactions" && {
+      transactions: { turns: turnsOf(whole, dice), hasLateCopies: dice.chance(0.3) },
+    }),
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
     burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
@@ -217,6 +223,42 @@ function raftScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
     workloads: chosen,
     faults: schedule,
   };
+}
+
+function transactionScenario(seed: number, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const { settings, ...base } = raftScenario(seed, dice);
+  const aimed = some(dice, Object.keys(TRANSACTION_FAULTS) as FaultName[], 3);
+  const names = base.isUpgrade
+    ? UPGRADE_FAULTS
+    : [...aimed, ...some(dice, [...USUAL, ...FAVOURED], 3)];
+  const workloads: WorkloadName[] = ["append", "bank", "skew"];
+  if (!base.isUpgrade) workloads.push(dice.pick(["guards", "batches"]));
+  const hasSlowTicks = base.isLong || (!base.isUpgrade && dice.chance(0.8));
+  return {
+    ...base,
+    startsEarly: false,
+    isLong: false,
+    settings: {
+      ...settings,
+      shards: dice.pick([2, 2, 2, 2, 2, 3, 3, 4]),
+      ...(hasSlowTicks && LONG_SETTINGS),
+    },
+    ticks: hasSlowTicks ? LONG_TICKS : {},
+    workloads,
+    faults: scheduleOf(dice.fork(), false, names, [5_000, 8_000]).slice(0, 3),
+  };
+}
+
+/** A fault's workload runs as it begins, and again while the locks that it stranded are held. */
+function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, dice: Dice) {
+  const order = sample(dice, workloads, workloads.length);
+  const turns = faults.flatMap(({ name, atMs, forMs }, at) => {
+    const workload = name === "interrupted backup" ? "bank" : (order[at] ?? dice.pick(order));
+    const laterMs = dice.pick([forMs, dice.nextInt(forMs + 1)]);
+    return [atMs, atMs + laterMs].map((startMs) => ({ workload, atMs: startMs }));
+  });
+  const others = order.filter((name) => !turns.some(({ workload }) => workload === name));
+  return [...turns, ...others.map((workload) => ({ workload, atMs: dice.pick(turns).atMs }))];
 }
 
 /** When a fault begins and ends, and in between once another node has had time to take over. */

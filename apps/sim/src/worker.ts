@@ -28,7 +28,7 @@ async function run(job: Job): Promise<Report> {
   const scenario = scenarioOf(job.seed, job);
   if (scenario.isUpgrade) first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
-  const script = isLeaderRun(job.seed) && !job.isQuorum ? runLeaders : runScenario;
+  const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;
   const { world, counts } = await script(scenario, {
     checkout,
     first: () => first as Release,

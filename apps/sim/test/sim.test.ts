@@ -20,6 +20,7 @@ test.each([
   ["--seed x", /must be an integer/],
   ["--seeds 9..3", /from 9/],
   ["--seed 1 --seeds 2", /not both/],
+  ["--seed 1 --quorum --transactions", /not both/],
   ["--minutes 0", /must be a positive number/],
   ["--seed 1 --workloads lock", /locks/],
   ["--seed 1 --plant nothing", /log-is-not-synced/],

@@ -20,6 +20,13 @@ export interface ClusterPlan {
     readonly hasLateCopies: boolean;
     readonly checksLoneNode: boolean;
   };
+  /** Set if the workloads use cross-shard transactions. */
+  readonly transactions?: {
+    /** All clients run the same workload at these times, so that their calls collide. */
+    readonly turns: readonly { readonly workload: string; readonly atMs: number }[];
+    /** Whether copies of protocol messages reach the shards seconds later. */
+    readonly hasLateCopies: boolean;
+  };
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

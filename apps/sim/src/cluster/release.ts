@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import type { backup, readBackup } from "@titan/client/backup";
 import type { RunningNode } from "@titan/node";
 import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
 import { ROOT } from "../folders.js";
@@ -13,7 +14,10 @@ import type { QuorumInternals } from "./quorum-internals.js";
 import type { SimNode } from "./sim-node.js";
 
 export type Release = typeof Product & {
-  /** Only in the bundle of this checkout. */
+  // These are only in the bundle of this checkout.
+  readonly backup: typeof backup;
+  readonly readBackup: typeof readBackup;
+  readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };
   readonly partsOf: (node: RunningNode) => { readonly cluster: QuorumInternals };
 };
 

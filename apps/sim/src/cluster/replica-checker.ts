@@ -40,6 +40,8 @@ export function internalsOf(node: SimNode, group: number): MachineInternals | un
 export class ReplicaChecker {
   /** The newest map that any node has applied. */
   map: ClusterMap | undefined;
+  /** Called when the first replica of a shard has applied a command, before it answers. */
+  readonly listeners = new Set<(node: SimNode, group: number, command: Uint8Array) => void>();
   readonly #cluster: SimCluster;
   readonly #seen = new Map<string, { readonly by: string; readonly hash: number }>();
 
@@ -97,7 +99,11 @@ export class ReplicaChecker {
   #onApplied(node: SimNode, group: number, commands: readonly Command[], results: ApplyResults) {
     if (group === META_GROUP) this.#onMap(node);
     for (const [at, { index, data }] of commands.entries()) {
-      this.#agree(node, `command ${index} of group ${group}`, crc32(data));
+      const what = `command ${index} of group ${group}`;
+      if (group !== META_GROUP && !this.#seen.has(what)) {
+        for (const listener of this.listeners) listener(node, group, data);
+      }
+      this.#agree(node, what, crc32(data));
       const result = results[at];
       if (result !== undefined)
         this.#agree(node, `result ${index} of group ${group}`, crc32(result));

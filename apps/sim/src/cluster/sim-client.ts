@@ -1,16 +1,14 @@
 /** An application on a machine of its own, with the SDK. Every call is noted in the history. */
 import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
+import type { Result } from "@titan/testkit/transactions";
 import { type Dice, Machine, type Process } from "@titan/testkit/world";
 import type { SimCluster } from "./sim-cluster.js";
-
-export type Result<Answer> =
-  | { readonly outcome: "ok"; readonly answer: Answer }
-  | { readonly outcome: "not-applied" | "unknown"; readonly code: string };
 
 type Call<Answer> = (sdk: TitanClient, options: CallOptions) => Promise<Answer>;
 
 /** No fault explains these. */
-const DEFECTS = /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED)$/;
+const DEFECTS =
+  /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED|TRANSACTION_\w+)$/;
 const CALLS_PER_BURST = 3;
 const ANSWER_WITHIN_MS = 30_000;
 
@@ -63,6 +61,10 @@ export class SimClient {
   /** A value that nobody else ever writes. */
   unique(): string {
     return `${this.name}.${++this.#values}`;
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return this.process.sleep(delayMs);
   }
 
   run(task: () => Promise<void>): void {

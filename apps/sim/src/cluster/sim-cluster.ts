@@ -30,6 +30,8 @@ export class SimCluster {
   readonly counts: Record<string, number> = {};
   /** The manual leadership transfers, each as shard and node id. */
   readonly transfers = new Set<string>();
+  /** In transaction runs, a hash tag for each shard. */
+  shardTags: readonly string[] = [];
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */

@@ -6,7 +6,7 @@ import { bundleCheckout } from "../bundle.js";
 import { commandOf } from "../explain.js";
 import { SIM } from "../folders.js";
 import { type Bundles, Runner } from "../runner.js";
-import { scenarioOf } from "../scenario.js";
+import { MODES, scenarioOf } from "../scenario.js";
 import type { Job } from "../worker.js";
 import { PLANTED_BUGS } from "./bugs.js";
 import type { PlantedBug } from "./planted-bug.js";
@@ -19,7 +19,7 @@ const RECORD = join(SIM, "src", "planted", "seeds.json");
 /** @returns whether all were found */
 export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promise<boolean> {
   const read = () => JSON.parse(readFileSync(RECORD, "utf8")) as Record<string, number>;
-  const all = PLANTED_BUGS.filter(({ part }) => part === "quorum" || !args.isQuorum);
+  const all = PLANTED_BUGS.filter(({ part }) => part === (args.mode ?? part));
   const bugs = args.bug === undefined ? all : [args.bug];
   const waiting = bugs.values();
   let found = 0;
@@ -52,9 +52,9 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
 
 /** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
 function jobsFor({ part, needs = [], suits }: PlantedBug, recorded: number | undefined): Job[] {
-  const isQuorum = part === "quorum";
+  const mode = MODES.find((name) => name === part);
   const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
-    const scenario = scenarioOf(index + 1, { isQuorum });
+    const scenario = scenarioOf(index + 1, { mode });
     const { seed, faults, workloads } = scenario;
     const hasWorkload = workloads.some((name) => needs.includes(name));
     const fit = seed === recorded ? 3 : Number(hasWorkload) + Number(suits?.(scenario) === true);
@@ -65,7 +65,7 @@ function jobsFor({ part, needs = [], suits }: PlantedBug, recorded: number | und
   });
   return ranked
     .sort((a, b) => b.fit - a.fit || b.faultMs - a.faultMs)
-    .map(({ seed }) => ({ seed, isQuorum }));
+    .map(({ seed }) => ({ seed, mode }));
 }
 
 /** A seed counts only if it passes without the bug. */

@@ -5,7 +5,7 @@ import { cut, type Strike } from "../faults.js";
 const HOUR_MS = 3_600_000;
 const ABSENCE_MS = 21 * 24 * HOUR_MS;
 
-function isolate(strike: Strike): Promise<void> {
+export function isolate(strike: Strike): Promise<void> {
   const { cluster, node } = strike;
   const others = cluster.nodes.filter((other) => other !== node).map(({ machine }) => machine);
   return cut(strike, [node.machine], others, true);

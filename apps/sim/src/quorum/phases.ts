@@ -7,7 +7,7 @@ import { KEYSPACE } from "./guarantees.js";
 const HOUR_MS = 3_600_000;
 const REPAIR_WITHIN_MS = 60_000;
 
-async function runClient(client: SimClient, task: () => Promise<unknown>): Promise<void> {
+export async function runClient(client: SimClient, task: () => Promise<unknown>): Promise<void> {
   client.run(() => task().then(() => client.close()));
   await client.cluster.until(() => !client.isBusy);
 }

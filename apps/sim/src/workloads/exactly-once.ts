@@ -1,5 +1,6 @@
 /** Writes that leave a trace each time that they are applied, set against what callers were told. */
-import type { Result, SimClient } from "../cluster/sim-client.js";
+import type { Result } from "@titan/testkit/transactions";
+import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 export type Outcomes = Map<string, Result<unknown>["outcome"]>;

@@ -1,0 +1,59 @@
+/** Faults that are aimed between the steps of a commit. */
+import type { SimNode } from "../cluster/sim-node.js";
+import { FAULTS, type Strike } from "../faults.js";
+import { isolate } from "../quorum/faults.js";
+
+const WAIT_MS = 4_000;
+
+/** @returns the node that first applies such a command, if one does soon */
+function nextStep({ cluster, dice }: Strike, step: string): Promise<SimNode | undefined> {
+  const { world, replicas, releases, scenario } = cluster;
+  let skipped = dice.pick([0, 0, 0, 1, 2]);
+  // Without a delay the answer is lost; with one, the next step is in flight.
+  const delayMs = dice.pick([0, dice.between(0, 3 * scenario.latencyMs + 2)]);
+  return new Promise((resolve) => {
+    const listener = (node: SimNode, _group: number, command: Uint8Array): void => {
+      if (releases.checkout.decodeCommand(command).body.type !== step || skipped-- !== 0) return;
+      world.after(delayMs, () => resolve(node));
+    };
+    replicas.listeners.add(listener);
+    world.after(WAIT_MS, () => {
+      replicas.listeners.delete(listener);
+      resolve(undefined);
+    });
+  });
+}
+
+/** Strikes the shard's leader, or the fault's own node, which coordinates most calls meanwhile. */
+async function interrupt(strike: Strike, step: string): Promise<void> {
+  const { dice } = strike;
+  const leader = await nextStep(strike, step);
+  if (leader === undefined) return;
+  strike.cluster.count(`interruptions after ${step}`);
+  const how = dice.pick([
+    "kill",
+    "power cut",
+    "all stop",
+    "freeze",
+    "reset connections",
+    "isolation",
+    "isolation",
+  ]);
+  const tell = (what: string): void => strike.tell(`after ${step}, ${how}: ${what}`);
+  const fault = how === "isolation" ? isolate : FAULTS[how];
+  await fault({ ...strike, tell, node: dice.pick([leader, strike.node]) });
+}
+
+const after =
+  (...steps: string[]) =>
+  async (strike: Strike): Promise<void> => {
+    await Promise.all(steps.map((step) => interrupt(strike, step)));
+  };
+
+export const TRANSACTION_FAULTS = {
+  "interrupted prepare": after("prepare"),
+  "interrupted decision": after("decide"),
+  "interrupted finish": after("finish"),
+  "interrupted recovery": after("prepare", "resolve"),
+  "interrupted backup": after("gate"),
+};

@@ -1,0 +1,93 @@
+/** The steps that a transaction run adds before and after the faults. */
+import { findShardTags } from "@titan/testkit/transactions";
+import { internalsOf, META_GROUP } from "../cluster/replica-checker.js";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import { runClient } from "../quorum/phases.js";
+
+const UNLOCK_WITHIN_MS = 10_000;
+/** Commands that a coordinator sends again if it gets no answer. */
+const REPEATED = new Set(["prepare", "finish", "resolve"]);
+const MAX_COPY_DELAY_MS = 2_000;
+
+// The system keys of docs/formats/shard.md.
+const PREPARED_PARTS = { prefix: Uint8Array.of(0, 0, 7) };
+const VERDICTS = { prefix: Uint8Array.of(0, 0, 8, 0, 0, 2) };
+/** The version, two watermarks, and the ticket and branch of the latest verdict. */
+const NUMBERS_WITH_ONE_VERDICT = 5;
+
+export async function prepareTransactions(cluster: SimCluster): Promise<void> {
+  const { settings, transactions } = cluster.scenario;
+  const operator = new SimClient(cluster, "operator");
+  await runClient(operator, async () => {
+    cluster.shardTags = await operator.insist("locate", (sdk) =>
+      findShardTags(sdk, settings.shards),
+    );
+  });
+  if (transactions?.hasLateCopies) sendLateCopies(cluster);
+}
+
+/** Stands for a first request that is delayed until after its retry. */
+function sendLateCopies(cluster: SimCluster): void {
+  const { world, replicas, releases } = cluster;
+  const dice = world.dice.fork();
+  replicas.listeners.add((node, group, command) => {
+    const { type } = releases.checkout.decodeCommand(command).body;
+    if (!REPEATED.has(type) || !dice.chance(0.1)) return;
+    const copy = Uint8Array.from(command);
+    const propose = async (): Promise<void> => {
+      // `awaitUnlocked` has ended the faults.
+      if (replicas.listeners.size === 0) return;
+      world.note(node.id, `receives a late copy of a ${type} for group ${group}`);
+      cluster.count("late copies");
+      await Promise.allSettled([node.raft?.group(group)?.propose(copy)]);
+    };
+    node.machine.process?.post(propose, dice.between(0, dice.pick([50, MAX_COPY_DELAY_MS])));
+  });
+}
+
+/** Describes a replica that has such a record. Damaged stores are left to the replica checks. */
+function findRecord(
+  { nodes }: SimCluster,
+  range: object,
+  matches: (value: Uint8Array) => boolean = () => true,
+): string | undefined {
+  for (const node of nodes) {
+    for (const { id } of node.raft?.groups().filter((group) => group.id !== META_GROUP) ?? []) {
+      try {
+        const records = [...(internalsOf(node, id)?.db.entriesSync(range) ?? [])];
+        if (records.some(({ value }) => matches(value))) return `group ${id} on ${node.id}`;
+      } catch (error) {
+        if (!node.hadDiskErrors) throw error;
+      }
+    }
+  }
+  return undefined;
+}
+
+/** No client calls meanwhile, so recovery has to work by itself. */
+export async function awaitUnlocked(cluster: SimCluster): Promise<void> {
+  cluster.replicas.listeners.clear();
+  const locked = (): string | undefined => findRecord(cluster, PREPARED_PARTS);
+  if (await cluster.until(() => locked() === undefined, UNLOCK_WITHIN_MS)) return;
+  cluster.world.fail("no locks left", `${locked()} has a prepared part after healing`);
+}
+
+/** A home forgets verdicts at its next decision, so one commit at each must leave only its own. */
+export async function checkRecords(cluster: SimCluster): Promise<void> {
+  const { shardTags, world } = cluster;
+  const hasOldVerdicts = (value: Uint8Array): boolean =>
+    value.filter((byte) => byte < 0x80).length > NUMBERS_WITH_ONE_VERDICT;
+  const stale = (): string | undefined => findRecord(cluster, VERDICTS, hasOldVerdicts);
+  await awaitUnlocked(cluster);
+  const client = new SimClient(cluster, "operator");
+  await runClient(client, async () => {
+    for (let home = 1; home < shardTags.length; home++) {
+      const writes = shardTags.slice(0, home + 1).map((key) => ({ type: "delete", key }) as const);
+      await client.insist(`commit at shard ${home}`, (sdk) => sdk.batch(writes));
+    }
+  });
+  await awaitUnlocked(cluster);
+  if (await cluster.until(() => stale() === undefined, UNLOCK_WITHIN_MS)) return;
+  world.fail("no records left", `${stale()} keeps the verdicts of finished transactions`);
+}
