@@ -1,9 +1,15 @@
 /** The bugs that `pnpm sim --planted --transactions` has to find. */
+import type { Scenario } from "../scenario.js";
 import type { PlantedBug } from "./planted-bug.js";
 
 const SHARD = "apps/node/src/shard";
 const STEPS = `${SHARD}/commands/transaction-steps.ts`;
 const COORDINATOR = "apps/node/src/routing/transactions";
+
+const startsWith =
+  (name: string) =>
+  ({ transactions }: Scenario): boolean =>
+    transactions?.turns[0]?.workload === name;
 
 const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
@@ -11,7 +17,8 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     file: `${SHARD}/open-shard-replica.ts`,
     before: "const footprint = keysFootprint(keyspace, keys, false);",
     after: "const footprint = keysFootprint(keyspace, [], false);",
-    needs: ["guards", "interrupted decision"],
+    needs: ["interrupted decision"],
+    suits: startsWith("append"),
   },
   {
     name: "shared-locks-are-omitted",
@@ -20,6 +27,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     after: `for (const [name, writes] of part.footprint.keys) if (!writes) part.footprint.keys.delete(name);
       this.#locks.add(part);`,
     needs: ["interrupted prepare"],
+    suits: startsWith("append"),
   },
   {
     name: "ranges-are-not-locked",
@@ -56,7 +64,8 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     file: `${SHARD}/state/prepared-table.ts`,
     before: "(expiresAtMs > 0 && expiresAtMs <= nowMs)",
     after: "false",
-    needs: ["guards", "interrupted prepare"],
+    needs: ["interrupted prepare"],
+    suits: startsWith("guards"),
   },
   {
     name: "second-read-pass-is-skipped",

@@ -53,6 +53,8 @@ export class ListAppend implements Workload {
     else if (share < 7) await this.#cas(caller, keys[0]!);
     else if (share < 9) await this.#readTogether(caller, keys);
     else for (const key of keys) await this.#readAlone(caller, key);
+    // A commit is acknowledged before all its shards have applied it.
+    if (share < 3) await Promise.all(keys.map((key) => this.#readAlone(caller, key)));
   }
 
   async verify(caller: Caller): Promise<void> {
