@@ -27,7 +27,9 @@ async function keysOf(entries: AsyncIterable<{ key: string }>): Promise<string[]
   return keys;
 }
 
-describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
+describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
+  const refusal = (reason: string) =>
+    name === "store" ? failure(reason) : { reason, outcome: "not-applied" };
   let view: ViewOf;
   let db: TitanClient<number>;
   const stored = (...keys: string[]) => db.getMany(keys, { consistent: true });
@@ -144,7 +146,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
   });
 
   test("nesting, a missing await and a late use of tx are refused", async () => {
-    const misused = failure("TRANSACTION_MISUSED");
+    const misused = refusal("TRANSACTION_MISUSED");
     const nested = db.transaction(async (tx) => {
       tx.put("a", (await tx.get("a")) ?? 1);
       await view("json").transaction((inner) => inner.put("b", 1));
@@ -179,7 +181,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     );
     const value = new Uint8Array(2 ** 20);
     const large = view("bytes").transaction((tx) => keys.map((key) => tx.put(key, value)));
-    await expect(large).rejects.toMatchObject(failure("TRANSACTION_TOO_LARGE"));
+    await expect(large).rejects.toMatchObject(refusal("TRANSACTION_TOO_LARGE"));
     expect(await stored(...keys)).toEqual(range(200));
     expect(await db.transaction((tx) => keysOf(tx.entries()))).toEqual(keys.toSorted());
   });
@@ -192,7 +194,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
       },
       { maxAttempts: 2 },
     );
-    await expect(call).rejects.toMatchObject(failure("CONFLICT"));
+    await expect(call).rejects.toMatchObject(refusal("CONFLICT"));
     await expect(call).rejects.toThrow('conflicts on "busy".');
   });
 

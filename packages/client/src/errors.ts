@@ -37,12 +37,6 @@ export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_PROTOCOL",
   /** A bug in the client or the server (`metadata.incident`). Please report it. */
   "CLIENT_INTERNAL",
-  /** A transaction conflicted in each of its `maxAttempts`; `key` is one that changed. */
-  "CLIENT_CONFLICT",
-  /** A transaction reads or writes too many keys or bytes. Split it. */
-  "CLIENT_TRANSACTION_TOO_LARGE",
-  /** A transaction was nested, a read was not awaited, or `tx` was used after its callback. */
-  "CLIENT_TRANSACTION_MISUSED",
 ] as const);
 
 /** See docs/reference/errors.md. */
@@ -85,7 +79,10 @@ export class ClientError extends Error {
   readonly code: ClientErrorCode;
   /** Whether the write happened. */
   readonly outcome: Outcome;
-  /** The server's reason, a name of `ErrorReason` in `@titan/proto`, when a server answered. */
+  /**
+   * The server's reason, a name of `ErrorReason` in `@titan/proto`, when a server answered.
+   * `transaction()` adds `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`.
+   */
   readonly reason: string | undefined;
   /** Details that belong to `reason`, such as `limit` and `actual`; empty when there are none. */
   readonly metadata: Readonly<Record<string, string>>;

@@ -149,11 +149,11 @@ test("a read-only transaction returns what one state of the keys would give", as
   });
 });
 
-test("the server's size limit has the code of the client's", async () => {
+test("the server's size limit has the reason of the client's", async () => {
   await using small = createTestServer({ maxBatchOperations: 3 });
   const refusal = {
-    code: "CLIENT_TRANSACTION_TOO_LARGE",
-    reason: "BATCH_TOO_LARGE",
+    code: "CLIENT_INVALID_ARGUMENT",
+    reason: "TRANSACTION_TOO_LARGE",
     outcome: "not-applied",
   };
   await expect(small.client().transaction(append)).rejects.toMatchObject(refusal);

@@ -15,6 +15,7 @@ import { type Key, keyToBytes, toKeyRange } from "../keys.js";
 import type { MessageCodec } from "../messages.js";
 import type { Scanner } from "../scanner.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
+import { transactionError } from "./refusals.js";
 
 /** Transactions queue for this share of `maxConcurrentScans`, and leave the rest to plain scans. */
 const SCAN_SHARE = 0.25;
@@ -34,7 +35,7 @@ export class Transactions {
       clock,
       random,
       timeoutMs,
-      error: (code, message, details) => notApplied(`CLIENT_${code}`, message, details),
+      error: transactionError,
     });
     caller.onClose = () => this.#runner.stop(closedError());
   }
