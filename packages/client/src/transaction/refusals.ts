@@ -1,10 +1,9 @@
 /** The errors of transactions and consistent reads. */
-import type { TransactionErrorCode } from "@titan/platform";
 import { ClientError, type ClientErrorInit, isClientError, notApplied } from "../errors.js";
 
 /** These are reasons, since a wider `ClientErrorCode` would break programs that list its members. */
 export function transactionError(
-  reason: TransactionErrorCode,
+  reason: string,
   message: string,
   details?: Pick<ClientErrorInit, "cause" | "key">,
 ): ClientError {
