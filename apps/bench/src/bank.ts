@@ -1,4 +1,4 @@
-/** The accounts of the transfer benchmarks. A balance is a decimal number as text. */
+/** The accounts of the transfer benchmarks. A balance is a 32-bit integer. */
 import { Random } from "./embedded/key-space.js";
 
 /** Reads two accounts and moves one unit between them, in one transaction. */
@@ -7,15 +7,17 @@ export type Transfer = (from: string, to: string) => Promise<unknown>;
 export const ACCOUNTS = { low: 10_000, high: 10 } as const;
 export type Contention = keyof typeof ACCOUNTS;
 
-export const OPENING_BALANCE: Buffer = Buffer.from("0");
+export const OPENING_BALANCE: Buffer = Buffer.alloc(4);
 
 function balanceOf(value: Uint8Array | null | undefined): number {
   if (value === undefined || value === null) throw new Error("an account is missing");
-  return Number(Buffer.prototype.toString.call(value, "latin1", 0, value.length));
+  return Buffer.prototype.readInt32LE.call(value, 0) as number;
 }
 
 export function plus(value: Uint8Array | null | undefined, amount: number): Buffer {
-  return Buffer.from(String(balanceOf(value) + amount), "latin1");
+  const sum = Buffer.allocUnsafe(4);
+  sum.writeInt32LE(balanceOf(value) + amount);
+  return sum;
 }
 
 /** Chooses transfers, and checks that the store has applied each exactly once. */

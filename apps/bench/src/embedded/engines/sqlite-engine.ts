@@ -53,7 +53,10 @@ export function openSqlite(settings: EngineSettings): Engine {
       update.run(plus(select.get(to) as Buffer, 1), to);
     }
   });
-  const transfers = new TurnBatcher<string>((pairs) => void transferAll(pairs));
+  const transfers = new TurnBatcher<string>((pairs) => {
+    transferAll(pairs);
+    return undefined;
+  });
   return {
     transfer: (from, to) => transfers.put(from, to),
     getSync: (key) => select.get(key) as Buffer | undefined,
