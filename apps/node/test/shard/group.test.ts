@@ -105,7 +105,7 @@ test("a command that cannot be read is refused at all replicas alike, and the sh
   const world = newWorld();
   const replicas = await world.found(3);
   const leader = await world.leader();
-  for (const hostile of [Buffer.alloc(11, 255), Buffer.from("010f0000000000000000000000", "hex")]) {
+  for (const hostile of [Buffer.alloc(11, 255), Buffer.from("017f0000000000000000000000", "hex")]) {
     const answer = await world.settled(leader.propose(hostile, LIMITS));
     expect(() => decodeResult(answer)).toThrow("cannot be read");
   }
