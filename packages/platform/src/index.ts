@@ -85,7 +85,6 @@ export type {
   TransactionBackend,
   TransactionCall,
   TransactionCoding,
-  TransactionErrorCode,
   TransactionLimits,
 } from "./transaction/backend.js";
 export { TransactionRunner } from "./transaction/runner.js";

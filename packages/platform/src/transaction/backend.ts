@@ -5,7 +5,7 @@ import type { ValuesOption } from "../values.js";
 import type { Key, TransactionRange } from "./api.js";
 
 /** Error codes without their `BITCASK_` or `CLIENT_`. All have the outcome "not-applied". */
-export type TransactionErrorCode =
+export type TransactionProblem =
   | "TIMEOUT"
   | "ABORTED"
   | "CONFLICT"
@@ -107,7 +107,7 @@ export interface TransactionBackend<Read extends KeyRead> {
 }
 
 export type TransactionErrorFactory = (
-  code: TransactionErrorCode,
+  code: TransactionProblem,
   message: string,
   details?: { readonly cause?: unknown; readonly key?: Uint8Array | undefined },
 ) => Error;
