@@ -120,7 +120,7 @@ function eachMethod(toCode) {
 function callCode(name, service, method) {
   const request = nameOf(method.inputType);
   const fields = fieldsOf(request);
-  const key = keyPaths(request, "request").join(" ?? ");
+  const key = method.clientStreaming ? "" : keyPaths(request, "request").join(" ?? ");
   const range = fields.find(({ message }) => message === "KeyRange");
   const isOnKeys = service.module === "kv" && fields.some((field) => field.name === "keyspace");
   const hasKeys = key !== "" || range !== undefined;

@@ -530,7 +530,7 @@ export const CALLS = {
     isOnKeys: false,
     hasWriteId: false,
     isPipelined: false,
-    keyOf: (request: codec.PipelineRequest) => request.calls[0]?.commit?.operations[0]?.operation?.value.key ?? request.calls[0]?.commit?.reads[0]?.key ?? request.calls[0]?.commit?.ranges[0]?.entries[0]?.key ?? request.calls[0]?.getMany?.gets[0]?.key,
+    keyOf: undefined,
     rangeOf: undefined,
   },
   createQuorumKeyspace: {
