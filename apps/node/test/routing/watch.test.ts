@@ -167,6 +167,18 @@ test("history that is gone on every replica is said; what one of them remembers 
   expect(gone.events.at(-1)).toEqual({ type: "compacted", oldest: new Map([[0, revision - 2]]) });
 });
 
+test.each(["history", "value"])("a caught-up watch ends when its next %s is gone", async (lost) => {
+  const cluster = new FakeCluster({ shards: 1 });
+  const reader = new Reader(cluster, 1);
+  await until(cluster, () => reader.events.length > 0);
+  const shard = cluster.shard(0);
+  apply(cluster, "a", "1");
+  if (lost === "history") shard.floor = 1;
+  else shard.changes[0] = { ...shard.changes[0]!, isValueGone: true };
+  await cluster.settled(reader.done);
+  expect(reader.events.at(-1)).toEqual({ type: "compacted", oldest: new Map([[0, 1]]) });
+});
+
 test("a failure that is none of the shards' ends the watch with it", async () => {
   const cluster = new FakeCluster({ shards: 2 });
   const reader = new Reader(cluster, 1);

@@ -86,10 +86,9 @@ export class ShardFollower implements FeedMember {
       // The feed wakes only for changes, so it would report a revision without any seconds late,
       // and clients that catch up wait for progress to reach `now`.
       const isBehind = this.at < now;
-      if (this.#hasBegun && !isBehind && (await this.#followFeed())) {
-        waitMs = 0;
-        continue;
-      }
+      // After leaving a feed it reads alone, because a new feed would stop at the same revision.
+      if (this.#hasBegun && !isBehind && (await this.#followFeed())) waitMs = 0;
+      if (signal.aborted) return;
       const read = await reader.read(this.shard, this.at, waitMs, signal);
       if (read === undefined) return;
       const answer = untilGone(read, (change) => this.#needsValue(change));
