@@ -11,6 +11,7 @@ const ENTRY = join(SIM, "src", "product.ts");
 /** What the checks need beyond the exports of the first release. */
 const INTERNALS = `
   export { partsOf } from "../node/src/wiring/running-node.js";
+  export { ShardRequests } from "../node/src/routing/shard-requests.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
   export { backup, readBackup } from "../../packages/client/src/backup/index.js";`;
 

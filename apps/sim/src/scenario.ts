@@ -100,7 +100,11 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   return {
     ...whole,
     ...(mode === "transactions" && {
-      transactions: { turns: turnsOf(whole, dice), hasLateCopies: dice.chance(0.3) },
+      transactions: {
+        turns: turnsOf(whole, dice),
+        hasLateCopies: dice.chance(0.3),
+        stallRate: dice.pick([0, 0.05, 0.15]),
+      },
     }),
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),

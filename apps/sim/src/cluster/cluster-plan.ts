@@ -24,6 +24,7 @@ export interface ClusterPlan {
   readonly transactions?: {
     /** All clients run the same workload at these times, so that their calls collide. */
     readonly turns: readonly { readonly workload: string; readonly atMs: number }[];
+    readonly stallRate: number;
     /** Whether copies of protocol messages reach the shards seconds later. */
     readonly hasLateCopies: boolean;
   };

@@ -1,6 +1,6 @@
 /**
  * Loads a bundle into the sandbox, and wraps the few library calls through which the simulator
- * watches a node and shrinks its thresholds. All of them are public, so any release will do.
+ * watches a node and shrinks its thresholds. Those for all releases are public.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -15,6 +15,9 @@ import type { SimNode } from "./sim-node.js";
 
 export type Release = typeof Product & {
   // These are only in the bundle of this checkout.
+  readonly ShardRequests?: {
+    readonly prototype: Record<string, (...args: unknown[]) => Promise<unknown>>;
+  };
   readonly backup: typeof backup;
   readonly readBackup: typeof readBackup;
   readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };
@@ -39,6 +42,7 @@ export function loadRelease(path: string): Release {
   watchIndexes(release);
   watchHosts(release);
   disturbFrames(release);
+  stallRequests(release);
   return release;
 }
 
@@ -107,6 +111,24 @@ function watchHosts({ RaftHost }: Release): void {
     node.raft = host;
     return host;
   };
+}
+
+/** Holds up single requests of a coordinator, so that whole transactions pass between its steps. */
+function stallRequests({ ShardRequests }: Release): void {
+  if (ShardRequests === undefined) return;
+  for (const method of ["write", "inspect", "validate"]) {
+    const send = ShardRequests.prototype[method];
+    if (send === undefined) throw new Error(`ShardRequests has no method ${method}`);
+    ShardRequests.prototype[method] = function stalled(...args) {
+      const { cluster, machine } = currentNode();
+      if (!machine.dice.chance(cluster.stallRate)) return send.apply(this, args);
+      const delayMs = machine.dice.between(0, machine.dice.pick([30, 200, 600, 2_500]));
+      cluster.count("stalled requests");
+      return currentProcess()
+        .sleep(delayMs)
+        .then(() => send.apply(this, args));
+    };
+  }
 }
 
 /** TCP never loses, repeats or reorders, but Raft's transports may, so that is done above it. */

@@ -7,8 +7,7 @@ import type { SimCluster } from "./sim-cluster.js";
 type Call<Answer> = (sdk: TitanClient, options: CallOptions) => Promise<Answer>;
 
 /** No fault explains these. */
-const DEFECTS =
-  /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED|TRANSACTION_\w+)$/;
+const DEFECTS = /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED)$/;
 const CALLS_PER_BURST = 3;
 const ANSWER_WITHIN_MS = 30_000;
 

@@ -32,6 +32,8 @@ export class SimCluster {
   readonly transfers = new Set<string>();
   /** In transaction runs, a hash tag for each shard. */
   shardTags: readonly string[] = [];
+  /** The share of requests to shards that are delayed. */
+  stallRate = 0;
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
   /** The node chosen for the latest fault. */

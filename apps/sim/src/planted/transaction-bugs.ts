@@ -6,10 +6,10 @@ const SHARD = "apps/node/src/shard";
 const STEPS = `${SHARD}/commands/transaction-steps.ts`;
 const COORDINATOR = "apps/node/src/routing/transactions";
 
-const startsWith =
+const stalls =
   (name: string) =>
   ({ transactions }: Scenario): boolean =>
-    transactions?.turns[0]?.workload === name;
+    transactions?.turns[0]?.workload === name && transactions.stallRate > 0.1;
 
 const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
@@ -17,23 +17,22 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     file: `${SHARD}/open-shard-replica.ts`,
     before: "const footprint = keysFootprint(keyspace, keys, false);",
     after: "const footprint = keysFootprint(keyspace, [], false);",
-    needs: ["interrupted decision"],
-    suits: startsWith("append"),
+    suits: stalls("append"),
   },
   {
     name: "shared-locks-are-omitted",
-    file: `${SHARD}/state/prepared-table.ts`,
-    before: "this.#locks.add(part);",
-    after: `for (const [name, writes] of part.footprint.keys) if (!writes) part.footprint.keys.delete(name);
-      this.#locks.add(part);`,
-    needs: ["interrupted prepare"],
-    suits: startsWith("append"),
+    file: `${SHARD}/commands/footprints.ts`,
+    before: "part.otherwise.forEach(addStep);",
+    after: `part.otherwise.forEach(addStep);
+      for (const [name, writes] of keys) if (!writes && part.type === "prepare") keys.delete(name);`,
+    suits: stalls("append"),
   },
   {
     name: "ranges-are-not-locked",
-    file: STEPS,
-    before: "const footprint = partFootprint(body);",
-    after: "const footprint = { ...partFootprint(body), spans: [] };",
+    file: `${SHARD}/commands/footprints.ts`,
+    before: "const spans = ranges.map(",
+    after: 'const spans = (part.type === "prepare" ? [] : ranges).map(',
+    suits: stalls("skew"),
   },
   {
     name: "participant-aborts-alone",
@@ -55,7 +54,8 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     before: "const { prepared, transactions, revision: ticket } = state;",
     // A late copy gets the ticket, and so the verdict, of the first prepare.
     after: `const { prepared, transactions } = state;
-      const ticket = ((state.tickets ??= {})[toMapKey(body.id)] ??= state.revision);`,
+      const key = body.then[0]?.key;
+      const ticket = key ? ((prepare.tickets ??= {})[toMapKey(body.id) + toMapKey(key)] ??= state.revision) : state.revision;`,
     needs: ["batches"],
     suits: ({ transactions }) => transactions?.hasLateCopies === true,
   },
@@ -64,8 +64,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     file: `${SHARD}/state/prepared-table.ts`,
     before: "(expiresAtMs > 0 && expiresAtMs <= nowMs)",
     after: "false",
-    needs: ["interrupted prepare"],
-    suits: startsWith("guards"),
+    suits: stalls("guards"),
   },
   {
     name: "second-read-pass-is-skipped",
@@ -77,9 +76,10 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
     name: "pin-is-taken-outside-the-gate",
     file: "apps/node/src/services/backup/local-pins.ts",
-    before: "if (!fits(lastCommit)) throw cutLost();",
-    after: "",
-    needs: ["interrupted backup"],
+    before: "const lastCommit = lastCommitOf(view);\n      if (!fits(lastCommit)) throw cutLost();",
+    // No pin from behind the gate fits, so each is replaced after the gate has reopened.
+    after: "const lastCommit = lastCommitOf(view) + 1;",
+    suits: stalls("bank"),
   },
   {
     name: "locks-are-never-recovered",

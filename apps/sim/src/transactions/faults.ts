@@ -55,5 +55,6 @@ export const TRANSACTION_FAULTS = {
   "interrupted decision": after("decide"),
   "interrupted finish": after("finish"),
   "interrupted recovery": after("prepare", "resolve"),
-  "interrupted backup": after("gate"),
+  "interrupted backup": (strike: Strike) =>
+    interrupt(strike, strike.dice.pick(["gate", "backup-cut"])),
 };

@@ -24,6 +24,7 @@ export async function prepareTransactions(cluster: SimCluster): Promise<void> {
       findShardTags(sdk, settings.shards),
     );
   });
+  cluster.stallRate = transactions?.stallRate ?? 0;
   if (transactions?.hasLateCopies) sendLateCopies(cluster);
 }
 
@@ -67,6 +68,7 @@ function findRecord(
 
 /** No client calls meanwhile, so recovery has to work by itself. */
 export async function awaitUnlocked(cluster: SimCluster): Promise<void> {
+  cluster.stallRate = 0;
   cluster.replicas.listeners.clear();
   const locked = (): string | undefined => findRecord(cluster, PREPARED_PARTS);
   if (await cluster.until(() => locked() === undefined, UNLOCK_WITHIN_MS)) return;

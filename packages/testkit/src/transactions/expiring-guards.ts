@@ -5,7 +5,7 @@
 import { collect, type Value, type Write } from "./database.js";
 import { type Caller, countCommit, type Environment, sample, type Workload } from "./workload.js";
 
-const TTLS_MS = [100, 400, 400, 1_500];
+const TTLS_MS = [50, 200, 400, 1_500];
 const EXPIRE_WITHIN_MS = 20_000;
 
 interface Guard {
@@ -29,11 +29,10 @@ export class ExpiringGuards implements Workload {
   async step(caller: Caller): Promise<void> {
     const guard = this.#current ?? (await this.#create(caller));
     if (guard === undefined) return;
-    // Some calls are aimed at the moment of expiry.
-    const leftMs = guard.untilMs - caller.nowMs;
-    if (leftMs > 0 && caller.dice.chance(0.3)) await caller.sleep(leftMs);
-    if (caller.dice.chance(0.6)) await this.#write(caller, guard);
-    await this.#read(caller, guard);
+    const write = this.#write(caller, guard);
+    // If the commit stalls, the read comes while it still locks the expired guard.
+    await Promise.race([write, caller.sleep(guard.ttlMs)]);
+    await Promise.all([write, this.#read(caller, guard)]);
   }
 
   async verify(caller: Caller): Promise<void> {
