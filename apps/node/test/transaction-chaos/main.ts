@@ -100,9 +100,9 @@ async function untilUnlocked(client: TitanClient): Promise<void> {
       cluster.shards.every(({ leader }) => leader),
       "a shard has no leader",
     );
-    for (const { id, transactions } of cluster.nodes) {
-      assert.equal(transactions?.prepared, 0, `${id} has prepared parts`);
-      assert.equal(transactions.waitingCalls, 0, `${id} has waiting calls`);
+    for (const { nodeId, transactions } of cluster.nodes) {
+      assert.equal(transactions?.prepared, 0, `${nodeId} has prepared parts`);
+      assert.equal(transactions.waitingCalls, 0, `${nodeId} has waiting calls`);
     }
     return true;
   };
