@@ -156,3 +156,17 @@ test("transactions resume after a backup's node and client die with the gate clo
   await double(client);
   expect(await totalOf(client.entries({ prefix: "account/" }))).toBe(2 * TOTAL);
 });
+
+test("a node that refuses writes for lack of disk space can still be backed up", async () => {
+  await using cluster = await TestCluster.start({
+    nodes: 1,
+    shards: 2,
+    storage: "temporary",
+    minFreeBytes: 1024 ** 4,
+  });
+  const client = cluster.client();
+  await expect
+    .poll(() => client.put("k", "v").catch((error: unknown) => error), { timeout: 30_000 })
+    .toMatchObject({ reason: "DISK_FULL" });
+  expect(await backup(client, at("full"))).toMatchObject({ stale: false, shards: { length: 2 } });
+});
