@@ -7,7 +7,7 @@ import { test } from "./support/fixtures.js";
 test("shows conflicts, and the shard that blocks a transaction", ({ tab }) =>
   withTemporaryDirectory("titan-console", async (directory) => {
     const { url } = tab;
-    const args = ["--console-addr=127.0.0.1:0", "--shards=3", "--replication-factor=1"];
+    const args = ["--console-addr=127.0.0.1:0", "--shards=2", "--replication-factor=1"];
     const cluster = await ProcessCluster.start({ script: SERVER, directory, nodes: 3, args });
     const connect = (address: string) =>
       new TitanClient({
@@ -25,7 +25,7 @@ test("shows conflicts, and the shard that blocks a transaction", ({ tab }) =>
       );
       await first.batch(writes);
       const { shards } = (await first.status()).cluster!;
-      const [survivor, , deciding] = shards.map(
+      const [survivor, deciding] = shards.map(
         ({ leader }) => cluster.nodes.find(({ id }) => id === leader)!,
       );
       await using client = connect(survivor!.address);
@@ -40,10 +40,11 @@ test("shows conflicts, and the shard that blocks a transaction", ({ tab }) =>
       };
       await expect.poll(conflictRate).toMatch(/[1-9]/);
 
+      // The decision is sent but not answered, so the coordinator cannot release its locks.
       deciding!.process.pause();
       const blocked = client.batch(writes).catch((error: unknown) => error);
-      await tab.sees("No majority", tab.row("Blocked transactions", /^0Shard 2/));
-      await tab.sees("waiting for shard 2, which has no majority", tab.region("Health"));
+      await tab.sees("No majority", tab.row("Blocked transactions", /^0Shard 1/));
+      await tab.sees("waiting for shard 1, which has no majority", tab.region("Health"));
       expect(await tab.page.content()).not.toContain("secret/");
       await tab.audit("blocked-transactions");
       deciding!.process.resume();
