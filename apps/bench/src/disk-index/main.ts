@@ -101,17 +101,19 @@ async function compare(setup: Setup): Promise<Column> {
 async function scale(setup: Setup): Promise<Column> {
   const reads = ["cache", "warmUp", "gets", "misses", "ranges", "allKeys"] as const;
   const first = run(setup, "open", "load", "settle", ...reads, "overwrite", "kill");
-  const killed = run(setup, "open", "verify", "close");
+  const recover = () => run(setup, "open", "stats", "verify", "close");
+  const killed = recover();
   const closed = run(setup, "open", "verify", "close");
-  const afterKill = [killed.open.ms];
+  const recoveries = [killed];
   const afterClose = KILLS_AFTER_WRITES.map((writes, at) => {
     // Keys that were written recently would be cheaper to find.
     const share = Math.floor(setup.keys / 7);
     const rewrites = { first: (at + 1) * share, count: Math.min(writes, share) };
     const { open } = run({ ...setup, rewrites }, "open", "rewrite", "kill");
-    afterKill.push(run(setup, "open", "verify", "close").open.ms);
+    recoveries.push(recover());
     return open.ms;
   });
+  const afterKill = recoveries.map(({ open }) => open.ms);
   return {
     "Load, keys/s": rate(first.load),
     "Gets/s": rate(first.gets),
@@ -122,6 +124,7 @@ async function scale(setup: Setup): Promise<Column> {
     "Open after close, ms": median([closed.open.ms, ...afterClose]),
     "Open after `kill -9`, ms": median(afterKill),
     "Slowest open after `kill -9`, ms": Math.max(...afterKill),
+    "`stats()` right after that, ms": median(recoveries.map(({ stats }) => stats.ms)),
     "Longest stall while writing, ms": stall(first.load, first.settle, first.overwrite),
     "Peak resident memory, MiB": resident(first.overwrite, killed.close, closed.close),
     "Index on disk, MiB": await indexSize(setup),

@@ -155,6 +155,10 @@ const STEPS = {
     if (count !== job.keys) throw new Error(`the scan found ${count} of ${job.keys} keys`);
     return count;
   },
+  async stats(): Promise<void> {
+    const count = engine.reportedKeys?.();
+    if (count !== job.keys) throw new Error(`the store reports ${count} of ${job.keys} keys`);
+  },
   /** Compares a sample of values with what `load` and `overwrite` wrote. */
   async verify(): Promise<void> {
     for (let sample = 0; sample < 20_000; sample += 1) {

@@ -68,6 +68,8 @@ export interface Engine {
   scan(from: string, limit: number): number | Promise<number>;
   /** Loads the whole index, in a store that otherwise loads it piece by piece. */
   readonly readIndex?: (keys: Iterable<string>) => void;
+  /** The number of keys in the statistics. */
+  reportedKeys?(): number;
   /** Scans all keys. */
   countKeys?(): Promise<number>;
   /** Makes everything written so far durable. */

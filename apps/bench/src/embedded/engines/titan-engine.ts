@@ -56,6 +56,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       for (const { length } of store.keysSync()) if (length > 0) count -= 1;
       if (count !== 0) throw new Error(`lookups found ${count} more keys than the scan`);
     },
+    reportedKeys: () => store.stats().keys,
     async countKeys() {
       let count = 0;
       for await (const { length } of store.keys()) if (length > 0) count += 1;
