@@ -7,6 +7,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seedFrom } from "../../src/testing/index.js";
 import type { FormName } from "../crash/forms.js";
+import type { IndexMode } from "../crash/index-modes.js";
 import { action } from "./actions.js";
 import { Subject } from "./subject.js";
 
@@ -16,17 +17,23 @@ const ACTIONS = 3000;
 const DATA_FILE_BYTES = 2048;
 /** Manifest and lock, hints of up to a hundred records, zeros behind the active file. */
 const BESIDE_BYTES = 24 * 1024;
+/** The smallest reserve for a full disk. */
+const SPARE_BYTES = { memory: 64 * 1024, disk: 128 * 1024 };
 /** Of seven keys: the tables' first segments and a block of expiries, mostly empty. */
 const IMAGE_BYTES = 400 * 1024;
 /** Actions between two moments at which the last snapshot is let go, so that the bound can be checked. */
 const ACTIONS_HELD = 12;
 const IS_THOROUGH = process.env["TITAN_THOROUGH"] === "1";
 
-test.runIf(IS_THOROUGH).each<FormName>(["plain", "compressed and encrypted"])(
-  "24 hours of mixed load with snapshots, %s: nothing is lost, and the disk does not fill up",
-  async (form) => {
+test.runIf(IS_THOROUGH).each<[FormName, IndexMode]>([
+  ["plain", "memory"],
+  ["compressed and encrypted", "memory"],
+  ["plain", "disk"],
+])(
+  "24 hours of mixed load with snapshots, %s, %s index: nothing is lost, and the disk does not fill up",
+  async (form, mode) => {
     const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
-    const subject = new Subject(form);
+    const subject = new Subject(form, mode);
     await subject.start();
     let most = 0;
     let checks = 0;
@@ -39,18 +46,21 @@ test.runIf(IS_THOROUGH).each<FormName>(["plain", "compressed and encrypted"])(
         }
         await subject.run({ type: "advance", milliseconds: DAY_MS / ACTIONS });
         const { image, bytes, liveBytes } = subject.disk;
-        expect(image).toBeLessThan(IMAGE_BYTES);
+        // A background save writes the next image beside the current one.
+        expect(image).toBeLessThan(2 * IMAGE_BYTES);
         if (subject.heldViews > 0) continue;
         checks += 1;
         most = Math.max(most, bytes);
-        expect(bytes).toBeLessThan(2 * liveBytes + 4 * DATA_FILE_BYTES + BESIDE_BYTES);
+        expect(bytes).toBeLessThan(
+          2 * liveBytes + 4 * DATA_FILE_BYTES + BESIDE_BYTES + SPARE_BYTES[mode],
+        );
       }
       await subject.stop();
       expect(subject.counts.get("snapshot")).toBeGreaterThan(100);
       expect(checks).toBeGreaterThan(ACTIONS / 4);
     } finally {
       const figures = `at most ${most} bytes, seen ${checks} times without a snapshot`;
-      process.stdout.write(`a day, ${form}, TITAN_SEED=${seed}: ${figures}\n`);
+      process.stdout.write(`a day, ${form}, ${mode} index, TITAN_SEED=${seed}: ${figures}\n`);
     }
   },
   120_000,
