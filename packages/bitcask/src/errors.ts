@@ -93,6 +93,11 @@ export type BitcaskErrorCode =
  */
 export type WriteOutcome = "applied" | "not-applied" | "unknown";
 
+const CODES_WITH_REASON = new Set<BitcaskErrorCode>([
+  "BITCASK_CONFLICT",
+  "BITCASK_TRANSACTION_TOO_LARGE",
+  "BITCASK_TRANSACTION_MISUSED",
+]);
 const ADVICE = "Close the store and repair it to recover all intact records";
 
 /** An entry that `take` has taken, as it was stored. */
@@ -132,6 +137,8 @@ export class BitcaskError extends Error {
   declare readonly taken?: readonly TakenBytes[];
   /** After a `txn` that was carried out but read something undecodable: its result, as bytes. */
   declare readonly result?: TxnResult<Uint8Array, Uint8Array>;
+  /** Set for the three transaction errors that `ClientError` reports with the same `reason`. */
+  declare readonly reason?: string;
 
   constructor(init: BitcaskErrorInit) {
     super(withAdvice(init), init.cause === undefined ? undefined : { cause: init.cause });
@@ -141,6 +148,7 @@ export class BitcaskError extends Error {
     this.offset = init.offset;
     this.key = init.key;
     this.keyId = init.keyId;
+    if (CODES_WITH_REASON.has(init.code)) this.reason = init.code.replace("BITCASK_", "");
     if (init.taken !== undefined) this.taken = init.taken;
     if (init.result !== undefined) this.result = init.result;
   }

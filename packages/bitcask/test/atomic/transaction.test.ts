@@ -254,9 +254,10 @@ test("a callback that hangs in its turn delays others briefly, and times out", a
 test("writing through db instead of tx ends with an error that names the key", async () => {
   const { bench, db } = await open();
   const wrong = async (tx: Tx): Promise<void> => db.put("n", await add(tx));
-  await expect(db.transaction(wrong, { maxAttempts: 2 })).rejects.toMatchObject(
-    refusal("CONFLICT"),
-  );
+  await expect(db.transaction(wrong, { maxAttempts: 2 })).rejects.toMatchObject({
+    ...refusal("CONFLICT"),
+    reason: "CONFLICT",
+  });
   await expect(withTime(bench, db.transaction(wrong, { timeoutMs: 100 }))).rejects.toThrow(
     /"n".*only through tx/,
   );
