@@ -12,6 +12,8 @@ const TURN_MS = 50;
 /** A turn's place in the queue of one key, which is a doubly linked list. */
 interface Place {
   readonly turn: Turn;
+  /** Shared by all places of the queue. */
+  readonly queue: { finishedTurns: number };
   ahead: Place | undefined;
   behind: Place | undefined;
 }
@@ -48,6 +50,8 @@ export class Turn {
   #resolve!: () => void;
   #cancelTimer: (() => void) | undefined;
   readonly expectedMs: number;
+  /** Whether the turn was requested before it was known which keys would be written. */
+  isSpeculative = false;
   onEnd: (() => void) | undefined;
   /** Also resolves if the turn is given up. */
   readonly begun = new Promise<void>((resolve) => {
@@ -65,7 +69,13 @@ export class Turn {
     this.expectedMs = expectedMs;
     for (const key of keys) {
       if (this.#places.has(key)) continue;
-      const place: Place = { turn: this, ahead: last.get(key), behind: undefined };
+      const ahead = last.get(key);
+      const place: Place = {
+        turn: this,
+        queue: ahead?.queue ?? { finishedTurns: 0 },
+        ahead,
+        behind: undefined,
+      };
       this.#places.set(key, place);
       last.set(key, place);
       if (place.ahead === undefined) continue;
@@ -75,13 +85,43 @@ export class Turn {
     if (this.#blockedKeys === 0) this.renew();
   }
 
-  /** Whether the turn was requested for `key`, even if it has ended. */
+  /** Whether the turn is in the queue of `key`. */
   covers(key: string): boolean {
-    return this.#places.has(key);
+    return !this.hasEnded && this.#places.has(key);
   }
 
   get hasEnded(): boolean {
     return this.#blockedKeys < 0;
+  }
+
+  /** Gives up waiting once none of its queues has moved for `patienceMs`. */
+  limitWait(patienceMs: number): void {
+    if (this.#blockedKeys <= 0) return;
+    const before = this.#progress();
+    this.#cancelTimer = this.#clock.schedule(patienceMs, () =>
+      this.#progress() === before ? this.end() : this.limitWait(patienceMs),
+    );
+  }
+
+  #progress(): number {
+    let sum = 0;
+    for (const { queue } of this.#places.values()) sum += queue.finishedTurns;
+    return sum;
+  }
+
+  /**
+   * Ends the speculative turns that wait for a key which this one did not write. Otherwise readers
+   * would keep a key contended, and run one at a time, forever.
+   */
+  dismissReaders(written: ReadonlySet<string>): void {
+    const turns: Turn[] = [];
+    for (const [key, own] of this.#places) {
+      if (written.has(key)) continue;
+      for (let place = own.behind; place !== undefined; place = place.behind) {
+        if (place.turn.isSpeculative) turns.push(place.turn);
+      }
+    }
+    for (const turn of turns) turn.end();
   }
 
   /** Starts the time limit of a turn that is first in all its queues. */
@@ -96,12 +136,14 @@ export class Turn {
   /** Ends the turn, or gives up waiting for it. Idempotent. */
   end(): void {
     if (this.hasEnded) return;
+    const hasBegun = this.#blockedKeys === 0;
     this.#blockedKeys = -1;
     this.onEnd?.();
     this.#cancelTimer?.();
     this.#resolve();
     for (const [key, place] of this.#places) {
       const { ahead, behind } = place;
+      if (hasBegun) place.queue.finishedTurns += 1;
       place.ahead = undefined;
       place.behind = undefined;
       if (ahead !== undefined) ahead.behind = behind;

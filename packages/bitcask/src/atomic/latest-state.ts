@@ -7,6 +7,7 @@
  * everything behind a refused write, and a crash leaves a prefix of the log. A step that writes
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
+
 import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import type { StoredEntry } from "../entries.js";
@@ -14,6 +15,7 @@ import { asNotApplied, notApplied } from "../errors.js";
 import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import { createLocation } from "../keydir/key-index.js";
 import type { SyncMode } from "../options.js";
+import type { FrozenView } from "../read/scan.js";
 import type { Store } from "../store.js";
 import type { RecordBuffer } from "../write/record-buffer.js";
 import type { QueuedRecord, WriteBacklog, WriteCohort } from "../write/write-backlog.js";
@@ -116,6 +118,16 @@ export class LatestState {
         ? reader.readAndCacheSync(key, location)
         : reader.readSync(key, location, files.get(location.fileId));
     return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
+  }
+
+  /** The version of `key` in an earlier, stored state. */
+  findIn(view: FrozenView, key: Uint8Array): Version | undefined {
+    const { keydir, reader } = this.store;
+    const location = createLocation();
+    if (!keydir.get(key, location, view.snapshot) || view.hasExpired(location.expiresAt))
+      return undefined;
+    const read = () => reader.readSync(key, location, view.file(location.fileId));
+    return { key, expiresAt: location.expiresAt, read };
   }
 
   entryOf(version: Version): ByteEntry {

@@ -2,6 +2,7 @@
  * The store's side of `transaction()`. Reads see queued writes, so the transactions on a hot key
  * share group commits. Every answer waits in the write queue, and fails with the writes before it.
  */
+
 import {
   AFTER_ALL_KEYS,
   type BufferedWrite,
@@ -21,8 +22,15 @@ import {
 import { keyBytes, valueBytes } from "../bytes.js";
 import { type Coding, createCoding } from "../coding.js";
 import type { Key } from "../entries.js";
-import { asNotApplied, BitcaskError, notApplied, storeReadOnly } from "../errors.js";
+import {
+  asNotApplied,
+  BitcaskError,
+  isBitcaskError,
+  notApplied,
+  storeReadOnly,
+} from "../errors.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
+import { FrozenView, toRange } from "../read/scan.js";
 import { plainBytes } from "../write/record-buffer.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
 import { fromKeyText, type LatestState, toKeyText, type Version } from "./latest-state.js";
@@ -83,6 +91,9 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly #state: LatestState;
   readonly #runner: TransactionRunner;
   readonly #sync: SyncMode;
+  /** What the attempt after a read-only conflict reads, so that writers cannot starve it. */
+  #view: FrozenView | undefined;
+  #isReleased = false;
 
   constructor(state: LatestState, runner: TransactionRunner, sync: SyncMode) {
     const { maxBatchBytes } = state.store.options;
@@ -101,7 +112,10 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     return this.#reading(() =>
       keys.map((key, index) => {
         const keyText = names[index] as string;
-        return this.#toRead(key, keyText, this.#state.find(key, keyText), true);
+        const version = this.#view
+          ? this.#state.findIn(this.#view, key)
+          : this.#state.find(key, keyText);
+        return this.#toRead(key, keyText, version, true);
       }),
     );
   }
@@ -110,7 +124,10 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     return this.#reading(() => {
       const entries: StoreRead[] = [];
       let bytes = 0;
-      for (const [keyText, version] of this.#versions(page, page.reverse)) {
+      const versions = this.#view
+        ? this.#versionsIn(this.#view, page)
+        : this.#versions(page, page.reverse);
+      for (const [keyText, version] of versions) {
         const entry = this.#toRead(version.key, keyText, version);
         entries.push(entry);
         bytes += entry.value?.length ?? 0;
@@ -120,7 +137,41 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     });
   }
 
+  release(): void {
+    this.#isReleased = true;
+    this.#dropView();
+  }
+
   commit(
+    request: CommitRequest<StoreRead>,
+    call: TransactionCall,
+  ): CommitResult | Promise<CommitResult> {
+    const isFromView = this.#view !== undefined;
+    this.#dropView();
+    if (request.writes.length > 0) return this.#commit(request, call);
+    return this.#validate(isFromView ? { reads: [], ranges: [], writes: [] } : request, call);
+  }
+
+  async #validate(request: CommitRequest<StoreRead>, call: TransactionCall): Promise<CommitResult> {
+    const { store } = this.#state;
+    const result = await this.#commit(request, call);
+    if (result.committed) return result;
+    // The view must include the writes that were called before the transaction.
+    await store.queue.backlog.lastCohort?.promise.catch(() => undefined);
+    try {
+      if (!this.#isReleased) this.#view = new FrozenView(store);
+    } catch (error) {
+      if (!isBitcaskError(error) || error.code !== "BITCASK_TOO_MANY_SNAPSHOTS") throw error;
+    }
+    return result;
+  }
+
+  #dropView(): void {
+    this.#view?.release();
+    this.#view = undefined;
+  }
+
+  #commit(
     request: CommitRequest<StoreRead>,
     call: TransactionCall,
   ): CommitResult | Promise<CommitResult> {
@@ -212,6 +263,23 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       if (this.#state.queued.newest.get(keyText)?.isDelete) continue;
       const version = this.#state.find(fromKeyText(keyText), keyText);
       if (version !== undefined) yield [keyText, version];
+    }
+  }
+
+  *#versionsIn(view: FrozenView, { from, to, reverse }: PageRequest): Generator<[string, Version]> {
+    const range = toRange({ gte: from, lt: to.length === 0 ? undefined : to, reverse });
+    const cursor = this.#state.store.keydir.cursor({
+      ...range,
+      snapshot: view.snapshot,
+      time: view,
+    });
+    try {
+      while (cursor.next()) {
+        const version = this.#state.findIn(view, cursor.key());
+        if (version !== undefined) yield [toKeyText(version.key), version];
+      }
+    } finally {
+      cursor.close();
     }
   }
 

@@ -78,6 +78,19 @@ describe.each<[string, InternalOptions]>([
     expect([...db.keysSync()]).toHaveLength(3);
   });
 
+  test("a read-only retry reads a snapshot, which is validated if it writes after all", async () => {
+    const { db } = await open(options);
+    const read = async (tx: Tx): Promise<number> => {
+      const first = await tx.get("n");
+      if (tx.attempt < 3) await db.increment("n");
+      const [entry] = await collect(tx.entries({ prefix: "n" }));
+      assert.equal(entry?.value, first);
+      return tx.attempt;
+    };
+    expect(await db.transaction(read)).toBe(2);
+    expect(await db.transaction((tx) => read(tx).then(() => add(tx)))).toBe(5);
+  });
+
   test("ranges merge stored, queued and own writes", async () => {
     const { db } = await open(options);
     const random = new SeededRandom(2);
@@ -173,6 +186,7 @@ test("a slow scan is not starved by transactions that keep inserting", async () 
     const { length } = await collect(tx.entries());
     setImmediate(() => inserts.push(db.transaction((other) => other.put(`k${length}`, 1))));
     await tick();
+    tx.delete("report");
     return length;
   };
   expect(await db.transaction(count, { maxAttempts: 3 })).toBe(2);
@@ -189,6 +203,49 @@ test("a view of tx shares its reads and writes", async () => {
     expect(await collect(strings.entries({ prefix: "n" }))).toEqual([{ key: "n", value: "1" }]);
   });
   expect(text(db.raw.getSync("label"))).toBe("n is 1");
+});
+
+test("readers of a key that was contended run concurrently again", async () => {
+  const { db } = await open();
+  let running = 0;
+  const overlaps: number[] = [];
+  const writers = times(4, () => db.transaction((tx) => add(tx).then(() => tick())));
+  await times(8, async (index) => {
+    for (let round = 0; round < 8; round++) {
+      await db.transaction(async (tx) => {
+        await tx.get("n");
+        running += 1;
+        if (round > 4) overlaps.push(running);
+        for (let turn = 0; turn < 3; turn++) await tick();
+        running -= 1;
+        tx.put(`own${index}`, round);
+      });
+    }
+  });
+  await writers;
+  expect(Math.max(...overlaps)).toBeGreaterThan(4);
+});
+
+test("a short deadline is not spent waiting for another's turn", async () => {
+  const { bench, db } = await open();
+  const first = db.transaction(add);
+  const hung = db.transaction(async (tx) => (tx.attempt === 1 ? add(tx) : never()), {
+    timeoutMs: 60,
+  });
+  await first;
+  expect(await withTime(bench, db.transaction(add, { timeoutMs: 30 }))).toBe(2);
+  await expect(withTime(bench, hung)).rejects.toMatchObject(refusal("TIMEOUT"));
+});
+
+test("reads that begin after the deadline cause no unhandled rejection", async () => {
+  const { bench, db } = await open();
+  const late = db.transaction(async (tx) => {
+    bench.clock.advance(5000);
+    const [a, b] = [tx.get("a"), tx.get("b")];
+    return [await a, await b];
+  });
+  await expect(late).rejects.toMatchObject(refusal("TIMEOUT"));
+  await tick();
 });
 
 test("buffers and values are copied", async () => {

@@ -121,8 +121,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 
   /** Counts a read as pending until just before the code that awaits it continues. */
   #track<T>(read: Promise<T>): Promise<T> {
-    if (this.#state === "closed") return read;
     if (this.#pendingReads++ === 0 && this.#state === "open") this.#owner.guard.active -= 1;
+    // This also handles the rejection of a read that the callback never gets to await.
     read.then(this.#onRead, this.#onRead);
     return read;
   }

@@ -104,6 +104,8 @@ export interface TransactionBackend<Read extends KeyRead> {
    * knows the outcome of a commit with writes, so it must observe the deadline and signal itself.
    */
   commit(request: CommitRequest<Read>, call: TransactionCall): CommitResult | Promise<CommitResult>;
+  /** Called at least once when the call has ended. */
+  release?(): void;
 }
 
 export type TransactionErrorFactory = (

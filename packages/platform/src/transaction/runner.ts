@@ -6,6 +6,7 @@
 
 import { ChurnSet } from "../churn-map.js";
 import { counted } from "../format.js";
+import { isWithin } from "../key-span.js";
 import { KeyTurns, type Turn } from "../key-turns.js";
 import { checkOptions, type OptionNames } from "../option-names.js";
 import type { Clock, Random } from "../ports.js";
@@ -33,6 +34,9 @@ const ATTEMPTS_WITHOUT_BACKOFF = 4;
 const ATTEMPTS_WITHOUT_PRIORITY = 2;
 const MAX_BACKOFF_MS = 128;
 const MAX_TURN_KEYS = 1024;
+const MAX_TURN_RANGES = 64;
+/** The share of its remaining time that a transaction waits for any one other. */
+const PATIENCE = 0.25;
 const KEYS_IN_MESSAGE = 3;
 
 export interface TransactionHost {
@@ -119,7 +123,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   #isCommitting = false;
   #ended: { readonly error: unknown } | undefined;
   #cancelDeadline: (() => void) | undefined;
-  #cancelBackoff: (() => void) | undefined;
+  #cancelPause: (() => void) | undefined;
   #stopListening: (() => void) | undefined;
 
   constructor(
@@ -166,7 +170,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
           this.backend.keyspace,
           request.writes,
         );
-        if (delay !== undefined) await delay;
+        if (delay !== undefined) await this.#pause(this.#patienceMs(), delay);
         this.check();
         const answer = this.#commit(request);
         result = "committed" in answer ? answer : await answer;
@@ -206,6 +210,8 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     const keys = names.slice(0, MAX_TURN_KEYS).map((name) => this.#turnKey(name));
     if (!running.has(this) || !keys.some((key) => turns.isContended(key))) return undefined;
     this.#turn = turns.join(keys);
+    this.#turn.isSpeculative = true;
+    this.#turn.limitWait(this.#patienceMs());
     this.#turnWait = this.#turn.begun.then(() => this.#onTurn());
     return this.#turnWait;
   }
@@ -235,12 +241,16 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     this.#current?.close(false);
     this.#turn?.end();
     this.#cancelDeadline?.();
-    this.#cancelBackoff?.();
+    this.#cancelPause?.();
+    this.backend.release?.();
     this.#stopListening?.();
   }
 
   #commit(request: CommitRequest<Read>): CommitResult | Promise<CommitResult> {
     const { reads, ranges, writes } = request;
+    if (this.#turn?.isSpeculative) {
+      this.#turn.dismissReaders(new Set(writes.map(({ key }) => this.#turnKey(nameOf(key)))));
+    }
     const hasRead = reads.length + ranges.length > 0;
     if (!hasRead && writes.length === 0) return { committed: true };
     const keys = hasRead ? this.#keysOfOthers(writes) : [];
@@ -266,13 +276,16 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     }
     this.check();
     const tookMs = clock.monotonicMs() - this.#attemptStartMs;
-    const keys = contendedNames(request, changed).map((name) => this.#turnKey(name));
+    const keys = contendedNames(request, changed, this.attempt > 1).map((name) =>
+      this.#turnKey(name),
+    );
     const turn = this.#turn;
     const excess = this.attempt - ATTEMPTS_WITHOUT_BACKOFF;
     if (
       excess < 0 &&
       turn?.hasEnded === false &&
       !this.#turnWait &&
+      keys.length > 0 &&
       keys.every((key) => turn.covers(key))
     ) {
       turn.renew();
@@ -280,18 +293,29 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
       turn?.end();
       if (excess >= 0) {
         const delayMs = 1 + random.nextInt(Math.min(MAX_BACKOFF_MS, 2 ** (excess + 1)));
-        await new Promise<void>((resolve) => {
-          this.#cancelBackoff = clock.schedule(delayMs, resolve);
-        });
+        await this.#pause(delayMs);
         this.check();
       }
       this.#turn = turns.join(keys, tookMs);
+      this.#turn.limitWait(this.#patienceMs());
       await this.#turn.begun;
     }
     this.#onTurn();
     if (this.attempt >= ATTEMPTS_WITHOUT_PRIORITY && this.#turn !== undefined) {
       this.#shared.priority.claim(this.#turn, this.backend.keyspace, request);
     }
+  }
+
+  #patienceMs(): number {
+    return Math.ceil(PATIENCE * this.remainingMs()) + 1;
+  }
+
+  async #pause(delayMs: number, until?: Promise<void>): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#cancelPause = this.#shared.clock.schedule(delayMs, resolve);
+      void until?.then(resolve);
+    });
+    this.#cancelPause?.();
   }
 
   #turnKey(name: string): string {
@@ -320,15 +344,21 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   }
 }
 
-/** What a retry queues for. A range is named by both ends, since a limit moves one of them. */
+/** What a retry queues for. Keys that it only reads count once it has lost repeatedly. */
 function contendedNames(
   { reads, ranges, writes }: CommitRequest<KeyRead>,
   changed: readonly Uint8Array[],
+  hasLostBefore: boolean,
 ): string[] {
-  // A key that is only read, such as a shared setting, must not serialize its readers needlessly.
-  const isKnown = changed.length > 0 && writes.length > 0;
-  const read = isKnown ? [] : [...reads, ...ranges.flatMap(({ entries }) => entries)];
-  const ends = ranges.flatMap(({ from, to }) => [from, to]);
-  const keys = [...changed, ...ends, ...[...writes, ...read].map(({ key }) => key)];
-  return keys.slice(0, MAX_TURN_KEYS).map(nameOf);
+  if (writes.length === 0) return [];
+  const written = writes.slice(0, MAX_TURN_KEYS).map(({ key }) => key);
+  // A range is named by both ends, since a limit moves one of them.
+  const ends = ranges
+    .slice(0, MAX_TURN_RANGES)
+    .filter((range) => hasLostBefore || written.some((key) => isWithin(range, key)))
+    .flatMap(({ from, to }) => [from, to]);
+  const suspects = changed.length > 0 ? changed : reads.map(({ key }) => key);
+  const read = hasLostBefore ? [...ends, ...suspects.slice(0, MAX_TURN_KEYS)] : ends;
+  // No key has this prefix, so new transactions never join the queues for reads.
+  return [...written.map(nameOf), ...read.map((key) => `\u0101${nameOf(key)}`)];
 }
