@@ -130,9 +130,11 @@ function recordFailure(
 ): void {
   if (!(error instanceof KvError)) throw error;
   if (isLockTimeout(error)) {
-    // The node is healthy, so the next attempt goes there again.
-    if (request.stopsAtLock !== true && state.deadline.leftMs >= MIN_LOCK_WAIT_MS) return;
-    throw state.mayBeApplied ? withUnknownOutcome(error) : error;
+    if (request.stopsAtLock === true || state.deadline.leftMs < MIN_LOCK_WAIT_MS) {
+      throw state.mayBeApplied ? withUnknownOutcome(error) : error;
+    }
+    // The node is asked again, unless it may be cut off from the finish that others have applied.
+    if (request.kind !== "stale-read") return;
   }
   const isOutcomeUnknown = request.kind === "write" && error.outcome === "unknown";
   const mayRetry = isOutcomeUnknown ? request.isRepeatable : true;

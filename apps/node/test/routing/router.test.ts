@@ -3,6 +3,7 @@ import { KvError } from "../../src/model/kv/kv-error.js";
 import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
 import type { Router } from "../../src/routing/router.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
+import { lockTimeout } from "../../src/shard/replica-errors.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 
 const LIMITS = { timeoutMs: 5_000 };
@@ -305,6 +306,14 @@ describe("reads", () => {
     consistency: "stale",
     maxStalenessMs,
     atLeast: new Map(atLeast),
+  });
+
+  test("a stale read leaves a replica where its key stays locked", async () => {
+    const cluster = new FakeCluster({ shards: 1 });
+    const router = cluster.router(2);
+    cluster.replica(0, 2).readFailure = lockTimeout();
+    await cluster.settled(router.get(router.keyspace(""), bytes("k"), stale(0), LIMITS));
+    expect(cluster.calls).toEqual(["2>1 read"]);
   });
 
   test("gets of one turn share a read for each shard", async () => {

@@ -202,3 +202,16 @@ test("a commit uses its keyspace's default TTL, and a quorum keyspace refuses it
   await expect(commit({ operations }, carts)).rejects.toMatchObject({ code: "NEEDS_CONSENSUS" });
   await expect(read(carts)).rejects.toMatchObject({ code: "NEEDS_CONSENSUS" });
 });
+
+test.each([
+  [1, true],
+  [20_000, false],
+])("concurrent commits of %i bytes share revisions: %s", async (size, isShared) => {
+  const pairs = Array.from({ length: 20 }, () => rig.keys());
+  await Promise.all(
+    pairs.map(([a, b]) => commit({ operations: [put(a, "x".repeat(size)), put(b, "")] })),
+  );
+  const reads = await Promise.all(pairs.map(([a]) => rig.read(a)));
+  expect(reads.every(({ value }) => value?.length === size)).toBe(true);
+  expect(new Set(reads.map(({ revision }) => revision)).size < pairs.length).toBe(isShared);
+});

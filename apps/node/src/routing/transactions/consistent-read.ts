@@ -7,7 +7,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { Deadline } from "../../model/request-scope.js";
 import type { Plan } from "./plan.js";
 import { type CommitDeps, TwoPhaseCommit } from "./two-phase-commit.js";
-import { isFalse, partOutcome, type ShardVote, type TransactionOutcome, tally } from "./votes.js";
+import { partOutcome, type ShardVote, type TransactionOutcome, tally } from "./votes.js";
 
 /** After this many failed validations, shared locks keep writers from starving the read. */
 const OPTIMISTIC_ATTEMPTS = 2;
@@ -29,13 +29,12 @@ export async function readConsistently(
         return { shard: part.shard, part, vote };
       }),
     );
-    if (isSecondPass || (plan.skipIfFalse && votes.some(isFalse))) {
-      return outcomeOf(votes, plan.home.responseBytes);
-    }
+    const outcome = outcomeOf(votes, plan.home.responseBytes);
+    if (isSecondPass || (plan.skipIfFalse && !outcome.succeeded)) return outcome;
     const unchanged = await Promise.all(
       votes.map(({ part, vote }) => requests.validate(part, vote.revision, deadline.limits())),
     );
-    if (!unchanged.includes(false)) return outcomeOf(votes, plan.home.responseBytes);
+    if (!unchanged.includes(false)) return outcome;
   }
   stats.lockedReads += 1;
   return new TwoPhaseCommit(deps, plan, { deadline, writeId: undefined, needs: "results" }).run();

@@ -8,10 +8,11 @@ import type { Logger } from "../../model/logger.js";
 import { waitFor } from "../../model/waiting.js";
 import type { ShardReplica } from "../../shard/shard-replica.js";
 import type { PartName } from "../../shard/transaction-types.js";
-import { BACKGROUND, MAX_PARTS_PER_COMMAND } from "./finisher.js";
+import { BACKGROUND } from "./finisher.js";
 import type { CommitDeps } from "./two-phase-commit.js";
 
 const POLL_MS = 250;
+const MAX_PARTS_PER_COMMAND = 1_000;
 
 export class TransactionRecovery {
   readonly #deps: CommitDeps;

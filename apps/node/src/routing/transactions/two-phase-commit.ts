@@ -175,6 +175,7 @@ export class TwoPhaseCommit {
       patienceMs: Math.max(this.#patienceMs, view.electionMs ?? 0),
       ...part,
     };
+    finisher.flush(shard);
     const result = await requests
       .write(shard, body, undefined, this.#call.deadline.limits())
       .catch((error: unknown) => ({ status: "failed" as const, error }));
@@ -195,12 +196,17 @@ export class TwoPhaseCommit {
     const { writeId, deadline, needs } = this.#call;
     const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results");
     const body: Decide = { type: "decide", id, participants, others: tally(votes), memo, ...home };
+    finisher.flush(home.shard);
     let result: Located<DecideResult>;
     try {
       result = await requests.write(home.shard, body, writeId, deadline.limits());
     } catch (error) {
       if (error instanceof KvError && error.outcome === "not-applied") finisher.abort(participants);
-      else if (await this.#isAborted(participants)) return "aborted";
+      else if (
+        (await this.#isAborted(participants)) ||
+        (this.#plan.isReadOnly && error instanceof KvError)
+      )
+        return "aborted";
       throw error;
     }
     if (result.status === "committed" && Buffer.compare(result.id, id) === 0) {
@@ -233,15 +239,14 @@ export class TwoPhaseCommit {
     const { writeId, deadline, needs } = this.#call;
     const { succeeded } = decision;
     const branch = succeeded ? "then" : "otherwise";
-    const awaited =
-      needs === "decision" ? [] : this.#plan.others.filter((part) => hasWrites(part[branch]));
     const parts = votes.map(async (vote): Promise<PartOutcome> => {
-      if (awaited.some(({ shard }) => shard === vote.shard)) {
+      const steps = this.#plan.others.find(({ shard }) => shard === vote.shard)?.[branch] ?? [];
+      if (needs !== "decision" && hasWrites(steps)) {
         const revision = await finisher.finish(vote, branch, writeId, deadline.limits());
         return partOutcome(vote, succeeded, revision);
       }
       // Readers wait for the part's locks, so the response need not.
-      finisher.finishLater(vote, branch);
+      finisher.finishLater(vote, branch, steps);
       return partOutcome(vote, succeeded, toRevision(vote.ticket || vote.vote.revision));
     });
     return { succeeded, parts: [...(await Promise.all(parts)), decision] };

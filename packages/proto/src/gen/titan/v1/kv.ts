@@ -540,7 +540,10 @@ export interface ScanRequest {
   cursor: Uint8Array;
   /** Keys per page at most. 0: the server's choice. Pages are also bounded in bytes. */
   pageSize: number;
-  /** How fresh the answer must be. Absent: linearizable. Each page of each shard is consistent in itself. */
+  /**
+   * How fresh the answer must be. Absent: linearizable. Each shard's part of a page is one state of that
+   * shard, which may lack a concurrent cross-shard transaction and yet show a later write.
+   */
   read:
     | ReadOptions
     | undefined;
