@@ -36,6 +36,7 @@ test.each([
   ["G-single", "? x+1 y+1 ; x=1 y="],
   ["G-single", "x= x+1 | x= x+2 ; x=12"],
   ["G-single", "x+1 | x= x=1"],
+  ["G-single", "x+1 | x=1 y+1 y=1 | x= y+2"],
   ["G2", "x= y+1 | y= x+1"],
   ["G2", "? x= y+1 | ? y= x+1 ; x=1 y=1"],
   ["G2", "x+1 | y+1 | x=1 y= | x= y=1"],
@@ -43,10 +44,12 @@ test.each([
   ["real-time order", "x+1 ; x+2 ; x=21"],
   ["real-time order", "x=1 ; ? x+1"],
   ["real-time order", "? x+1 y+1 ; x=1 ; y="],
+  ["real-time order", "x=1 y+1 ; y=1 ; x+1"],
   ["duplicate", "? x+1 ; x=11"],
   ["lost append", "x+1 | x+2 ; x=2"],
   ["incompatible order", "x+1 | x+2 | x=1 | x=2"],
   ["unwritten element", "y+1 ; x=1"],
+  ["internal", "x+1 x+2 | x+3 x=23"],
   ["internal", "x+1 x="],
   ["internal", "x=1 x+1"],
   ["internal", "x+1 x+2 ; x=21"],
@@ -57,6 +60,7 @@ test.each([
 
 test.each([
   ["serial transactions", "x= x+1 x=1 y+1 ; x+2 y=1 ; x=12"],
+  ["a read of several own appends", "x= x+1 x+2 x=12"],
   ["concurrent ones in any order", "x=21 | x+1 | x+2 | x="],
   ["an unknown one that never commits", "? x+1 y+1 ; x+2 ; x=2 y="],
   ["an unknown one that commits late", "? x+1 y+1 ; x= y= ; x+2 ; x=21 y=1"],
@@ -74,6 +78,12 @@ test("a counterexample shows only the cycle, and explains each edge", () => {
     "  - T3 precedes T2, whose 1 in y it did not see",
     "  - T2 precedes T3, which read its 1 in x",
   ]);
+});
+
+test("finds a slow reader that sees only the later of two independent writes", () => {
+  const [reader, ...writes] = parse("x= y=1 ; x+1 ; y+1");
+  const [anomaly] = checkListAppend([{ ...reader!, returnedAt: 9 }, ...writes]);
+  expect(anomaly?.type).toBe("real-time order");
 });
 
 test("refuses a history whose elements are not unique", () => {

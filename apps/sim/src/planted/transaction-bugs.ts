@@ -45,7 +45,8 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     name: "decision-is-forgotten-early",
     file: STEPS,
     before: "(oldest?.ticket ?? state.revision) - 1",
-    after: "ticket - 1",
+    after: "Math.max(0, ticket - 1)",
+    suits: stalls("bank"),
     needs: ["interrupted decision"],
   },
   {
