@@ -42,6 +42,7 @@ export type {
   DiskIndexStatus,
   NodeStatus,
   ShardStatus,
+  TransactionStatus,
 } from "./admin/cluster-status.js";
 export type { KeyLocation } from "./admin/key-location.js";
 export type {
