@@ -2,7 +2,7 @@
  * Keeps a leader from proposing commands that would meet a lock, and proposes them in order of
  * arrival once the keys are free. Safety does not depend on it: replicas check the locks again.
  *
- * A prepare never overtakes a command that it conflicts with, so new locks starve no one. Other
+ * A prepare overtakes a conflicting command only if that is stuck, so new locks starve no one. Other
  * commands take no locks and may overtake, except that plain writes of one key keep their order.
  */
 
@@ -25,6 +25,8 @@ interface LockQueueDeps {
   readonly machine: ShardMachine;
   readonly clock: Timers;
   readonly waits: LockWaits;
+  /** The shard's clock. */
+  readonly nowMs: () => number;
   /** Why this replica cannot propose any more, if it cannot. */
   readonly refusal: () => KvError | undefined;
   /** Proposes in the order of its calls, and settles only once the proposal has. */
@@ -87,8 +89,17 @@ export class LockQueue {
     if (prepared?.blocks(footprint, nowMs) === true) return true;
     return this.#claims.some(footprint, (other, isWritten) => {
       if (!isWritten || other.isSent) return isWritten;
-      return other.arrival < arrival && (isPrepare || isKeyWrite(other.body));
+      if (other.arrival >= arrival) return false;
+      return isPrepare ? !this.#isStuck(other) : isKeyWrite(other.body);
     });
+  }
+
+  /** Whether a command waits for an overdue part. It must not extend that outage to other keys. */
+  #isStuck({ footprint }: Claim): boolean {
+    const { prepared } = this.#deps.machine;
+    const nowMs = this.#deps.nowMs();
+    const overdue = prepared?.all().findLast(({ atMs, patienceMs }) => atMs + patienceMs < nowMs);
+    return overdue !== undefined && prepared?.blocks(footprint, 0, overdue.ticket) === true;
   }
 
   #send(claim: Claim, limits: RequestScope, willLock: boolean): Promise<Uint8Array> {

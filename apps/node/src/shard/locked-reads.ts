@@ -4,6 +4,7 @@
  * too, so the read ignores it and cannot starve.
  */
 
+import { AFTER_ALL_KEYS } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { toMapKey } from "../model/kv/keyspace.js";
 import { isStepFull } from "../model/kv/limits.js";
@@ -18,6 +19,11 @@ import { dueOf, EXPIRY_PREFIX } from "./state/system-keys.js";
 
 /** A follower asks for prompt commit notices for this long. Most locks last milliseconds. */
 const EXPECTING_MS = 500;
+const ALL_KEYS: Footprint = {
+  keys: new Map(),
+  spans: [{ from: "", to: AFTER_ALL_KEYS }],
+  writesSpans: false,
+};
 const ALL_CHANGES = { changes: Infinity, bytes: Infinity } as const;
 
 export class LockedReads {
@@ -45,6 +51,15 @@ export class LockedReads {
     const revision = this.#horizon(freshness);
     while (this.#isBlocked(footprint, revision)) await this.#wait(footprint, revision, deadline);
     return read();
+  }
+
+  /** A revision that includes the writes of every transaction that may have committed by now. */
+  currentRevision(deadline: Deadline): Promise<number> {
+    return this.whenFree(ALL_KEYS, { type: "linearizable" }, deadline, () => {
+      const { refusal, revision } = this.#machine;
+      if (refusal !== undefined) throw refusal;
+      return revision;
+    });
   }
 
   /** Reads a page, and waits only for the locks in the part of the range that it covers. */
@@ -94,7 +109,8 @@ export class LockedReads {
 
   /** The last ticket to wait for. A commit is acknowledged with its tickets as positions. */
   #horizon(freshness: Freshness): number {
-    return freshness.type === "stale" ? freshness.atLeast : this.#machine.revision;
+    const isAnyAge = freshness.type === "stale" && freshness.maxStalenessMs === 0;
+    return isAnyAge ? freshness.atLeast : this.#machine.revision;
   }
 
   #isBlocked(footprint: Footprint, through: number): boolean {

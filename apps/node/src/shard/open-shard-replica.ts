@@ -282,8 +282,12 @@ export class OpenShardReplica implements ShardReplica {
     assertRunning(this.group, this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
+      const deadline = new Deadline(this.#init.ports.clock, limits);
       await this.#barrier.pass(LINEARIZABLE, limits);
-      return { type: "changes", changes: [], progress: machine.revision };
+      const progress = machine.hasLocks
+        ? await this.#lockedReads.currentRevision(deadline)
+        : machine.revision;
+      return { type: "changes", changes: [], progress };
     }
     checkLimits(limits);
     if (from < machine.history.floor) await machine.loadWatchHistory();

@@ -69,6 +69,7 @@ export class ShardProposer {
     this.#queue = new LockQueue({
       machine,
       waits,
+      nowMs: () => clock.nowMs(),
       clock: init.ports.clock,
       refusal: () =>
         group.role === "leader" && !machine.refusal ? undefined : notLeader(undefined),

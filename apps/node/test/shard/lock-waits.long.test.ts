@@ -118,6 +118,7 @@ test("reads wait for a prepared write, but not for later ones", async () => {
   const holding = (value: string) => [{ entry: { value: Buffer.from(value) } }];
   const reads = [
     read(follower, "a", LINEARIZABLE),
+    read(follower, "a", { ...stale, maxStalenessMs: 100 }),
     read(follower, "a", { ...stale, atLeast: leader.appliedIndex }),
   ];
   expect(await failure(world, read(follower, "a", LINEARIZABLE, 50))).toMatchObject(GAVE_UP);
@@ -165,4 +166,21 @@ test("the second pass of a read detects changes, expiry and pending writes", asy
   await world.run(50);
   expect(await isValidAfter()).toBe(true);
   expect(await isValidAfter(prepare([put("o", "1")]))).toBe(false);
+});
+
+test("a watch from now starts after the writes of prepared parts", async () => {
+  await world.run1(prepare([get("b")]));
+  const vote = await world.run1(prepare([put("a", "new")]));
+  const now = follower.changes("now", 0, LIMITS);
+  await world.run(20);
+  await world.run1(finish(vote));
+  expect(await world.settled(now)).toMatchObject({ progress: leader.appliedIndex });
+});
+
+test("a command that waits for an overdue part delays no transaction on other keys", async () => {
+  const stuck = await world.run1(prepare([put("b", "1")], { patienceMs: 50 }));
+  const deleting = send({ type: "delete-range", range: range("", "") });
+  await world.run1(finish(await world.run1(prepare([put("c", "1")]))));
+  await world.run1(finish(stuck));
+  expect(await world.settled(deleting)).toMatchObject({ deleted: 3 });
 });
