@@ -265,17 +265,7 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   lockStats(): LockStats {
-    const machine = this.#machine;
-    const parts = this.preparedParts();
-    const isOpen = machine.prepared !== undefined;
-    return {
-      prepared: parts.length,
-      oldestMs: parts[0]?.ageMs ?? 0,
-      oldestHome: parts[0]?.home,
-      lockedKeys: machine.prepared?.lockedKeys ?? 0,
-      isGateClosed: isOpen && machine.state.transactions.isGateClosed(this.#clock.nowMs()),
-      ...this.#waits.counts,
-    };
+    return { prepared: this.#machine.prepared?.size ?? 0, ...this.#waits.counts };
   }
 
   async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {

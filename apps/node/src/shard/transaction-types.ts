@@ -150,11 +150,6 @@ export interface PreparedSummary {
 
 export interface LockStats {
   readonly prepared: number;
-  /** The age and home of the oldest prepared part. */
-  readonly oldestMs: number;
-  readonly oldestHome: number | undefined;
-  readonly lockedKeys: number;
-  readonly isGateClosed: boolean;
   /** The calls that wait for a lock at this replica. */
   readonly waiting: number;
   /** Since the replica was opened: the calls that had to wait, and those that gave up. */

@@ -50,7 +50,7 @@ test("writes wait for a prepared key, keep their order and take one entry each",
   await world.settled(Promise.all(writes));
   expect([await world.get(leader, "a"), await world.get(leader, "b")]).toEqual(["3", "3"]);
   expect(leader.appliedIndex - before).toBe(6);
-  expect(leader.lockStats()).toMatchObject({ prepared: 0, lockedKeys: 0, waiting: 0, waits: 4 });
+  expect(leader.lockStats()).toMatchObject({ prepared: 0, waiting: 0, waits: 4 });
 });
 
 test("a write that times out or is cancelled while it waits is never applied", async () => {
@@ -60,7 +60,7 @@ test("a write that times out or is cancelled while it waits is never applied", a
   const cancelled = send(remove("a"), { ...LIMITS, signal: controller.signal });
   controller.abort();
   expect(await failure(world, cancelled)).toMatchObject(GAVE_UP);
-  expect(follower.lockStats().oldestMs).toBeGreaterThan(30);
+  expect(follower.preparedParts()[0]?.ageMs).toBeGreaterThan(30);
   await world.run1(finish(vote));
   expect(await world.get(leader, "a")).toBe("old");
 });

@@ -35,10 +35,6 @@ export class LockIndex<Owner extends { readonly footprint: Footprint }> {
   readonly #byKey = new ChurnMap<string, Owner[]>();
   readonly #withSpans = new ChurnSet<Owner>();
 
-  get keys(): number {
-    return this.#byKey.size;
-  }
-
   get isEmpty(): boolean {
     return this.#byKey.size === 0 && this.#withSpans.size === 0;
   }

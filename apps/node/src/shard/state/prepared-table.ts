@@ -68,10 +68,6 @@ export class PreparedTable {
     return this.#parts.length;
   }
 
-  get lockedKeys(): number {
-    return this.#locks.keys;
-  }
-
   get isFull(): boolean {
     return this.size >= MAX_PREPARED || this.#bytes >= MAX_PREPARED_BYTES;
   }
