@@ -93,7 +93,7 @@ export class Router {
       table: this.#table,
       features: this.#features,
       requests,
-      finisher: new Finisher({ view, clock, requests, stats: this.transactionStats }),
+      finisher: new Finisher(requests),
       stats: this.transactionStats,
     };
     this.recovery = new TransactionRecovery(shared);

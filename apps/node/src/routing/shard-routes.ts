@@ -11,8 +11,6 @@ export interface ClusterView {
   readonly map: ClusterMap;
   /** The replica of a shard on this node, if it has one that runs. */
   replica(shard: number): ShardReplica | undefined;
-  /** Whether this node leads the shard, and no call waits for a lock here. @default false */
-  isUncontended?(shard: number): boolean;
   readonly peers: Pick<PeerCalls, "call" | "isReachable">;
   /** Raises the map's feature level as far as all nodes allow, if it can. Bounded in time. */
   raiseFeatureLevel(): Promise<void>;

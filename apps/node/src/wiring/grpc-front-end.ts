@@ -155,10 +155,6 @@ export class GrpcFrontEnd {
         return parts.map.current;
       },
       replica: (shard: number) => parts.replicas.replica(shard),
-      isUncontended(shard: number): boolean {
-        const replica = parts.replicas.replica(shard);
-        return replica?.isLeader === true && replica.lockStats().waiting === 0;
-      },
       peers: parts.calls,
       raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, clock),
     };

@@ -5,57 +5,41 @@ import { type Revision, type TxnOperation, toRevision } from "../../model/kv/req
 import type { RequestScope } from "../../model/request-scope.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 import type { Branch, Finish, PartName, Verdict } from "../../shard/transaction-types.js";
-import type { RoutingDeps } from "../attempts.js";
 import type { ShardRequests } from "../shard-requests.js";
-import type { TransactionStats } from "./transaction-stats.js";
 
 export const BACKGROUND: RequestScope = { timeoutMs: 5_000 };
 /** Merged parts become one revision, which must fit in the watch history. */
 const MERGED = { parts: 64, stepsEach: 16, bytesEach: 16 * 1024 };
-/** Under load, a finish waits briefly to share a Raft round with the shard's next command. */
-const LINGER = { minActive: 16, ms: 3 };
-
-interface FinisherDeps extends Pick<RoutingDeps, "view" | "clock"> {
-  readonly requests: ShardRequests;
-  readonly stats: TransactionStats;
-}
-
-interface Queue {
-  readonly parts: Finish["parts"][number][];
-  cancel?: () => void;
-}
 
 export class Finisher {
-  readonly #deps: FinisherDeps;
-  /** The verdicts that have not been sent yet, by shard. */
-  readonly #queues = new Map<number, Queue>();
+  readonly #requests: ShardRequests;
+  /** The verdicts of this turn, by shard. */
+  readonly #queued = new Map<number, Finish["parts"][number][]>();
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(deps: FinisherDeps) {
-    this.#deps = deps;
+  constructor(requests: ShardRequests) {
+    this.#requests = requests;
   }
 
-  /** Finishes a part in the background. @param steps what it applies, if that is known */
+  /**
+   * Finishes a part in the background. A shard's small parts of one turn share a command.
+   * @param steps what it applies, if that is known
+   */
   finishLater(
     { shard, ticket }: PartName,
     verdict: Verdict,
     steps?: readonly TxnOperation[],
   ): void {
     if (ticket === 0) return;
-    if (verdict !== "abort" && !(steps && isSmall(steps))) {
-      this.#send(shard, [{ ticket, verdict }]);
+    const mayMerge = verdict === "abort" || (steps !== undefined && isSmall(steps));
+    const queued = mayMerge ? this.#queued.get(shard) : undefined;
+    if (queued !== undefined && queued.length < MERGED.parts) {
+      queued.push({ ticket, verdict });
       return;
     }
-    const { parts } = this.#queues.get(shard) ?? this.#openQueue(shard);
-    if (parts.push({ ticket, verdict }) === MERGED.parts) this.flush(shard);
-  }
-
-  flush(shard: number): void {
-    const queue = this.#queues.get(shard);
-    if (queue === undefined) return;
-    this.#queues.delete(shard);
-    queue.cancel?.();
-    this.#send(shard, queue.parts);
+    const parts = [{ ticket, verdict }];
+    if (mayMerge) this.#queued.set(shard, parts);
+    this.#track(this.#send(shard, parts));
   }
 
   /** Only for parts that no decision can commit any more. */
@@ -77,7 +61,7 @@ export class Finisher {
     const { shard, ticket } = part;
     try {
       const body: Finish = { type: "finish", parts: [{ ticket, verdict }] };
-      const { applied, revision } = await this.#deps.requests.write(shard, body, writeId, limits);
+      const { applied, revision } = await this.#requests.write(shard, body, writeId, limits);
       if (applied > 0) return revision;
     } catch (error) {
       this.finishLater(part, verdict);
@@ -93,7 +77,7 @@ export class Finisher {
     limits: RequestScope,
   ): Promise<readonly Verdict[]> {
     const body = { type: "resolve", parts } as const;
-    const { verdicts } = await this.#deps.requests.write(home, body, undefined, limits);
+    const { verdicts } = await this.#requests.write(home, body, undefined, limits);
     for (const [at, verdict] of verdicts.entries()) {
       const part = parts[at];
       if (part !== undefined) this.finishLater(part, verdict);
@@ -107,28 +91,13 @@ export class Finisher {
 
   /** Resolves when no background work is left. */
   async idle(): Promise<void> {
-    while (this.#queues.size + this.#running.size > 0) {
-      for (const shard of this.#queues.keys()) this.flush(shard);
-      await Promise.allSettled(this.#running);
-    }
+    while (this.#running.size > 0) await Promise.allSettled(this.#running);
   }
 
-  #openQueue(shard: number): Queue {
-    const { view, clock, stats } = this.#deps;
-    const queue: Queue = { parts: [] };
-    this.#queues.set(shard, queue);
-    const flush = (): void => this.flush(shard);
-    if (stats.active >= LINGER.minActive && view.isUncontended?.(shard) === true) {
-      queue.cancel = clock.schedule(LINGER.ms, flush);
-    } else process.nextTick(flush);
-    return queue;
-  }
-
-  #send(shard: number, parts: Finish["parts"]): void {
-    const { requests } = this.#deps;
-    const send = async () =>
-      requests.write(shard, { type: "finish", parts }, undefined, BACKGROUND);
-    this.#track(send());
+  async #send(shard: number, parts: Finish["parts"]): Promise<void> {
+    await new Promise((resolve) => process.nextTick(resolve));
+    if (this.#queued.get(shard) === parts) this.#queued.delete(shard);
+    await this.#requests.write(shard, { type: "finish", parts }, undefined, BACKGROUND);
   }
 
   #track(work: Promise<unknown>): void {

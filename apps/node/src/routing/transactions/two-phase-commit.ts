@@ -175,7 +175,6 @@ export class TwoPhaseCommit {
       patienceMs: Math.max(this.#patienceMs, view.electionMs ?? 0),
       ...part,
     };
-    finisher.flush(shard);
     const result = await requests
       .write(shard, body, undefined, this.#call.deadline.limits())
       .catch((error: unknown) => ({ status: "failed" as const, error }));
@@ -196,7 +195,6 @@ export class TwoPhaseCommit {
     const { writeId, deadline, needs } = this.#call;
     const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results");
     const body: Decide = { type: "decide", id, participants, others: tally(votes), memo, ...home };
-    finisher.flush(home.shard);
     let result: Located<DecideResult>;
     try {
       result = await requests.write(home.shard, body, writeId, deadline.limits());
