@@ -14,7 +14,9 @@ import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
 import { type RawClient, rawClient, statusOf } from "./raw-client.js";
 
 const ROOT = "r".repeat(32);
-const PIPELINED = new Set(Object.entries(CALLS).flatMap(([name, call]) => (call.isPipelined ? name : [])));
+const PIPELINED = new Set(
+  Object.entries(CALLS).flatMap(([name, call]) => (call.isPipelined ? name : [])),
+);
 const DENIALS = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
 const channels: Channel[] = [];
 const callers: { name: string; node: string; client: RawClient }[] = [];
@@ -93,7 +95,8 @@ async function createUsers(caFile: string): Promise<Map<string, string | undefin
 }
 
 async function pipelined(client: RawClient, $case: string, value: unknown): Promise<string> {
-  const call = $case in SERVICES.transaction.methods ? { [$case]: value } : { call: { $case, value } };
+  const call =
+    $case in SERVICES.transaction.methods ? { [$case]: value } : { call: { $case, value } };
   const frames = Readable.from([{ calls: [{ id: 1, ...call }] }]);
   let status: string | undefined;
   for await (const { answers } of client.pipeline(frames)) {
