@@ -178,14 +178,17 @@ export interface ChangesCall {
   readonly shard: number;
   readonly from: number | "now";
   readonly waitMs: number;
+  /** With "now": the keys whose locks to wait for, instead of all. Needs feature level 6. */
+  readonly range?: ShardRange;
 }
 
-export function encodeChangesCall({ shard, from, waitMs }: ChangesCall): Uint8Array {
+export function encodeChangesCall({ shard, from, waitMs, range }: ChangesCall): Uint8Array {
   const writer = new ByteWriter(HEAD_BYTES);
   writer.varint(shard);
   writer.flag(from === "now");
   writer.varint(from === "now" ? 0 : from);
   writer.varint(Math.ceil(waitMs));
+  if (range !== undefined) writeRange(writer, range);
   return writer.finish();
 }
 
@@ -195,8 +198,9 @@ export function decodeChangesCall(body: Uint8Array): ChangesCall {
   const isNow = reader.flag();
   const from = reader.varint();
   const waitMs = reader.varint();
+  const rest = reader.remaining > 0 && { range: readRange(reader) };
   reader.expectEnd();
-  return { shard, from: isNow ? "now" : from, waitMs };
+  return { shard, from: isNow ? "now" : from, waitMs, ...rest };
 }
 
 const CHANGES = 1;

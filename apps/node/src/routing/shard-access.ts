@@ -105,9 +105,9 @@ export class ShardAccess {
   }
 
   async changes(node: number, call: ChangesCall, limits: RequestScope): Promise<ShardHistory> {
-    const { shard, from, waitMs } = call;
+    const { shard, from, waitMs, range } = call;
     if (node === this.#view.nodeNumber)
-      return replicaOf(this.#view, shard).changes(from, waitMs, limits);
+      return replicaOf(this.#view, shard).changes(from, waitMs, limits, range);
     const answer = await this.#view.peers.call(node, "changes", encodeChangesCall(call), limits);
     return decoded(node, () => decodeHistory(answer));
   }
@@ -183,9 +183,9 @@ export function servePeers(
     return Uint8Array.of(isValid ? 1 : 0);
   });
   peers.serve("changes", async (_from, body, limits) => {
-    const { shard, from, waitMs } = checked(() => decodeChangesCall(body));
+    const { shard, from, waitMs, range } = checked(() => decodeChangesCall(body));
     return encodeHistory(
-      untilGone(await replicaOf(view, shard).changes(from, waitMs, limits), () => true),
+      untilGone(await replicaOf(view, shard).changes(from, waitMs, limits, range), () => true),
     );
   });
 }

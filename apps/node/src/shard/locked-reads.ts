@@ -54,8 +54,9 @@ export class LockedReads {
   }
 
   /** A revision that includes the writes of every transaction that may have committed by now. */
-  currentRevision(deadline: Deadline): Promise<number> {
-    return this.whenFree(ALL_KEYS, { type: "linearizable" }, deadline, () => {
+  currentRevision(range: ShardRange | undefined, deadline: Deadline): Promise<number> {
+    const footprint = range === undefined ? ALL_KEYS : rangeFootprint(range, false);
+    return this.whenFree(footprint, { type: "linearizable" }, deadline, () => {
       const { refusal, revision } = this.#machine;
       if (refusal !== undefined) throw refusal;
       return revision;

@@ -95,6 +95,9 @@ const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
 const LINEARIZABLE: Freshness = { type: "linearizable" };
 const UPKEEP_LIMITS: RequestScope = { timeoutMs: 5_000 };
 
+/** How long the start of a watch waits for locks that may be outside its range. */
+const ALL_LOCKS_MS = 250;
+
 export class OpenShardReplica implements ShardReplica {
   readonly shard: number;
   readonly group: RaftGroup;
@@ -268,15 +271,21 @@ export class OpenShardReplica implements ShardReplica {
     return { prepared: this.#machine.prepared?.size ?? 0, ...this.#waits.counts };
   }
 
-  async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
+  async changes(
+    from: number | "now",
+    waitMs: number,
+    limits: RequestScope,
+    range?: ShardRange,
+  ): Promise<ShardHistory> {
     assertRunning(this.group, this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
       const deadline = new Deadline(this.#init.ports.clock, limits);
       await this.#barrier.pass(LINEARIZABLE, limits);
-      const progress = machine.hasLocks
-        ? await this.#lockedReads.currentRevision(deadline)
-        : machine.revision;
+      if (!machine.hasLocks) return { type: "changes", changes: [], progress: machine.revision };
+      const timeoutMs = Math.min(deadline.leftMs, range === undefined ? ALL_LOCKS_MS : Infinity);
+      const wait = new Deadline(this.#init.ports.clock, { ...limits, timeoutMs });
+      const progress = await this.#lockedReads.currentRevision(range, wait);
       return { type: "changes", changes: [], progress };
     }
     checkLimits(limits);

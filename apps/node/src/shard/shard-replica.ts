@@ -114,8 +114,14 @@ export interface ShardReplica {
   /**
    * Changes behind `from`, of all keyspaces; waits up to `waitMs` for one.
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call
+   * @param range "now" waits for the write locks in it. Without one it waits for all, but briefly.
    */
-  changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory>;
+  changes(
+    from: number | "now",
+    waitMs: number,
+    limits: RequestScope,
+    range?: ShardRange,
+  ): Promise<ShardHistory>;
   /** The first pass of a consistent read: evaluates a part without writes, linearizably. */
   inspect(part: Part, limits: RequestScope): Promise<Vote>;
   /** The second pass: whether all that the part reads is as at `revision`, with no write pending. */

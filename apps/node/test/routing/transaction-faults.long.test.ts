@@ -165,3 +165,37 @@ test("a node that stops right after a commit leaves nothing to recover", async (
   expect(await rig.values(keys)).toEqual(["1", "1", "1", "1"]);
   expect(rig.router.transactionStats.recoveredCommits).toBe(0);
 });
+
+test("a blocked transaction delays only the watches of its keys", async () => {
+  const rig = await start({ replicationFactor: 1 });
+  const [locked, , , home] = rig.keys("locked");
+  rig.setRecovery(false);
+  await rig.dieAfter(1, (router) => rig.write([locked, home], "1", router));
+  const stop = new AbortController();
+  const keyspace = rig.call().keyspace.number;
+  const begin = (prefix: string, { router }: Pick<typeof rig, "router"> = rig) => {
+    const bounds = { prefix: Buffer.from(prefix), start: Buffer.of(), end: Buffer.of() };
+    const request = { ...bounds, keyspace, from: new Map(), progressIntervalMs: 0 };
+    return router.watch(request, stop.signal).next();
+  };
+  const waiting = begin("locked");
+  for (const id of rig.cluster.running) {
+    expect((await begin("free", rig.cluster.node(id))).value).toMatchObject({ type: "progress" });
+  }
+  expect(await Promise.race([waiting, Promise.resolve("waiting")])).toBe("waiting");
+  rig.setRecovery(true);
+  expect((await waiting).value).toMatchObject({ type: "progress" });
+  stop.abort();
+});
+
+test("a txn whose condition is false counts as no conflict", async () => {
+  const rig = await start();
+  const [key, other] = rig.keys();
+  const compares = [{ type: "revision", operator: "equal", key, revision: 1 }] as const;
+  const writes = [put(other, "1")];
+  await rig.router.txn({ compares, then: writes, otherwise: [] }, rig.call());
+  expect(rig.router.transactionStats.conflicts).toBe(0);
+  const reads = [{ key, revision: 1 }];
+  await rig.router.commit({ operations: writes, reads, ranges: [] }, rig.call());
+  expect(rig.router.transactionStats.conflicts).toBe(1);
+});

@@ -1,7 +1,7 @@
 /** Counts of the transactions that this node has coordinated or recovered since it started. */
 export class TransactionStats {
   committed = 0;
-  /** Transactions with a false condition, such as a key that has changed since it was read. */
+  /** Commits with writes that were rejected because their reads had changed. */
   conflicts = 0;
   /** Transactions that ended with an error. */
   failed = 0;

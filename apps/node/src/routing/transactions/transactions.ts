@@ -113,8 +113,10 @@ export class Transactions {
       const outcome = await (plan.isReadOnly
         ? readConsistently(this.#deps, plan, deadline, isSecondPass)
         : new TwoPhaseCommit(this.#deps, plan, { deadline, writeId, needs }).run());
-      if (!outcome.succeeded) stats.conflicts += 1;
-      else if (!plan.isReadOnly) stats.committed += 1;
+      if (plan.isReadOnly) return outcome;
+      // A `txn` that takes its other branch is not retried, so it is no conflict.
+      if (needs === "decision" && !outcome.succeeded) stats.conflicts += 1;
+      else stats.committed += 1;
       return outcome;
     } catch (error) {
       stats.failed += 1;

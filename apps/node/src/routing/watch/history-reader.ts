@@ -3,7 +3,8 @@
 import { KvError } from "../../model/kv/kv-error.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { backoffMs, waitFor } from "../../model/waiting.js";
-import type { ShardHistory } from "../../shard/shard-replica.js";
+import { isLockTimeout } from "../../shard/replica-errors.js";
+import type { ShardHistory, ShardRange } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
@@ -17,7 +18,7 @@ type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
 /** A shared question for a shard's current revision. */
 interface Probe {
-  readonly revision: Promise<number | undefined>;
+  readonly revision: Promise<number | "locked" | undefined>;
   /** Later callers need the next probe, since it must include what was written meanwhile. */
   hasBegun: boolean;
 }
@@ -31,13 +32,15 @@ export class HistoryReader {
   }
 
   /**
-   * A revision that includes whatever was acknowledged before the call.
+   * A revision that includes whatever was acknowledged in `range` before the call.
    * @returns undefined when `signal` has fired
    */
-  async now(shard: number, signal: AbortSignal): Promise<number | undefined> {
+  async now(shard: number, range: ShardRange, signal: AbortSignal): Promise<number | undefined> {
     for (let round = 0; !signal.aborted; round += 1) {
-      const revision = await this.#probe(shard).revision;
-      if (revision !== undefined) return revision;
+      const shared = await this.#probe(shard).revision;
+      // A blocked transaction must not hold up the watches of other keys.
+      const revision = shared === "locked" ? await this.#askNow({ shard, range }, signal) : shared;
+      if (typeof revision === "number") return revision;
       await this.#pause(round, signal);
     }
     return undefined;
@@ -66,13 +69,11 @@ export class HistoryReader {
   #probe(shard: number): Probe {
     const newest = this.#probes.get(shard);
     if (newest?.hasBegun === false) return newest;
-    const ask = async (): Promise<number | undefined> => {
+    const ask = async (): Probe["revision"] => {
       await newest?.revision.catch(() => undefined);
       probe.hasBegun = true;
       try {
-        const limits = { timeoutMs: CALL_MS };
-        const answer = await this.#ask({ shard, from: "now", waitMs: 0 }, limits);
-        return answer?.type === "changes" ? answer.progress : undefined;
+        return await this.#askNow({ shard });
       } finally {
         if (this.#probes.get(shard) === probe) this.#probes.delete(shard);
       }
@@ -80,6 +81,17 @@ export class HistoryReader {
     const probe: Probe = { hasBegun: false, revision: Promise.resolve().then(ask) };
     this.#probes.set(shard, probe);
     return probe;
+  }
+
+  async #askNow(of: Pick<ChangesCall, "shard" | "range">, signal?: AbortSignal): Probe["revision"] {
+    try {
+      const limits = { timeoutMs: CALL_MS, signal };
+      const answer = await this.#ask({ ...of, from: "now", waitMs: 0 }, limits);
+      return answer?.type === "changes" ? answer.progress : undefined;
+    } catch (error) {
+      if (isLockTimeout(error)) return "locked";
+      throw error;
+    }
   }
 
   /** Asks one replica after the other, each once. @returns undefined when none has answered */
@@ -102,7 +114,7 @@ export class HistoryReader {
         // Otherwise the replica lags behind what was told already, and has no news.
       } catch (error) {
         if (limits.signal?.aborted === true) return undefined;
-        if (!(error instanceof KvError)) throw error;
+        if (!(error instanceof KvError) || isLockTimeout(error)) throw error;
       }
     }
   }

@@ -4,13 +4,19 @@
  * shard's history, for as long as that remembers it.
  */
 
-import { type ShardChange, type ShardHistory, untilGone } from "../../shard/shard-replica.js";
+import {
+  type ShardChange,
+  type ShardHistory,
+  type ShardRange,
+  untilGone,
+} from "../../shard/shard-replica.js";
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
 
 interface ShardFollowerDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
+  readonly range: ShardRange;
   /** Whether a change is of a key that the watch covers. */
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
@@ -72,7 +78,7 @@ export class ShardFollower implements FeedMember {
   /** Reads until `signal` fires, or the history is gone. @throws what is no failure of the shard */
   async run(signal: AbortSignal): Promise<void> {
     const { reader } = this.#deps;
-    const now = await reader.now(this.shard, signal);
+    const now = await reader.now(this.shard, this.#deps.range, signal);
     if (now === undefined) return;
     this.#at ??= now;
     if (this.#at > now) {

@@ -44,6 +44,7 @@ export interface WatchDeps {
   readonly clock: Timers;
 }
 
+const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 const DEFAULT_PROGRESS_MS = 10_000;
 const MIN_PROGRESS_MS = 100;
 /** After this time, a watch with known positions begins without the shards that are silent. */
@@ -68,6 +69,7 @@ export class ShardWatch {
     const each = {
       reader: deps.reader,
       feeds: deps.feeds,
+      range: { keyspace, ...(span ?? NO_KEYS), afterFrom: false, reverse: false },
       keysOnly,
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
