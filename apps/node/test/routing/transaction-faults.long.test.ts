@@ -189,7 +189,7 @@ test("a blocked transaction delays only the watches of its keys", async () => {
 });
 
 test("a txn whose condition is false counts as no conflict", async () => {
-  const rig = await start();
+  const rig = await start({});
   const [key, other] = rig.keys();
   const compares = [{ type: "revision", operator: "equal", key, revision: 1 }] as const;
   const writes = [put(other, "1")];

@@ -85,7 +85,7 @@ export class HistoryReader {
 
   async #askNow(of: Pick<ChangesCall, "shard" | "range">, signal?: AbortSignal): Probe["revision"] {
     try {
-      const limits = { timeoutMs: CALL_MS, signal };
+      const limits = { timeoutMs: CALL_MS, ...(signal && { signal }) };
       const answer = await this.#ask({ ...of, from: "now", waitMs: 0 }, limits);
       return answer?.type === "changes" ? answer.progress : undefined;
     } catch (error) {
