@@ -239,7 +239,7 @@ test("the leaderboard sorts any score and loses no concurrent points", async () 
   await times(20, () => Promise.all([addPoints("a:b", -50), elsewhere("a:b", 50)]));
   for (const bad of [NaN, Infinity, "1", null, 1])
     await expect(addPoints("a", bad)).rejects.toThrow(RangeError);
-  expect(await all(json().values({ prefix: "board:{rank}:", reverse: true }))).toEqual(
+  expect(await all(json().values({ prefix: "{board}:rank:", reverse: true }))).toEqual(
     NAMES.map((player, at) => ({ player, score: scores[at] })),
   );
 });
