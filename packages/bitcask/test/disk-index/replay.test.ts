@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { ReplayCounts } from "../../src/disk-index/replay-counts.js";
 import { RunSet } from "../../src/runs/run-set.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, keyOf } from "./stores.js";
@@ -33,6 +34,9 @@ test.each(["close", "merge", "flush"])(
   "a %s right after recovery keeps the counts",
   async (step) => {
     const { bench, counts } = await crashed();
+    // Otherwise the counting would end in the background before the step needs it.
+    using start = vi.spyOn(ReplayCounts.prototype, "start");
+    if (step !== "merge") start.mockResolvedValue();
     const db = await bench.open(OPTIONS);
     if (step === "merge") expect((await db.merge()).bytesReclaimed).toBeGreaterThan(0);
     if (step === "flush") await Promise.all([1, 2, 3].map(() => fill(db, 100, "LONGER")));
