@@ -22,6 +22,8 @@ export const FEATURE_LEVELS = {
   quorum: 5,
   /** Shards know locks and the commands of transactions, and peers know consistent reads. */
   transactions: 6,
+  /** Peers and shards know the commands and fields that docs/formats marks with level 7. */
+  corrections: 7,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
