@@ -154,7 +154,7 @@ switch (verb) {
     await untilServing(nodes);
     printStates(nodes);
     console.log(`\n  export TITAN_ENDPOINTS=${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`);
-    console.log('  npx @titan/cli put greeting "hello, world"');
+    console.log('  node_modules/.bin/titan put greeting "hello, world"');
     break;
   }
   case "stop": {

@@ -33,7 +33,9 @@ function printedCommands(server) {
       printed += chunk;
       hasStopped ||= printed.includes(STOPPED);
       if (!printed.includes("Ctrl-C")) return;
-      resolve([...printed.matchAll(/^ {2}(npx .+)$/gm)].map((match) => match[1]));
+      resolve(
+        [...printed.matchAll(/^ {2}(node_modules\/\.bin\/titan .+)$/gm)].map((match) => match[1]),
+      );
     });
     server.once("exit", (code) => reject(new Error(`npm start ended with ${code}`)));
   });

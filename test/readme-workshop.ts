@@ -73,16 +73,14 @@ export class Workshop {
     }
   }
 
-  /** The code for this folder: the running node's address, and commands from the PATH without npx. */
+  /** The code for this folder: the running node's address, and commands from the PATH. */
   adapt(code: string): string {
     return DOCUMENTED_PEERS.reduce(
       (text, address, at) => text.replaceAll(address, this.#peers[at] ?? address),
       code,
     )
       .replaceAll(DOCUMENTED_ENDPOINT, this.#endpoint)
-      .replaceAll("npx @titan/cli", "titan")
-      .replaceAll("npx @titan/node", "titan-node")
-      .replaceAll(/\bnpx (titan[\w-]*)/g, "$1");
+      .replaceAll("node_modules/.bin/", "");
   }
 
   /** Runs a command in the folder; gives its standard output, throws when it fails. */

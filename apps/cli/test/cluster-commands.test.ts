@@ -152,7 +152,7 @@ test("--keyspace has a command work in another one", async () => {
 });
 
 describe("join", () => {
-  const JOIN = "npx @titan/node --node-id n3 --join n1:7420 --grpc-addr";
+  const JOIN = "titan-node --node-id n3 --join n1:7420 --grpc-addr";
 
   test("says what a new machine has to run, with nodes as seeds that stay", async () => {
     const plain = await titan(["join", "n3"], { client: clientOf() });

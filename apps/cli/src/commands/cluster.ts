@@ -145,7 +145,7 @@ async function join(
     .filter(({ reachable, state }) => reachable && state === "active")
     .map(({ grpcAddr }) => grpcAddr);
   const command =
-    `npx @titan/node --node-id ${node} --join ${seeds.join(",")} ` +
+    `titan-node --node-id ${node} --join ${seeds.join(",")} ` +
     `--grpc-addr ${flags.grpcAddr} --data-dir ${flags.dataDir}`;
   await context.print.done(`On the new machine, run:\n  ${command}`, { node, command });
 }

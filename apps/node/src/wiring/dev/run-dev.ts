@@ -6,12 +6,10 @@ import { SystemClock } from "@titan/bitcask";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
 import { silentLogger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import { consoleUrl } from "../../model/settings/console-settings.js";
-import { splitAddress } from "../../model/settings/host-port.js";
-import { DEFAULT_GRPC_ADDR } from "../../model/settings/settings.js";
 import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
 import { ConfigError } from "../config/sources.js";
+import { consoleNotice, titanCommand, welcome } from "./dev-banner.js";
 import { DevCluster } from "./dev-cluster.js";
 import {
   DEV_HELP,
@@ -113,7 +111,7 @@ async function run(
   io.onReload(() => cluster.reload());
   io.tellParent({ type: "starting" });
   void cluster.start().then(() => {
-    screen.say(welcome(nodes, cluster.pids(), dataDir));
+    screen.say(welcome(nodes, cluster.pids(), dataDir, titanCommand(io.bin, process.cwd())));
     if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");
     screen.say(consoleNotice(nodes, tls !== undefined));
     if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
@@ -122,54 +120,6 @@ async function run(
   endStatus();
   screen.endStatus();
   return isForced ? EXIT_SIGNAL_BASE + SIGINT : code;
-}
-
-function consoleNotice(nodes: DevPlan["nodes"], usesTls: boolean): string {
-  // With port 0, each node logs the port that it was given.
-  const [first, ...others] = nodes
-    .flatMap(({ settings }) => settings.consoleAddr ?? [])
-    .filter((address) => splitAddress(address).port !== 0)
-    .map((address) => consoleUrl(address, usesTls));
-  if (first === undefined) return "";
-  const rest = others.length === 0 ? "" : `  (other nodes: ${others.join(" ")})`;
-  return `Web console: ${first}${rest}\n\n`;
-}
-
-function welcome(
-  nodes: readonly DevNode[],
-  pids: readonly (number | undefined)[],
-  dataDir: string,
-): string {
-  const [first] = nodes;
-  const at = first?.grpcAddr === DEFAULT_GRPC_ADDR ? "" : ` --endpoint ${first?.grpcAddr}`;
-  const second = nodes[1];
-  const name =
-    nodes.length === 1 ? "One node is running" : `A cluster of ${nodes.length} nodes is running`;
-  const list = nodes.map((node, index) => {
-    const { port } = splitAddress(node.raftAddr);
-    return `  ${node.id}  ${node.grpcAddr}  (Raft port ${port}, PID ${pids[index]})\n`;
-  });
-  const kill =
-    second === undefined || first === undefined || nodes.length < 3
-      ? ""
-      : `
-The cluster tolerates the loss of a node. Kill one and read from another:
-  kill -9 ${pids[0]}
-  npx @titan/cli --endpoint ${second.grpcAddr} get greeting
-`;
-  return `
-${name}; its data is in ${dataDir}.
-${list.join("")}
-In another terminal, in this directory:
-  npx @titan/cli${at} put greeting "hello, world"
-  npx @titan/cli${at} get greeting
-  npx @titan/cli${at} scan
-  npx @titan/cli${at} status
-  npx @titan/cli${at}                 (interactive shell; try HELP)
-${kill}
-Ctrl-C stops ${nodes.length === 1 ? "the node" : "all nodes"}. The data is kept.
-
-`;
 }
 
 /** @returns what to tell the user; `undefined` when all ports are available */
