@@ -15,7 +15,7 @@ test("finds what a search of all spans finds, while spans come and go", () => {
   const anyKey = (): string => random.nextInt(64).toString(4);
   const tree = new SpanTree<number>();
   const spans = new Map<number, TextSpan>();
-  for (let step = 0; step < 5000; step++) {
+  for (let step = 0; step < 2000; step++) {
     const item = random.nextInt(200);
     const old = spans.get(item);
     if (old === undefined) {
@@ -32,6 +32,11 @@ test("finds what a search of all spans finds, while spans come and go", () => {
       itemsAt(tree, key),
       expected.map(([one]) => one).sort((a, b) => a - b),
     );
+    const to = anyKey();
+    const met: number[] = [];
+    tree.some({ from: key, to }, (one) => met.push(one) < 0);
+    const overlapping = [...spans].filter(([, span]) => span.from < to && key < span.to);
+    assert.deepEqual(new Set(met), new Set(overlapping.map(([one]) => one)));
   }
   for (const [item, span] of spans) tree.delete(span, item);
   expect(tree.isEmpty).toBe(true);

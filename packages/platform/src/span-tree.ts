@@ -45,6 +45,20 @@ export class SpanTree<Item> {
     collect(this.#root, key, found);
     return found;
   }
+
+  /** Whether `test` holds for an item whose span overlaps `span`. */
+  some(span: TextSpan, test: (item: Item) => boolean): boolean {
+    return someIn(this.#root, span, test);
+  }
+}
+
+function someIn<Item>(tree: Tree<Item>, span: TextSpan, test: (item: Item) => boolean): boolean {
+  for (let node = tree; node !== undefined && span.from < node.furthest; node = node.right) {
+    if (someIn(node.left, span, test)) return true;
+    if (span.to <= node.from) return false;
+    if (span.from < node.to) for (const item of node.items) if (test(item)) return true;
+  }
+  return false;
 }
 
 function collect<Item>(tree: Tree<Item>, key: string, found: Set<Item>[]): void {
