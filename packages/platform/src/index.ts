@@ -53,6 +53,7 @@ export type {
 } from "./ports.js";
 export { isAbortSignal, onAbort } from "./shared-abort.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
+export { SpanTree } from "./span-tree.js";
 export type { StandardSchema } from "./standard-schema.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
@@ -87,6 +88,7 @@ export type {
   TransactionCoding,
   TransactionLimits,
 } from "./transaction/backend.js";
+export { outsideTransactions } from "./transaction/nesting.js";
 export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";

@@ -1,5 +1,6 @@
 /** Keeps failures of users' listeners away from the work that they observe. */
 import { reasonOf } from "./any-realm.js";
+import { outsideTransactions } from "./transaction/nesting.js";
 
 type Listener<Args extends unknown[]> = (...args: Args) => unknown;
 
@@ -28,7 +29,7 @@ export function guardListener<Args extends unknown[]>(
   const call = guardRejection(name, listener);
   return (...args) => {
     try {
-      call(...args);
+      outsideTransactions(() => call(...args));
     } catch (error) {
       warnOfFailure(name, listener, error);
     }

@@ -53,7 +53,6 @@ interface StoreRead extends KeyRead {
 
 export function createRunner({ clock, random }: ResolvedOptions): TransactionRunner {
   return new TransactionRunner({
-    name: "bitcask",
     clock,
     random,
     timeoutMs: DEFAULT_TIMEOUT_MS,

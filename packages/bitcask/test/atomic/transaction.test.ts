@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { setImmediate as tick } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { deflateCodec, type Transaction, type TransactionRange } from "../../src/index.js";
@@ -179,12 +180,16 @@ test("a text key is not confused with the bytes of its Latin-1 form", async () =
   expect([...db.keysSync()]).toEqual(["é"]);
 });
 
-test("a slow scan is not starved by transactions that keep inserting", async () => {
+test.each([0, 100])("a slow scan after %i others is not starved by inserts", async (others) => {
   const { db } = await open();
   const inserts: Promise<void>[] = [];
+  const insert = AsyncResource.bind((key: string) =>
+    inserts.push(db.transaction((other) => other.put(key, 1))),
+  );
   const count = async (tx: Tx): Promise<number> => {
+    await times(others, (index) => collect(tx.entries({ prefix: `empty${index}/` })));
     const { length } = await collect(tx.entries());
-    setImmediate(() => inserts.push(db.transaction((other) => other.put(`k${length}`, 1))));
+    setImmediate(() => insert(`k${length}`));
     await tick();
     tx.delete("report");
     return length;

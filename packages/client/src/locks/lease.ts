@@ -6,6 +6,7 @@
  * leased key and let the others refer to it.
  */
 import { setMaxListeners } from "node:events";
+import { outsideTransactions } from "@titan/platform";
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { isClientError, notApplied } from "../errors.js";
@@ -352,7 +353,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     for (const { cancelRenewal } of this.#held.values()) cancelRenewal();
     this.#hold.stop();
     this.#deps.holdings.delete(this);
-    this.#over.abort(new Error(why));
+    outsideTransactions(() => this.#over.abort(new Error(why)));
   }
 }
 

@@ -5,6 +5,7 @@
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 
+import { outsideTransactions } from "@titan/platform";
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { ClientError, closedError, isClientError } from "../errors.js";
@@ -302,7 +303,7 @@ export class HeldLock implements Lock, Holding {
     this.#cancelRenewal();
     this.#hold.stop();
     this.#deps.holdings.delete(this);
-    this.#lost.abort(new Error(`the lock is no longer held: ${why}`));
+    outsideTransactions(() => this.#lost.abort(new Error(`the lock is no longer held: ${why}`)));
   }
 }
 

@@ -31,7 +31,6 @@ export class Transactions {
     const scanSlots = new CallLimiter(scans, maxConcurrentCalls + maxQueuedCalls);
     this.#deps = { caller, scanner, scanSlots, commitMs: 0 };
     this.#runner = new TransactionRunner({
-      name: "client",
       clock,
       random,
       timeoutMs,

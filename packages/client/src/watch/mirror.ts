@@ -1,6 +1,12 @@
 /** A read-only map in memory that follows a range of keys. */
 import { inspect } from "node:util";
-import { checkOptions, type OptionNames, onAbort, reasonOf } from "@titan/platform";
+import {
+  checkOptions,
+  type OptionNames,
+  onAbort,
+  outsideTransactions,
+  reasonOf,
+} from "@titan/platform";
 import { Attempts } from "../call/attempts.js";
 import { type Caller, READ } from "../call/caller.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
@@ -260,7 +266,7 @@ export class LiveMirror<V> implements Mirror<V> {
 
 /** Calls at once, and rejects whether `callback` throws or rejects. */
 async function callAsync<T>(callback: (argument: T) => unknown, argument: T): Promise<void> {
-  await callback(argument);
+  await outsideTransactions(() => callback(argument));
 }
 
 function notSynced({ context }: Caller, scope: CallScope): ClientError {

@@ -20,7 +20,6 @@ import type {
   TransactionCoding,
   TransactionErrorFactory,
 } from "./backend.js";
-import type { NestingGuard } from "./nesting.js";
 import { RangeReader } from "./range-reader.js";
 
 const PUT_OPTIONS: OptionNames<TransactionPutOptions> = { ttlMs: true };
@@ -40,7 +39,6 @@ const ASCII = /^[ -~]*$/;
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
   readonly backend: TransactionBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
-  readonly guard: NestingGuard;
   readonly error: TransactionErrorFactory;
   /** @throws if the call has ended */
   check(): void;
@@ -68,7 +66,6 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 
   constructor(owner: AttemptOwner<V, K, W, Read>) {
     this.#owner = owner;
-    owner.guard.active += 1;
     this.tx = this.#view(owner.coding);
   }
 
@@ -95,8 +92,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   close(hasReturned: boolean): void {
     if (this.#state !== "open") return;
     this.#state = "closed";
-    if (this.#pendingReads === 0) this.#owner.guard.active -= 1;
-    else if (hasReturned) {
+    if (this.#pendingReads > 0 && hasReturned) {
       this.#state = "abandoned";
       const message = "the transaction's callback returned during a read; await every read of tx";
       this.#fail(this.#owner.error("TRANSACTION_MISUSED", message));
@@ -121,14 +117,14 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 
   /** Counts a read as pending until just before the code that awaits it continues. */
   #track<T>(read: Promise<T>): Promise<T> {
-    if (this.#pendingReads++ === 0 && this.#state === "open") this.#owner.guard.active -= 1;
+    this.#pendingReads += 1;
     // This also handles the rejection of a read that the callback never gets to await.
     read.then(this.#onRead, this.#onRead);
     return read;
   }
 
   readonly #onRead = (): void => {
-    if (--this.#pendingReads === 0 && this.#state === "open") this.#owner.guard.active += 1;
+    this.#pendingReads -= 1;
   };
 
   async #read<T>(

@@ -1,72 +1,53 @@
 /**
- * Detects a transaction that is started inside another's callback.
- *
- * AsyncLocalStorage would make every promise of the process about three times slower on Node 20.
- * Instead, callbacks run below a uniquely named function, which is looked up in V8's asynchronous
- * stack trace. That takes microseconds, so it is skipped while all callbacks wait for reads.
- * A call that goes undetected, such as one from a timer, is an independent transaction.
+ * Detects a transaction that is started by another's callback, through any chain of promises,
+ * timers or events. Work that outlives the run of the callback is independent from then on.
  */
-
-const MAX_FRAMES = 100;
-let guards = 0;
+import { AsyncLocalStorage } from "node:async_hooks";
 
 export type Settled<T> = { readonly value: T } | { readonly error: unknown };
-type Invoke = <T>(
-  run: () => T | PromiseLike<T>,
-  attempt: { close(hasReturned: boolean): void },
-) => Promise<Settled<T>>;
 
-export class NestingGuard {
-  readonly #name: string;
-  /** The number of callbacks that may be running their own code. */
-  active = 0;
-  /** Runs a callback, and closes its attempt in the first microtask after its end. */
-  readonly invoke: Invoke;
-
-  /** @param owner distinguishes the copies of this module in different packages */
-  constructor(owner: string) {
-    this.#name = `${owner}Transaction${++guards}`;
-    const named: Record<string, Invoke> = {
-      [this.#name]: async (run, attempt) => {
-        try {
-          const value = await this.#enter(run);
-          attempt.close(true);
-          return { value };
-        } catch (error) {
-          attempt.close(false);
-          return { error };
-        }
-      },
-    };
-    this.invoke = named[this.#name] as Invoke;
-  }
-
-  /** Until its first `await`, a callback is running even if it has started a read. */
-  #enter<T>(run: () => T): T {
-    this.active += 1;
-    try {
-      return run();
-    } finally {
-      this.active -= 1;
-    }
-  }
-
-  isInsideCallback(): boolean {
-    return this.active > 0 && callSites().some((site) => site.getFunctionName() === this.#name);
-  }
+/** One run of a callback. Long-lived timers and sockets may keep it, so it is emptied at its end. */
+interface Run {
+  owner: object | undefined;
 }
 
-function callSites(): readonly NodeJS.CallSite[] {
-  const prepare: unknown = Reflect.get(Error, "prepareStackTrace");
-  const limit = Error.stackTraceLimit;
-  // Unlike an assignment, `Reflect.set` does not throw under --frozen-intrinsics.
-  Reflect.set(Error, "prepareStackTrace", (_: Error, sites: unknown) => sites);
-  Reflect.set(Error, "stackTraceLimit", MAX_FRAMES);
-  try {
-    const sites: unknown = new Error().stack;
-    return Array.isArray(sites) ? sites : [];
-  } finally {
-    Reflect.set(Error, "prepareStackTrace", prepare);
-    Reflect.set(Error, "stackTraceLimit", limit);
-  }
+/** The runs that the current code descends from, at most one for each store or client. */
+const ancestors = new AsyncLocalStorage<readonly Run[]>();
+let runs = 0;
+
+/**
+ * Runs a callback of `owner`, and closes its attempt in the first microtask after its end. A
+ * callback whose transaction has timed out still counts as running.
+ */
+export function runCallback<T>(
+  owner: object,
+  callback: () => T | PromiseLike<T>,
+  attempt: { close(hasReturned: boolean): void },
+): Promise<Settled<T>> {
+  const run: Run = { owner };
+  const outer = ancestors.getStore()?.filter((one) => one.owner !== undefined) ?? [];
+  runs += 1;
+  return ancestors.run([...outer, run], async () => {
+    try {
+      const value = await callback();
+      attempt.close(true);
+      return { value };
+    } catch (error) {
+      attempt.close(false);
+      return { error };
+    } finally {
+      run.owner = undefined;
+      // Before Node 24, an enabled storage slows down every promise of the process.
+      if (--runs === 0) ancestors.disable();
+    }
+  });
+}
+
+export function isInsideCallback(owner: object): boolean {
+  return runs > 0 && (ancestors.getStore()?.some((run) => run.owner === owner) ?? false);
+}
+
+/** Calls users' listeners, which do not belong to whichever callback happened to trigger them. */
+export function outsideTransactions<T>(notify: () => T): T {
+  return runs === 0 ? notify() : ancestors.run([], notify);
 }

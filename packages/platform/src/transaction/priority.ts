@@ -2,19 +2,17 @@
  * Keeps short transactions from starving one that reads much or slowly. For one turn of that
  * transaction, the others delay commits that write what it read in its last attempt.
  */
-import { isWithin, type KeySpan } from "../key-span.js";
 import type { Turn } from "../key-turns.js";
+import { AFTER_ALL_KEYS } from "../sorted-map.js";
+import { SpanTree } from "../span-tree.js";
 import { nameOf } from "./attempt.js";
 import type { BufferedWrite, CommitRequest, KeyRead } from "./backend.js";
-
-/** Every write of the others is compared with each protected range. */
-const MAX_RANGES = 64;
 
 interface Holder {
   readonly turn: Turn;
   readonly keyspace: string;
   readonly names: ReadonlySet<string>;
-  readonly ranges: readonly KeySpan[];
+  readonly ranges: SpanTree<true>;
   readonly ended: Promise<void>;
 }
 
@@ -31,7 +29,11 @@ export class Priority {
       };
     });
     const names = new Set(reads.map(({ key }) => nameOf(key)));
-    this.#holder = { turn, keyspace, names, ranges: ranges.slice(0, MAX_RANGES), ended };
+    const spans = new SpanTree<true>();
+    for (const { from, to } of ranges) {
+      spans.add({ from: nameOf(from), to: nameOf(to) || AFTER_ALL_KEYS }, true);
+    }
+    this.#holder = { turn, keyspace, names, ranges: spans, ended };
   }
 
   /** @returns a promise if these writes have to wait */
@@ -43,8 +45,8 @@ export class Priority {
     const holder = this.#holder;
     if (holder === undefined || holder.turn === turn || holder.keyspace !== keyspace)
       return undefined;
-    const isProtected = ({ key }: BufferedWrite): boolean =>
-      holder.names.has(nameOf(key)) || holder.ranges.some((range) => isWithin(range, key));
-    return writes.some(isProtected) ? holder.ended : undefined;
+    const isProtected = (name: string): boolean =>
+      holder.names.has(name) || holder.ranges.find(name).length > 0;
+    return writes.some(({ key }) => isProtected(nameOf(key))) ? holder.ended : undefined;
   }
 }

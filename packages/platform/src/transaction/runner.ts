@@ -21,7 +21,7 @@ import type {
   TransactionCoding,
   TransactionErrorFactory,
 } from "./backend.js";
-import { NestingGuard, type Settled } from "./nesting.js";
+import { isInsideCallback, runCallback, type Settled } from "./nesting.js";
 import { Priority } from "./priority.js";
 
 const OPTIONS: OptionNames<TransactionOptions> = {
@@ -40,8 +40,6 @@ const PATIENCE = 0.25;
 const KEYS_IN_MESSAGE = 3;
 
 export interface TransactionHost {
-  /** Appears in stack traces. */
-  readonly name: string;
   readonly clock: Pick<Clock, "monotonicMs" | "schedule">;
   readonly random: Random;
   readonly timeoutMs: number;
@@ -49,7 +47,6 @@ export interface TransactionHost {
 }
 
 interface Shared extends TransactionHost {
-  readonly guard: NestingGuard;
   readonly turns: KeyTurns;
   readonly priority: Priority;
   readonly running: ChurnSet<{ end(error: Error): void }>;
@@ -60,10 +57,8 @@ export class TransactionRunner {
   readonly #shared: Shared;
 
   constructor(host: TransactionHost) {
-    const guard = new NestingGuard(host.name);
     this.#shared = {
       ...host,
-      guard,
       turns: new KeyTurns(host.clock),
       priority: new Priority(),
       running: new ChurnSet(),
@@ -85,8 +80,10 @@ export class TransactionRunner {
       if (typeof callback !== "function") {
         throw new TypeError("transaction() requires a function: async (tx) => result");
       }
-      if (this.#shared.guard.isInsideCallback()) {
-        const message = "transactions cannot be nested; pass tx to the inner function";
+      if (isInsideCallback(this.#shared)) {
+        const message =
+          "transactions cannot be nested; pass tx to the inner function, " +
+          "or call it after the outer transaction";
         throw this.#shared.error("TRANSACTION_MISUSED", message);
       }
       new Call(this.#shared, backend, coding, options ?? {}, reject)
@@ -104,7 +101,6 @@ export class TransactionRunner {
 class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V, K, W, Read> {
   readonly backend: TransactionBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
-  readonly guard: NestingGuard;
   readonly error: TransactionErrorFactory;
   readonly signal: AbortSignal | undefined;
   attempt = 0;
@@ -141,7 +137,6 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
       throw new TypeError("signal must be an AbortSignal");
     this.backend = backend;
     this.coding = coding;
-    this.guard = shared.guard;
     this.error = shared.error;
     this.signal = signal;
     this.#shared = shared;
@@ -162,7 +157,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
         this.attempt += 1;
         const attempt = new Attempt(this);
         this.#current = attempt;
-        settled = await this.guard.invoke(() => callback(attempt.tx), attempt);
+        settled = await runCallback(this.#shared, () => callback(attempt.tx), attempt);
         if (attempt.failure !== undefined) throw attempt.failure.error;
         const request = attempt.request("value" in settled);
         const delay = this.#shared.priority.delay(
@@ -339,7 +334,8 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
       .map((key) => JSON.stringify(Buffer.from(key.subarray(0, 64)).toString()));
     return (
       `${counted(this.attempt, "attempt")}, with conflicts on ${shown.join(", ") || "keys that it read"}. ` +
-      "Reduce contention, and check that the callback writes only through tx"
+      "Reduce contention, and check that the callback writes only through tx: " +
+      "other writes are repeated by each attempt, and stay"
     );
   }
 }
