@@ -60,6 +60,8 @@ import { TransactionStats } from "./transactions/transaction-stats.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
 const SESSION_ID_BYTES = 16;
+/** How long the opening of a partial session waits for each shard. */
+const PARTIAL_SESSION_MS = 250;
 
 export class Router {
   /** Programs reach this through `RunningNode.router`. */
@@ -268,9 +270,35 @@ export class Router {
   /** Opens a session on all shards. @returns its id */
   async openSession(idleTimeoutMs: number, limits: RequestScope): Promise<Uint8Array> {
     const sessionId = randomBytes(this.#random, SESSION_ID_BYTES);
-    const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
-    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
+    await this.#onAllShards((shard) => this.extendSession(sessionId, shard, idleTimeoutMs, limits));
     return sessionId;
+  }
+
+  /** Opens a session on the shards that answer promptly. */
+  async openPartialSession(idleTimeoutMs: number, limits: RequestScope) {
+    const sessionId = randomBytes(this.#random, SESSION_ID_BYTES);
+    const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
+    const shards = await Promise.all(
+      this.#table.starts.map((start, shard) =>
+        this.extendSession(sessionId, shard, idleTimeoutMs, { ...limits, timeoutMs }).then(
+          () => ({ start, open: true }),
+          // A write that needs the shard meets the error again when it extends the session.
+          () => ({ start, open: false }),
+        ),
+      ),
+    );
+    return { sessionId, partial: shards.every(({ open }) => open) ? undefined : { shards } };
+  }
+
+  /** Opens a session on one shard. */
+  async extendSession(
+    sessionId: Uint8Array,
+    shard: number,
+    idleTimeoutMs: number,
+    limits: RequestScope,
+  ): Promise<void> {
+    const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
+    await this.#requests.write(shard, body, undefined, limits);
   }
 
   /** Closes a session on all shards. An unknown session is ignored. */

@@ -26,6 +26,11 @@ export class ShardTable {
     return this.#view.map.shards.length;
   }
 
+  /** The first token of each shard, as the map has it. */
+  get starts(): string[] {
+    return this.#view.map.shards.map(({ start }) => start);
+  }
+
   shardOf(key: Uint8Array): number {
     this.#renew();
     return this.#ranges.rangeOf(key);

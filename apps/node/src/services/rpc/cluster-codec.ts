@@ -51,6 +51,19 @@ export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
   };
 }
 
+/** As {@link toMapResponse}, with the nodes' health and without a map that the client has already. */
+export function toProbeResponse(cluster: ClusterParts, knownEpoch: number): GetClusterMapResponse {
+  const map = cluster.map.current;
+  const { clusterId, epoch } = map;
+  const nodes = presentNodes(map);
+  const failed = nodes
+    .filter(({ number }) => cluster.detector.statusOf(number)?.health !== "alive")
+    .map(({ grpcAddr }) => grpcAddr);
+  const health = { failed, cutOff: 2 * failed.length >= nodes.length };
+  if (knownEpoch === 0 || epoch > knownEpoch) return { ...toMapResponse(cluster), health };
+  return { clusterId, epoch, nodes: [], shards: [], keyspaces: [], health };
+}
+
 /** Sums up this node's replicas and its quorum store. */
 export function toStoreStatus(
   cluster: Cluster | undefined,

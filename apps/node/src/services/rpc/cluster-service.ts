@@ -15,7 +15,7 @@ import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
 import { removePredecessor } from "../admin/replace-member.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { Calls } from "./calls.js";
-import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
+import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 
 const MAX_WAIT_MS = 60_000;
 
@@ -53,11 +53,11 @@ export function createClusterService(
       return {};
     }),
     dropKeyspace: calls.write(({ name }) => change({ type: "drop-keyspace", name })),
-    getClusterMap: calls.write(async ({ knownEpoch, waitMs }) => {
+    getClusterMap: calls.write(async ({ knownEpoch, waitMs, probe }) => {
       const { map, clock } = cluster();
       if (waitMs > 0)
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
-      return toMapResponse(cluster());
+      return probe === true ? toProbeResponse(cluster(), knownEpoch) : toMapResponse(cluster());
     }),
     leave: calls.write(async ({ nodeId, cancel, force }) => ({
       replicas: await leave(cluster(), nodeId, cancel, force),

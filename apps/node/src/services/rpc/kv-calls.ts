@@ -220,7 +220,18 @@ export class KvCalls implements KvCallTable {
     weigh: () => 0,
     serve: async (request, limits) => {
       const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
-      return { sessionId: await this.#router.openSession(idleTimeoutMs, limits), idleTimeoutMs };
+      const router = this.#router;
+      if (request.extend !== undefined) {
+        const { sessionId, shard } = request.extend;
+        checkSessionId("extend.session_id", sessionId);
+        router.checkShards("extend.shard", [shard]);
+        await router.extendSession(sessionId, shard, idleTimeoutMs, limits);
+        return { sessionId, idleTimeoutMs };
+      }
+      if (request.allowPartial === true) {
+        return { ...(await router.openPartialSession(idleTimeoutMs, limits)), idleTimeoutMs };
+      }
+      return { sessionId: await router.openSession(idleTimeoutMs, limits), idleTimeoutMs };
     },
   };
 
@@ -313,6 +324,8 @@ function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
 
 function bytesOfCommit({ reads, ranges, operations }: CommitRequest): number {
   let bytes = bytesOfKeys(reads) + bytesOfSteps(operations);
+  for (const { putKeepingTtl: put } of operations)
+    if (put) bytes += put.key.length + put.value.length;
   for (const range of ranges) bytes += bytesOfRange(range) + bytesOfKeys(range.entries);
   return bytes;
 }

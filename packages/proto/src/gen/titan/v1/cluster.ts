@@ -412,6 +412,16 @@ export interface GetClusterMapRequest {
   knownEpoch: number;
   /** Maximum wait, in milliseconds; at most 60,000. After it the current map is returned. */
   waitMs: number;
+  /** Asks for `health`. Nodes, shards and keyspaces are then omitted unless the epoch exceeds `known_epoch`. */
+  probe?: boolean | undefined;
+}
+
+/** The state of the cluster's nodes, according to the responding one. */
+export interface ClusterHealth {
+  /** The `grpc_addr` of each node that is suspect or dead. */
+  failed: string[];
+  /** Whether the responding node lacks contact with a majority of the nodes. */
+  cutOff: boolean;
 }
 
 /** Response to a GetClusterMapRequest. */
@@ -426,6 +436,8 @@ export interface GetClusterMapResponse {
   shards: ClusterShard[];
   /** The keyspaces, in order of name. */
   keyspaces: Keyspace[];
+  /** Set in the response to a `probe`, except by older servers. */
+  health?: ClusterHealth | undefined;
 }
 
 /** Takes a node out of the cluster. */
@@ -474,6 +486,16 @@ export interface HelloRequest {
   joinToken: string;
   /** Names the list of peers that it will create a cluster with; empty without one. */
   peersDigest: string;
+  /** The calling node's cluster. Set together with `expected`. */
+  clusterId?:
+    | string
+    | undefined;
+  /** The member that the caller's cluster map has at the address that it called. */
+  expected?:
+    | ClusterNode
+    | undefined;
+  /** Whether the caller's cluster has a meta leader, and so a majority. */
+  hasLeader?: boolean | undefined;
 }
 
 /** Response to a HelloRequest. */

@@ -2388,11 +2388,13 @@ export const ClusterReplica = /* @__PURE__ */ messageType<cluster.ClusterReplica
 function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapRequest>): void {
   if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
   if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
+  if ($m.probe != null) { $w.bool(24, $m.probe); }
 }
 
 function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
   let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
   let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
+  let probe: cluster.GetClusterMapRequest["probe"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2402,18 +2404,22 @@ function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClus
       case 16:
         waitMs = $r.safeUint64();
         break;
+      case 24:
+        probe = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { knownEpoch, waitMs };
+  return { knownEpoch, waitMs, probe };
 }
 
 function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
   return {
     knownEpoch: $m.knownEpoch ?? 0,
     waitMs: $m.waitMs ?? 0,
+    probe: $m.probe ?? undefined,
   };
 }
 
@@ -2422,6 +2428,48 @@ export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClust
   completeGetClusterMapRequest,
   writeGetClusterMapRequest,
   readGetClusterMapRequest,
+);
+
+function writeClusterHealth($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterHealth>): void {
+  if ($m.failed != null) {
+    checkCount($m.failed);
+    for (const $element of $m.failed) { $w.string(10, $element); }
+  }
+  if ($m.cutOff != null && !($m.cutOff === false)) $w.bool(16, $m.cutOff);
+}
+
+function readClusterHealth($r: WireReader, $end: number): cluster.ClusterHealth {
+  let failed: cluster.ClusterHealth["failed"] = [];
+  let cutOff: cluster.ClusterHealth["cutOff"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(failed, $r.stringVerify());
+        break;
+      case 16:
+        cutOff = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { failed, cutOff };
+}
+
+function completeClusterHealth($m: cluster.DeepPartial<cluster.ClusterHealth>): cluster.ClusterHealth {
+  return {
+    failed: $m.failed?.slice() ?? [],
+    cutOff: $m.cutOff ?? false,
+  };
+}
+
+export type ClusterHealth = cluster.ClusterHealth;
+export const ClusterHealth = /* @__PURE__ */ messageType<cluster.ClusterHealth, cluster.DeepPartial<cluster.ClusterHealth>>(
+  completeClusterHealth,
+  writeClusterHealth,
+  readClusterHealth,
 );
 
 function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapResponse>): void {
@@ -2439,6 +2487,7 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
     checkCount($m.keyspaces);
     for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
   }
+  if ($m.health != null) { $w.open(50); writeClusterHealth($w, $m.health); $w.close(); }
 }
 
 function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
@@ -2447,6 +2496,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
   let nodes: cluster.GetClusterMapResponse["nodes"] = [];
   let shards: cluster.GetClusterMapResponse["shards"] = [];
   let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
+  let health: cluster.GetClusterMapResponse["health"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2465,12 +2515,15 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
       case 42:
         append(keyspaces, readKeyspace($r, $r.nestedEnd()));
         break;
+      case 50:
+        health = readClusterHealth($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces };
+  return { clusterId, epoch, nodes, shards, keyspaces, health };
 }
 
 function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
@@ -2480,6 +2533,7 @@ function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetCluste
     nodes: $m.nodes?.map(completeClusterNode) ?? [],
     shards: $m.shards?.map(completeClusterShard) ?? [],
     keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
+    health: $m.health == null ? undefined : completeClusterHealth($m.health),
   };
 }
 
@@ -2698,12 +2752,18 @@ function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.Hello
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
   if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
   if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
+  if ($m.clusterId != null) { $w.string(34, $m.clusterId); }
+  if ($m.expected != null) { $w.open(42); writeClusterNode($w, $m.expected); $w.close(); }
+  if ($m.hasLeader != null) { $w.bool(48, $m.hasLeader); }
 }
 
 function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
   let nodeId: cluster.HelloRequest["nodeId"] = "";
   let joinToken: cluster.HelloRequest["joinToken"] = "";
   let peersDigest: cluster.HelloRequest["peersDigest"] = "";
+  let clusterId: cluster.HelloRequest["clusterId"] = undefined;
+  let expected: cluster.HelloRequest["expected"] = undefined;
+  let hasLeader: cluster.HelloRequest["hasLeader"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2716,12 +2776,21 @@ function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
       case 26:
         peersDigest = $r.stringVerify();
         break;
+      case 34:
+        clusterId = $r.stringVerify();
+        break;
+      case 42:
+        expected = readClusterNode($r, $r.nestedEnd());
+        break;
+      case 48:
+        hasLeader = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest };
+  return { nodeId, joinToken, peersDigest, clusterId, expected, hasLeader };
 }
 
 function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
@@ -2729,6 +2798,9 @@ function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cl
     nodeId: $m.nodeId ?? "",
     joinToken: $m.joinToken ?? "",
     peersDigest: $m.peersDigest ?? "",
+    clusterId: $m.clusterId ?? undefined,
+    expected: $m.expected == null ? undefined : completeClusterNode($m.expected),
+    hasLeader: $m.hasLeader ?? undefined,
   };
 }
 
@@ -4029,10 +4101,12 @@ function writeWriteOperation($w: WireWriter, $m: kv.DeepPartial<kv.WriteOperatio
       if ($m.operation.value != null) { $w.open(18); writeDeleteOperation($w, $m.operation.value); $w.close(); }
       break;
   }
+  if ($m.putKeepingTtl != null) { $w.open(26); writePutOperation($w, $m.putKeepingTtl); $w.close(); }
 }
 
 function readWriteOperation($r: WireReader, $end: number): kv.WriteOperation {
   let operation: kv.WriteOperation["operation"] = undefined;
+  let putKeepingTtl: kv.WriteOperation["putKeepingTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4042,12 +4116,15 @@ function readWriteOperation($r: WireReader, $end: number): kv.WriteOperation {
       case 18:
         operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd()) };
         break;
+      case 26:
+        putKeepingTtl = readPutOperation($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { operation };
+  return { operation, putKeepingTtl };
 }
 
 function completeWriteOperation($m: kv.DeepPartial<kv.WriteOperation>): kv.WriteOperation {
@@ -4062,6 +4139,7 @@ function completeWriteOperation($m: kv.DeepPartial<kv.WriteOperation>): kv.Write
           return undefined;
       }
     })(),
+    putKeepingTtl: $m.putKeepingTtl == null ? undefined : completePutOperation($m.putKeepingTtl),
   };
 }
 
@@ -5095,27 +5173,39 @@ export const WatchResponse = /* @__PURE__ */ messageType<kv.WatchResponse, kv.De
 
 function writeOpenSessionRequest($w: WireWriter, $m: kv.DeepPartial<kv.OpenSessionRequest>): void {
   if ($m.idleTimeoutMs != null && !($m.idleTimeoutMs === 0)) $w.uint64(8, $m.idleTimeoutMs);
+  if ($m.allowPartial != null) { $w.bool(16, $m.allowPartial); }
+  if ($m.extend != null) { $w.open(26); writeSessionShard($w, $m.extend); $w.close(); }
 }
 
 function readOpenSessionRequest($r: WireReader, $end: number): kv.OpenSessionRequest {
   let idleTimeoutMs: kv.OpenSessionRequest["idleTimeoutMs"] = 0;
+  let allowPartial: kv.OpenSessionRequest["allowPartial"] = undefined;
+  let extend: kv.OpenSessionRequest["extend"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 8:
         idleTimeoutMs = $r.safeUint64();
         break;
+      case 16:
+        allowPartial = $r.bool();
+        break;
+      case 26:
+        extend = readSessionShard($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { idleTimeoutMs };
+  return { idleTimeoutMs, allowPartial, extend };
 }
 
 function completeOpenSessionRequest($m: kv.DeepPartial<kv.OpenSessionRequest>): kv.OpenSessionRequest {
   return {
     idleTimeoutMs: $m.idleTimeoutMs ?? 0,
+    allowPartial: $m.allowPartial ?? undefined,
+    extend: $m.extend == null ? undefined : completeSessionShard($m.extend),
   };
 }
 
@@ -5126,14 +5216,130 @@ export const OpenSessionRequest = /* @__PURE__ */ messageType<kv.OpenSessionRequ
   readOpenSessionRequest,
 );
 
+function writeSessionShard($w: WireWriter, $m: kv.DeepPartial<kv.SessionShard>): void {
+  if ($m.sessionId != null && !($m.sessionId.length === 0)) $w.bytes(10, $m.sessionId);
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
+}
+
+function readSessionShard($r: WireReader, $end: number): kv.SessionShard {
+  let sessionId: kv.SessionShard["sessionId"] = EMPTY_BYTES;
+  let shard: kv.SessionShard["shard"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        sessionId = $r.bytes();
+        break;
+      case 16:
+        shard = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { sessionId, shard };
+}
+
+function completeSessionShard($m: kv.DeepPartial<kv.SessionShard>): kv.SessionShard {
+  return {
+    sessionId: $m.sessionId ?? EMPTY_BYTES,
+    shard: $m.shard ?? 0,
+  };
+}
+
+export type SessionShard = kv.SessionShard;
+export const SessionShard = /* @__PURE__ */ messageType<kv.SessionShard, kv.DeepPartial<kv.SessionShard>>(
+  completeSessionShard,
+  writeSessionShard,
+  readSessionShard,
+);
+
+function writePartialSession($w: WireWriter, $m: kv.DeepPartial<kv.PartialSession>): void {
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { $w.open(10); writeSessionCoverage($w, $element); $w.close(); }
+  }
+}
+
+function readPartialSession($r: WireReader, $end: number): kv.PartialSession {
+  let shards: kv.PartialSession["shards"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(shards, readSessionCoverage($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shards };
+}
+
+function completePartialSession($m: kv.DeepPartial<kv.PartialSession>): kv.PartialSession {
+  return {
+    shards: $m.shards?.map(completeSessionCoverage) ?? [],
+  };
+}
+
+export type PartialSession = kv.PartialSession;
+export const PartialSession = /* @__PURE__ */ messageType<kv.PartialSession, kv.DeepPartial<kv.PartialSession>>(
+  completePartialSession,
+  writePartialSession,
+  readPartialSession,
+);
+
+function writeSessionCoverage($w: WireWriter, $m: kv.DeepPartial<kv.SessionCoverage>): void {
+  if ($m.start != null && !($m.start === "")) $w.string(10, $m.start);
+  if ($m.open != null && !($m.open === false)) $w.bool(16, $m.open);
+}
+
+function readSessionCoverage($r: WireReader, $end: number): kv.SessionCoverage {
+  let start: kv.SessionCoverage["start"] = "";
+  let open: kv.SessionCoverage["open"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        start = $r.stringVerify();
+        break;
+      case 16:
+        open = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { start, open };
+}
+
+function completeSessionCoverage($m: kv.DeepPartial<kv.SessionCoverage>): kv.SessionCoverage {
+  return {
+    start: $m.start ?? "",
+    open: $m.open ?? false,
+  };
+}
+
+export type SessionCoverage = kv.SessionCoverage;
+export const SessionCoverage = /* @__PURE__ */ messageType<kv.SessionCoverage, kv.DeepPartial<kv.SessionCoverage>>(
+  completeSessionCoverage,
+  writeSessionCoverage,
+  readSessionCoverage,
+);
+
 function writeOpenSessionResponse($w: WireWriter, $m: kv.DeepPartial<kv.OpenSessionResponse>): void {
   if ($m.sessionId != null && !($m.sessionId.length === 0)) $w.bytes(10, $m.sessionId);
   if ($m.idleTimeoutMs != null && !($m.idleTimeoutMs === 0)) $w.uint64(16, $m.idleTimeoutMs);
+  if ($m.partial != null) { $w.open(26); writePartialSession($w, $m.partial); $w.close(); }
 }
 
 function readOpenSessionResponse($r: WireReader, $end: number): kv.OpenSessionResponse {
   let sessionId: kv.OpenSessionResponse["sessionId"] = EMPTY_BYTES;
   let idleTimeoutMs: kv.OpenSessionResponse["idleTimeoutMs"] = 0;
+  let partial: kv.OpenSessionResponse["partial"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5143,18 +5349,22 @@ function readOpenSessionResponse($r: WireReader, $end: number): kv.OpenSessionRe
       case 16:
         idleTimeoutMs = $r.safeUint64();
         break;
+      case 26:
+        partial = readPartialSession($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { sessionId, idleTimeoutMs };
+  return { sessionId, idleTimeoutMs, partial };
 }
 
 function completeOpenSessionResponse($m: kv.DeepPartial<kv.OpenSessionResponse>): kv.OpenSessionResponse {
   return {
     sessionId: $m.sessionId ?? EMPTY_BYTES,
     idleTimeoutMs: $m.idleTimeoutMs ?? 0,
+    partial: $m.partial == null ? undefined : completePartialSession($m.partial),
   };
 }
 

@@ -329,6 +329,11 @@ export interface WriteOperation {
     /** Remove a key. */
     { $case: "delete"; value: DeleteOperation }
     | undefined;
+  /**
+   * Instead of `operation`, in Commit only: a put after which a key that exists keeps its expiry, or
+   * its lack of one. ttl_ms is for a key that is created. Needs feature level 7.
+   */
+  putKeepingTtl?: PutOperation | undefined;
 }
 
 /** Applies writes together. Writes to the same key apply in order; the last one stays. */
@@ -623,6 +628,34 @@ export interface WatchResponse {
 export interface OpenSessionRequest {
   /** A session not used for this long may be forgotten. 0: the server's choice. */
   idleTimeoutMs: number;
+  /** Leaves out shards that do not answer promptly. Otherwise the call needs every shard. */
+  allowPartial?:
+    | boolean
+    | undefined;
+  /** Adds a shard that was left out. An older server opens a new session instead. */
+  extend?: SessionShard | undefined;
+}
+
+/** One shard of a session. */
+export interface SessionShard {
+  /** The id that OpenSession gave. */
+  sessionId: Uint8Array;
+  /** The shard's number. */
+  shard: number;
+}
+
+/** Says on which shards a session is open. A write that involves another must first extend it. */
+export interface PartialSession {
+  /** All shards, by number. */
+  shards: SessionCoverage[];
+}
+
+/** Whether a session is open on a shard. */
+export interface SessionCoverage {
+  /** The shard's first token, as in `ClusterShard.start`. */
+  start: string;
+  /** False if the shard was left out. */
+  open: boolean;
 }
 
 /** Response to an OpenSessionRequest. */
@@ -631,6 +664,8 @@ export interface OpenSessionResponse {
   sessionId: Uint8Array;
   /** After how long without use the session may be forgotten. */
   idleTimeoutMs: number;
+  /** Set if `allow_partial` has left shards out. */
+  partial?: PartialSession | undefined;
 }
 
 /** Ends a session. */
