@@ -4,7 +4,9 @@
  * leader causes no jump, whatever its wall clock shows. The time in which a replica was closed is
  * taken from the cluster's clock, once nodes agree on that.
  */
+import { KvError } from "../model/kv/kv-error.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
+import { UNCONFIRMED_TIME } from "../model/time/expiry-clock.js";
 import { startsTimer } from "./commands/command-codec.js";
 
 export class ShardClock {
@@ -38,8 +40,21 @@ export class ShardClock {
       this.hear(this.#time.nowMs());
       this.#pacedOffsetMs = this.#offsetMs;
       this.#isCurrent = true;
-    }
+    } else if (!this.#isCurrent) this.hear(this.#time.expiry?.nowMs() ?? 0);
     return Math.floor(this.#elapsedMs());
+  }
+
+  /** For a key that a stale read is about to return. @throws KvError `TOO_STALE` */
+  assertUnexpired(expiresAtMs: number | undefined): void {
+    if (expiresAtMs === undefined || this.#time.expiry?.isInDoubt(expiresAtMs) !== true) return;
+    const message = `a key may have expired, and ${UNCONFIRMED_TIME}`;
+    throw new KvError({ code: "TOO_STALE", message });
+  }
+
+  /** For a key that a stale read hides before the log has its expiry. It never rejects. */
+  rememberExpiry(expiresAtMs: number): Promise<void> | undefined {
+    const { expiry } = this.#time;
+    return expiry?.remember(Math.min(expiresAtMs, expiry.nowMs()));
   }
 
   /** How far the shard's clock is ahead of the cluster's. */

@@ -242,7 +242,8 @@ describe("bad input", () => {
     Object.assign(world.node(1).time, { aheadMs: 5 * 3_600_000, isGuess: true });
     await world.node(1).put("k", "first");
     await world.node(2).put("k", "second", { ttlMs: 60_000 });
-    expect(await world.node(1).values("k")).toEqual(["second"]);
+    await expect(world.node(1).get("k")).rejects.toMatchObject(refused("QUORUM_UNAVAILABLE"));
+    expect(await world.node(2).values("k", { r: 3 })).toEqual(["second"]);
     await expect(world.node(1).put("k", "no", { ttlMs: 1 })).rejects.toMatchObject(
       refused("QUORUM_UNAVAILABLE"),
     );

@@ -6,6 +6,7 @@ import { applyMapCommand } from "../../src/model/map/apply-map-command.js";
 import type { ClusterMap, MapKeyspace, QuorumSettings } from "../../src/model/map/cluster-map.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { MapSource } from "../../src/model/map/map-source.js";
+import { ExpiryClock } from "../../src/model/time/expiry-clock.js";
 import type { PeerCalls, PeerHandler } from "../../src/routing/peer/peer-calls.js";
 import { Quorum } from "../../src/routing/quorum/quorum.js";
 import type { QuorumDeps } from "../../src/routing/quorum/quorum-parts.js";
@@ -33,6 +34,7 @@ class QuorumNode {
     aheadMs: 0,
     isGuess: false,
     nowMs: (): number => this.world.clock.wallMs() + this.time.aheadMs,
+    steadyMs: (): number => this.world.clock.monotonicMs(),
   };
   saveError: Error | undefined;
   readonly map: MapSource;
@@ -45,8 +47,11 @@ class QuorumNode {
     self: number,
     readonly disk: MemoryFileSystem,
     public savedMap: ClusterMap,
+    public savedMs = world.clock.wallMs(),
   ) {
     const { clock, random } = world;
+    const save = (reachedMs: number): void => void (this.savedMs = reachedMs);
+    const expiry = new ExpiryClock({ time: this.time, clock, savedMs, save });
     const ports = { fileSystem: disk, clock, random, processes: world.newProcess(self) };
     const defaults = {
       maxSiblings: 64,
@@ -62,7 +67,7 @@ class QuorumNode {
       random,
       map: this.map,
       calls: world.networkOf(self, this.handlers),
-      clusterClock: this.time,
+      clusterClock: Object.assign(this.time, { expiry }),
       settings: { ...defaults, ...world.options },
       openEngine: () => openQuorumEngine("/quorum", {}, ports),
       saveMap: async (map) => {
@@ -202,8 +207,8 @@ export class QuorumNodes {
 
   /** Cuts the power, unless the node was closed first. */
   async restart(number: number): Promise<void> {
-    const { disk, savedMap } = this.node(number);
-    this.#nodes.set(number, new QuorumNode(this, number, disk.crash(), savedMap));
+    const { disk, savedMap, savedMs } = this.node(number);
+    this.#nodes.set(number, new QuorumNode(this, number, disk.crash(), savedMap, savedMs));
     await this.node(number).quorum.store.open();
   }
 

@@ -67,8 +67,8 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     name: "guessed-clock-expires-siblings",
     part: "quorum",
     file: `${DATA_PLANE}/siblings.ts`,
-    before: "clock.isGuess ? -Infinity : clock.nowMs()",
-    after: "clock.nowMs()",
+    before: "return clock.expiry?.nowMs() ?? (clock.isGuess ? -Infinity : clock.nowMs());",
+    after: "return clock.nowMs();",
     suits: ({ quorum, nodes }) => quorum?.checksLoneNode === true && nodes === 3,
   },
   {

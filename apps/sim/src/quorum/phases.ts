@@ -38,9 +38,10 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
   const options = { consistency: "one" } as const;
   const writer = new SimClient(cluster, "writer");
   await runClient(writer, () =>
-    writer.insist("put for an hour", (sdk) =>
-      sdk.keyspace(KEYSPACE).put("hour", "", { consistency: "all", ttlMs: HOUR_MS }),
-    ),
+    writer.insist("put for an hour and for a day", async (sdk) => {
+      await sdk.keyspace(KEYSPACE).put("hour", "", { consistency: "all", ttlMs: HOUR_MS });
+      await sdk.keyspace(KEYSPACE).put("day", "", { consistency: "all", ttlMs: 24 * HOUR_MS });
+    }),
   );
   const last = async (): Promise<void> => {
     await node.restart("power cut", async () => time.setWallClock(node.machine, 5 * HOUR_MS));
@@ -52,10 +53,15 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
         sdk.keyspace(KEYSPACE).get("alone", options),
       );
       if (value !== "yes") client.fail("nothing lost", "a lone node does not return its own write");
-      const isKept = await client.insist("has hour", (sdk) =>
+      const isKept = await client.insist("has day", (sdk) =>
+        sdk.keyspace(KEYSPACE).has("day", options),
+      );
+      // The node cannot tell a wrong clock from five hours without power, so it may refuse this.
+      const hour = await client.call("has hour", (sdk) =>
         sdk.keyspace(KEYSPACE).has("hour", options),
       );
-      if (!isKept && time.toleranceMs < Infinity)
+      const isEarly = !isKept || (hour.outcome === "ok" && !hour.answer);
+      if (isEarly && time.toleranceMs < Infinity)
         client.fail("not early", "a lone node expired a value by its wall clock");
     });
   };

@@ -1,5 +1,5 @@
 /** How long nodes wait for each other. */
-import { duration, setting } from "./value-types.js";
+import { duration, setting, yesOrNo } from "./value-types.js";
 
 const TICK_MS = 50;
 const DEFAULT_ELECTION_MS = 500;
@@ -31,6 +31,11 @@ export const TIMING_SETTINGS = {
     duration(100, 3_600_000).optional(),
     "TIME",
     "Time for which a node stays suspect before it is reported dead. [default: five probe intervals]",
+  ),
+  trustClock: setting(
+    yesOrNo().default(false),
+    "",
+    "After a reboot, take the time from this machine's clock if no other node responds. A lone node then accepts writes with a TTL and knows what has expired, but a wrong clock expires keys at the wrong time.",
   ),
 };
 

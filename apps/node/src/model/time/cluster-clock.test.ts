@@ -32,7 +32,7 @@ class Machine {
   }
 
   /** A node that starts. */
-  start(): ClusterClock {
+  start(trustsWallClock = false): ClusterClock {
     const origin = this.awake;
     return new ClusterClock({
       clock: {
@@ -45,6 +45,7 @@ class Machine {
         awakeMs: () => this.awake,
         uptimeMs: () => this.awake + this.slept,
       },
+      trustsWallClock,
       kept: this.kept,
       keep: (reading) => {
         this.kept = reading;
@@ -208,4 +209,50 @@ test("a replica on a machine whose quartz is fast does not run ahead of the othe
     replica.hear(nowMs);
   }
   expect(Math.abs(replica.nowMs() - nowMs)).toBeLessThan(5);
+});
+
+test("a reported expiry outlasts reboots with a clock that is set back, here and in a shard", async () => {
+  const machine = new Machine();
+  let clock = machine.startAlone();
+  const loggedMs = clock.nowMs();
+  for (let boots = 0; boots < 2; boots += 1) {
+    machine.pass(HOUR);
+    const expiresAtMs = clock.expiry.nowMs();
+    await clock.expiry.remember(expiresAtMs);
+    machine.restart(-YEAR);
+    clock = machine.start();
+    expect(clock.isGuess).toBe(true);
+    expect(clock.expiry.nowMs()).toBeGreaterThanOrEqual(expiresAtMs);
+    expect(new ShardClock(clock, loggedMs).nowMs()).toBeGreaterThanOrEqual(expiresAtMs);
+  }
+});
+
+test("a majority of guesses does not go back behind a time that one node has reached", () => {
+  const clock = new Machine().start();
+  const reachedMs = clock.nowMs() + HOUR;
+  clock.observe(2, { ...told(reachedMs, false), reachedMs }, clock.steadyMs());
+  clock.observe(3, told(clock.nowMs(), false), clock.steadyMs());
+  clock.agree(PEERS);
+  expect(clock.nowMs()).toBe(reachedMs);
+});
+
+test("a stale read is refused only for a key that has expired by the guess alone", () => {
+  const machine = new Machine();
+  const stoppedMs = machine.startAlone().nowMs();
+  machine.restart(HOUR);
+  const replica = new ShardClock(machine.start(), stoppedMs);
+  expect(() => replica.assertUnexpired(stoppedMs + 1_000)).toThrow(/may have expired/);
+  for (const ms of [undefined, stoppedMs + 2 * HOUR]) replica.assertUnexpired(ms);
+});
+
+test.each([
+  [HOUR, false],
+  [-HOUR, true],
+])("a trusted wall clock that has moved by %i ms leaves a guess: %s", (awayMs, isGuess) => {
+  const machine = new Machine();
+  machine.startAlone();
+  machine.restart(awayMs);
+  const clock = machine.start(true);
+  clock.agree(PEERS);
+  expect(clock.isGuess).toBe(isGuess);
 });

@@ -13,6 +13,7 @@
 import { uptime } from "node:os";
 import { bootId, type Clock } from "@titan/platform";
 import { z } from "zod";
+import { ExpiryClock, MAX_DRIFT_STEP_MS } from "./expiry-clock.js";
 
 export interface ClusterTime {
   /** Milliseconds since the Unix epoch, as the cluster counts them. */
@@ -27,10 +28,14 @@ export interface ClusterTime {
   readonly isGuess: boolean;
   /** Resolves once `isAgreed` is true, some seconds after the start at the latest. */
   readonly agreed: Promise<void>;
+  /** Without it, a guess expires nothing. */
+  readonly expiry?: ExpiryClock;
 }
 
 interface ToldTime {
   readonly nowMs: number;
+  /** A time that has certainly been reached, even if `nowMs` is a guess. */
+  readonly reachedMs?: number | undefined;
   readonly isAgreed: boolean;
 }
 
@@ -42,13 +47,18 @@ interface ClusterClockDeps {
   readonly machine: MachineTime | undefined;
   /** The last saved reading; undefined at the first start. */
   readonly kept: ClockReading | undefined;
-  readonly keep: (reading: ClockReading) => void;
+  /** Reports its own failures. */
+  readonly keep: (reading: ClockReading) => Promise<void> | void;
+  /** Whether the wall clock needs no confirmation after a reboot. @default false */
+  readonly trustsWallClock?: boolean;
 }
 
 interface Sample {
   readonly baseMs: number;
   /** The uncertainty that the round trip leaves. */
   readonly errorMs: number;
+  /** The lowest base that is possible. */
+  readonly leastBaseMs: number;
   readonly isAgreed: boolean;
   readonly atMs: number;
 }
@@ -59,8 +69,6 @@ const SAMPLE_LIFE_MS = 120_000;
 /** The uptime is exact to a hundredth of a second; less than this is no sleep. */
 const LEAST_SLEEP_MS = 500;
 const LEAP_MS = 50;
-/** No quartz explains a larger correction, so it must not move deadlines. */
-const MAX_DRIFT_STEP_MS = 5_000;
 /** A kept reading that is off by more is replaced. */
 const KEPT_EXACT_MS = 500;
 /** This long after its start, a node settles for the peers that have answered. */
@@ -68,6 +76,7 @@ const PATIENCE_MS = 5_000;
 
 export class ClusterClock implements ClusterTime {
   readonly agreed: Promise<void>;
+  readonly expiry: ExpiryClock;
   driftMs = 0;
   readonly #deps: ClusterClockDeps;
   readonly #startedMs: number;
@@ -81,6 +90,7 @@ export class ClusterClock implements ClusterTime {
   /** The uptime beyond the monotonic clock when the node started. */
   readonly #uptimeLeadMs: number;
   #kept: ClockReading | undefined;
+  readonly #isWallClockTrusted: boolean;
 
   constructor(deps: ClusterClockDeps) {
     this.#deps = deps;
@@ -99,7 +109,12 @@ export class ClusterClock implements ClusterTime {
           this.#tellAgreed = resolve;
         });
     this.#startedMs = clock.monotonicMs();
-    this.#baseMs = (kept?.clusterMs ?? 0) + Math.max(0, awayMs) - clock.monotonicMs();
+    const savedMs = Math.max(kept?.clusterMs ?? 0, kept?.reachedMs ?? 0);
+    const startMs = (kept?.clusterMs ?? 0) + Math.max(0, awayMs);
+    this.#baseMs = (isSameBoot ? startMs : Math.max(startMs, savedMs)) - clock.monotonicMs();
+    this.#isWallClockTrusted = deps.trustsWallClock === true && awayMs >= 0;
+    const save = (reachedMs: number) => this.#save(reachedMs);
+    this.expiry = new ExpiryClock({ time: this, clock, savedMs, save });
   }
 
   get isAgreed(): boolean {
@@ -139,7 +154,8 @@ export class ClusterClock implements ClusterTime {
     if (roundTripMs > maxRoundTripMs || !Number.isFinite(told.nowMs)) return;
     const errorMs = roundTripMs / 2 + 1;
     const baseMs = told.nowMs - (askedMs + roundTripMs / 2);
-    this.#samples.set(peer, { baseMs, errorMs, isAgreed: told.isAgreed, atMs });
+    const leastBaseMs = (told.reachedMs ?? -Infinity) - atMs;
+    this.#samples.set(peer, { baseMs, errorMs, leastBaseMs, isAgreed: told.isAgreed, atMs });
   }
 
   /** Follows the median of this node's time and the samples of all `peers`. */
@@ -165,13 +181,17 @@ export class ClusterClock implements ClusterTime {
     const fresh = [...this.#samples.values()].filter(({ atMs }) => nowMs - atMs < SAMPLE_LIFE_MS);
     const agreed = fresh.filter((sample) => sample.isAgreed).map((sample) => this.#baseOf(sample));
     if (!this.#isGuess) return [this.#baseMs, ...agreed];
-    const isMajority = 2 * (fresh.length + 1) > nodes;
-    this.#isGuess = agreed.length === 0 && !isMajority;
+    const ownLeastMs = this.expiry.nowMs() - nowMs;
+    const isEnough = 2 * (fresh.length + 1) > nodes || this.#isWallClockTrusted;
+    this.#isGuess = agreed.length === 0 && !isEnough;
     // A time that went on by durations tells more than any number of guesses.
     if (agreed.length > 0) return agreed;
     const isPatient = this.#deps.clock.monotonicMs() - this.#startedMs < PATIENCE_MS;
-    if (isPatient && !isMajority) return [];
-    return [this.#baseMs, ...fresh.map((sample) => this.#baseOf(sample))];
+    if (isPatient && !isEnough) return [];
+    // Wall clocks that were set back must not undo an expiry that some node has reported.
+    const leastMs = Math.max(ownLeastMs, ...fresh.map(({ leastBaseMs }) => leastBaseMs));
+    const guesses = [this.#baseMs, ...fresh.map((sample) => this.#baseOf(sample))];
+    return guesses.map((baseMs) => Math.max(baseMs, leastMs));
   }
 
   /** A difference that the round trip can explain counts as none. */
@@ -191,15 +211,9 @@ export class ClusterClock implements ClusterTime {
    * Saves a reading only if the last one would mislead, which it does not while clocks run evenly.
    */
   #keep(): void {
-    const { clock, machine, keep } = this.#deps;
+    const { machine } = this.#deps;
     if (this.#isGuess) return;
-    const reading: ClockReading = {
-      clusterMs: this.nowMs(),
-      wallMs: clock.wallMs(),
-      bootId: machine?.bootId ?? "",
-      awakeMs: machine?.awakeMs() ?? 0,
-      uptimeMs: machine?.uptimeMs() ?? 0,
-    };
+    const reading = this.#reading();
     const kept = this.#kept;
     if (kept !== undefined && kept.bootId === reading.bootId) {
       const passedMs = reading.clusterMs - kept.clusterMs;
@@ -208,8 +222,28 @@ export class ClusterClock implements ClusterTime {
       const isOfMachine = machine === undefined || isExact(reading.uptimeMs, kept.uptimeMs);
       if (isOfMachine && isExact(reading.wallMs, kept.wallMs)) return;
     }
-    this.#kept = reading;
-    keep(reading);
+    // A saved time that is far ahead has been corrected since.
+    const savedMs = kept?.reachedMs ?? 0;
+    void this.#save(savedMs - reading.clusterMs > MAX_DRIFT_STEP_MS ? 0 : savedMs);
+  }
+
+  /** A guess is never saved as a reading. */
+  #save(reachedMs: number): Promise<void> | void {
+    const reading = this.#isGuess ? this.#kept : this.#reading();
+    if (reading === undefined) return undefined;
+    this.#kept = { ...reading, reachedMs };
+    return this.#deps.keep(this.#kept);
+  }
+
+  #reading(): ClockReading {
+    const { clock, machine } = this.#deps;
+    return {
+      clusterMs: this.nowMs(),
+      wallMs: clock.wallMs(),
+      bootId: machine?.bootId ?? "",
+      awakeMs: machine?.awakeMs() ?? 0,
+      uptimeMs: machine?.uptimeMs() ?? 0,
+    };
   }
 }
 
@@ -225,6 +259,8 @@ export const clockReadingSchema = z.object({
   bootId: z.string(),
   awakeMs: z.number(),
   uptimeMs: z.number(),
+  /** Values that expire by then may have been reported as expired. */
+  reachedMs: z.number().optional(),
 });
 
 export type ClockReading = Readonly<z.output<typeof clockReadingSchema>>;

@@ -14,7 +14,7 @@ import type { ReplicaCalls } from "./replica-calls.js";
 export interface QuorumDeps extends EpochsDeps {
   readonly self: number;
   readonly random: Random;
-  readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess">;
+  readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess" | "expiry">;
   readonly settings: {
     readonly maxSiblings: number;
     readonly maxHintBytes: number;

@@ -78,7 +78,8 @@ export class QuorumReplication implements Replication {
     const { keyspace, limits, r, w } = call;
     const range = toShardRange({ ...request, keyspace: keyspace.number, reverse: false });
     if (range === undefined) return { deleted: 0, cursor: NO_BYTES };
-    const list = { range, page: DELETE_PAGE, shard: this.#onlyShard(request), r, w };
+    const shard = this.#onlyShard(request);
+    const list = { range, page: DELETE_PAGE, shard, r, w, isForDeletion: true };
     const { entries, isMore } = await this.#calls.list(keyspace, list, limits);
     await this.#writeAll(
       entries,

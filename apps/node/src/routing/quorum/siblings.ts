@@ -1,6 +1,7 @@
 /** Which siblings a client sees, and how many a key may have. */
 
 import { KvError } from "../../model/kv/kv-error.js";
+import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
 import type { QuorumDeps } from "./quorum-parts.js";
 import { type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
 
@@ -11,7 +12,26 @@ const STORED_SIBLINGS_FACTOR = 16;
 
 /** A clock that no other node has confirmed expires nothing. */
 export function expiryTime(clock: QuorumDeps["clusterClock"]): number {
-  return clock.isGuess ? -Infinity : clock.nowMs();
+  return clock.expiry?.nowMs() ?? (clock.isGuess ? -Infinity : clock.nowMs());
+}
+
+/** For the values that a read is about to return. @throws KvError `QUORUM_UNAVAILABLE` */
+export function assertUnexpired(
+  { expiry, isGuess }: QuorumDeps["clusterClock"],
+  values: readonly QuorumValue[],
+): void {
+  if (!isGuess || !values.some(({ expiresAtMs = Infinity }) => expiry?.isInDoubt(expiresAtMs)))
+    return;
+  const message = `a value may have expired, and ${UNCONFIRMED_TIME}`;
+  throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
+}
+
+/** When the last of the expired siblings expired; 0 if there is none. */
+export function latestExpiry({ siblings }: QuorumRecord, nowMs: number): number {
+  let latestMs = 0;
+  for (const { value } of siblings)
+    if (!isLive(value, nowMs)) latestMs = Math.max(latestMs, value.expiresAtMs ?? 0);
+  return latestMs;
 }
 
 export function isLive({ expiresAtMs }: QuorumValue, nowMs: number): boolean {

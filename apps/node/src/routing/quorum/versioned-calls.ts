@@ -6,6 +6,7 @@ import { checkKey, checkPut, checkValue, type KvLimits } from "../../model/kv/li
 import type { Versions } from "../../model/kv/versions.js";
 import type { MapKeyspace, QuorumSettings } from "../../model/map/cluster-map.js";
 import { checkLimits, Deadline, type RequestScope } from "../../model/request-scope.js";
+import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
 import { waitFor } from "../../model/waiting.js";
 import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
 import type { QuorumLevels } from "../replication.js";
@@ -15,7 +16,14 @@ import { listQuorum } from "./quorum-list.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { readQuorum } from "./quorum-reads.js";
 import { NO_BYTES, type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
-import { expiryTime, isSameWrite, MAX_QUORUM_VALUE_BYTES, visibleValues } from "./siblings.js";
+import {
+  assertUnexpired,
+  expiryTime,
+  isSameWrite,
+  latestExpiry,
+  MAX_QUORUM_VALUE_BYTES,
+  visibleValues,
+} from "./siblings.js";
 import { recordKey, userKeyOf } from "./store-keys.js";
 import { checkLevel } from "./tally.js";
 import { routeWrite } from "./write-routing.js";
@@ -36,6 +44,8 @@ interface DeleteRequest extends QuorumLevels {
 interface PutRequest extends DeleteRequest {
   readonly value: Uint8Array;
   readonly ttlMs: number;
+  /** The expiry of the value that this one updates, in cluster time. It overrides `ttlMs`. */
+  readonly expiresAtMs?: number | undefined;
   readonly writeId?: Uint8Array | undefined;
 }
 
@@ -44,6 +54,8 @@ interface ListRequest extends QuorumLevels {
   readonly page: PageSize;
   /** @default all shards */
   readonly shard?: number | undefined;
+  /** Also lists values that may have expired while this machine was off. */
+  readonly isForDeletion?: boolean;
 }
 
 type Written = Promise<
@@ -68,6 +80,8 @@ class KeyVersions implements Versions {
   readonly siblings: readonly QuorumValue[];
   readonly shard: number;
   readonly nowMs: number;
+  /** When the last hidden sibling expired, or 0. */
+  readonly expiredAtMs: number;
   existed = false;
   hasOthers = false;
   readonly #contexts: Contexts;
@@ -82,7 +96,9 @@ class KeyVersions implements Versions {
   ) {
     this.key = userKeyOf(storeKey);
     this.nowMs = clusterClock.nowMs();
-    this.siblings = visibleValues(record, expiryTime(clusterClock));
+    const reachedMs = expiryTime(clusterClock);
+    this.siblings = visibleValues(record, reachedMs);
+    this.expiredAtMs = latestExpiry(record, reachedMs);
     this.shard = placement.table.shardOf(this.key);
     this.#contexts = contexts;
     this.#storeKey = storeKey;
@@ -121,6 +137,9 @@ export class VersionedCalls {
     try {
       const record = await readQuorum(parts, storeKey, levels, deadline);
       const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
+      assertUnexpired(parts.clusterClock, versions.siblings);
+      const saving = parts.clusterClock.expiry?.remember(versions.expiredAtMs);
+      if (saving !== undefined) await saving;
       parts.onRequest?.(versions.shard);
       return versions;
     } catch (error) {
@@ -137,13 +156,12 @@ export class VersionedCalls {
     if (writeId.length > 0 && RESTORE_ID.equals(writeId.subarray(0, RESTORE_ID.length)))
       throw invalidField("quorum.request_id", "is reserved: use random bytes");
     const ttlMs = request.ttlMs > 0 ? request.ttlMs : keyspace.defaultTtlMs;
-    if (ttlMs > 0 && clusterClock.isGuess) {
-      const message =
-        "a write with a time to live needs the cluster's time, which no other node has confirmed since this machine started";
+    if (ttlMs > 0 && request.expiresAtMs === undefined && clusterClock.isGuess) {
+      const message = `a write with a time to live needs a deadline, and ${UNCONFIRMED_TIME}`;
       throw new KvError({ code: "QUORUM_UNAVAILABLE", message });
     }
     const writtenAtMs = Math.max(0, clusterClock.nowMs());
-    const expiresAtMs = ttlMs > 0 ? writtenAtMs + ttlMs : undefined;
+    const expiresAtMs = request.expiresAtMs ?? (ttlMs > 0 ? writtenAtMs + ttlMs : undefined);
     return await this.#write(
       keyspace,
       request,
@@ -186,8 +204,10 @@ export class VersionedCalls {
     const nowMs = parts.clusterClock.nowMs();
     const entries: Versions[] = [];
     let bytes = 0;
+    let expiredAtMs = 0;
+    let isFull = false;
     let range: ShardRange | undefined = request.range;
-    while (range !== undefined && entries.length === 0) {
+    while (range !== undefined && entries.length === 0 && !isFull) {
       const { records, through } = await listQuorum(
         parts,
         { range, page, shards },
@@ -201,9 +221,11 @@ export class VersionedCalls {
           recordKey(keyspace.number, key),
           record,
         );
+        expiredAtMs = Math.max(expiredAtMs, versions.expiredAtMs);
         if (versions.siblings.length === 0) continue;
-        if (entries.length >= page.maxKeys || bytes >= page.maxBytes)
-          return { entries, isMore: true, nowMs };
+        isFull = entries.length >= page.maxKeys || bytes >= page.maxBytes;
+        if (isFull) break;
+        if (request.isForDeletion !== true) assertUnexpired(parts.clusterClock, versions.siblings);
         entries.push(versions);
         bytes += key.length + valueBytesOf(record);
       }
@@ -211,7 +233,8 @@ export class VersionedCalls {
       // A long run of local tombstones would otherwise block the event loop.
       if (entries.length === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    return { entries, isMore: range !== undefined, nowMs };
+    await parts.clusterClock.expiry?.remember(expiredAtMs);
+    return { entries, isMore: isFull || range !== undefined, nowMs };
   }
 
   async #write(

@@ -52,7 +52,9 @@ export const reportSchema = z.object({
   /** The highest level that its release knows. */
   featureLevel: count.default(0),
   /** The cluster's time as it knows it. */
-  time: z.object({ nowMs: z.number(), isAgreed: z.boolean() }).optional(),
+  time: z
+    .object({ nowMs: z.number(), isAgreed: z.boolean(), reachedMs: z.number().optional() })
+    .optional(),
   /** The epoch of its map. */
   epoch: count,
   /** Whether its map says that the asking node has left the cluster. */

@@ -190,7 +190,11 @@ export class NodeReports {
       version: VERSION,
       wallMs: clock.wallMs(),
       featureLevel: FEATURE_LEVEL,
-      time: { nowMs: clusterClock.nowMs(), isAgreed: !clusterClock.isGuess },
+      time: {
+        nowMs: clusterClock.nowMs(),
+        isAgreed: !clusterClock.isGuess,
+        reachedMs: clusterClock.isGuess ? clusterClock.expiry.nowMs() : undefined,
+      },
       epoch: map.current.epoch,
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
       isMemoryFull: this.#deps.isMemoryFull(),

@@ -29,7 +29,7 @@ interface QuorumRepairDeps {
   readonly quorum: Quorum;
   readonly isReachable: (node: number) => boolean;
   readonly clock: Timers;
-  readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess">;
+  readonly clusterClock: Pick<ClusterTime, "nowMs" | "isGuess" | "expiry">;
   readonly random: Random;
   readonly logger: Pick<Logger, "debug" | "warn">;
   readonly intervalMs: number;
@@ -172,7 +172,18 @@ export class QuorumRepair {
     if (isTimeConfirmed && pass % INTERVALS_PER_COLLECTION === 0) {
       await this.#attempt("expiry", (map) => removeExpired(context, map, clusterClock.nowMs()));
     }
+    await this.#rememberExpiries();
     await this.#compare();
+  }
+
+  /** Another node may have reported a value as expired that this one still stores. */
+  async #rememberExpiries(): Promise<void> {
+    const { map, clusterClock } = this.#deps;
+    const nowMs = clusterClock.expiry?.nowMs() ?? -Infinity;
+    const hasExpired = map.current.shards.some(
+      ({ shard }) => (this.#context.index.tree(shard)?.get("").expiresAtMs ?? Infinity) <= nowMs,
+    );
+    if (hasExpired) await clusterClock.expiry?.remember(nowMs);
   }
 
   async #compare(): Promise<void> {
