@@ -187,3 +187,33 @@ test("a mirror reloads a value that is nested too deeply to compare", async () =
   await server.advance(2_000);
   expect(mirror.size).toBe(5);
 });
+
+test.each([false, true])(
+  "handledPosition repeats only the event whose handler threw (initial: %s)",
+  async (initial) => {
+    await using server = createTestServer();
+    const client = server.client();
+    const first = client.watch();
+    await first.next();
+    await first.return?.();
+    const keys = ["{a}1", "{a}2", "{a}3", "b", "c"];
+    await client.batch(keys.map((key) => ({ type: "put", key, value: "" })));
+    let from = initial ? [] : first.position;
+    const seen: string[] = [];
+    while (seen.length < 2 * keys.length) {
+      const watch = client.watch({ from, initial });
+      const consume = async (): Promise<void> => {
+        for await (const event of watch) {
+          if (event.type === "progress") continue;
+          expect(watch.position).not.toEqual(watch.handledPosition);
+          if (seen.push(event.key) % 2 === 1) throw new Error("the handler failed");
+          if (seen.length === 2 * keys.length) return;
+        }
+      };
+      await consume().catch((error: Error) => expect(error.message).toBe("the handler failed"));
+      from = JSON.parse(JSON.stringify(watch.handledPosition)) as WatchPosition;
+    }
+    expect(seen).toEqual([...new Set(seen)].flatMap((key) => [key, key]));
+    expect(new Set(seen)).toEqual(new Set(keys));
+  },
+);

@@ -103,6 +103,12 @@ export interface Watch<V, K extends Key = never>
    * has been handled. Without `from` it is empty until the first event.
    */
   readonly position: WatchPosition;
+  /**
+   * As `position`, but before the event being handled: it passes an event only when the next one is
+   * requested. It is safe to save at any time, also after a handler has thrown. Every watch of
+   * a client has it; it is optional only for programs that implement this interface.
+   */
+  readonly handledPosition?: WatchPosition;
 }
 
 /** The events of `Watch<V, K>`. Without `K`, `V` is either the value type or the event type. */
@@ -124,6 +130,8 @@ type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true ?
 type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
+/** Moves places past one change. It may modify its argument. */
+type Advance = (places: HistoryPlaces | undefined) => HistoryPlaces | undefined;
 
 export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   ...BOUNDS,
@@ -155,6 +163,8 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   readonly #options: WatchOptions;
   readonly #end = new AbortController();
   #taken: HistoryPlaces | undefined;
+  /** For the event being handled, which `#taken` does not include yet. */
+  #advance: Advance | undefined;
   readonly #events: AsyncGenerator<Event<V, K>, void>;
 
   constructor(view: View<V, K>, options: WatchOptions) {
@@ -164,6 +174,10 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   }
 
   get position(): WatchPosition {
+    return this.#advance?.(this.#taken?.copy())?.position ?? this.handledPosition;
+  }
+
+  get handledPosition(): WatchPosition {
     return this.#taken?.position ?? this.#options.from ?? [];
   }
 
@@ -215,9 +229,9 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         taken.cluster = cluster;
         for (const [at, change] of changes.entries()) {
           await Promise.resolve();
-          const advance = (): void => taken.pass(change, changes[at + 1], progress);
-          const event = this.#deliver(change, advance);
+          const event = this.#deliver(change, passing(change, changes[at + 1], progress));
           if (event !== undefined) yield event;
+          this.#finishEvent();
         }
         taken.reach(progress);
         if (changes.length === 0) yield { type: "progress", position: taken.position };
@@ -243,28 +257,36 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         const wanted = new Set(step.changes);
         for (const [at, change] of all.entries()) {
           await Promise.resolve();
-          const advance = (): void => this.#taken?.pass(change, all[at + 1], progress);
+          const advance = passing(change, all[at + 1], progress);
           if (!wanted.has(change)) {
-            advance();
+            advance(this.#taken);
             continue;
           }
           const event = this.#deliver(change, advance);
           if (event !== undefined) yield event;
+          this.#finishEvent();
         }
         continue;
       }
-      const taken = places.copy();
-      const advanceTo = (at: number): void => {
+      const start = places.copy();
+      const advanceTo = (at: number, before: HistoryPlaces | undefined): HistoryPlaces => {
+        const taken = at > 1 && before !== undefined ? before : start.copy();
         taken.nextKey = step.changes[at]?.entry?.key ?? step.end;
-        this.#taken = taken;
+        return taken;
       };
       for (const [at, change] of step.changes.entries()) {
         await Promise.resolve();
-        const event = this.#deliver(change, () => advanceTo(at + 1));
+        const event = this.#deliver(change, (before) => advanceTo(at + 1, before));
         if (event !== undefined) yield event;
+        this.#finishEvent();
       }
-      advanceTo(step.changes.length);
+      this.#taken = advanceTo(step.changes.length, this.#taken);
     }
+  }
+
+  #finishEvent(): void {
+    this.#taken = this.#advance?.(this.#taken);
+    this.#advance = undefined;
   }
 
   /**
@@ -272,14 +294,14 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
    * so that a reader that calls `next()` and stops at once does not lose a buffered change.
    * @returns undefined if the change went to `onError`
    */
-  #deliver({ kind, entry, shard }: Change, advance: () => void): Event<V, K> | undefined {
+  #deliver({ kind, entry, shard }: Change, advance: Advance): Event<V, K> | undefined {
     const { keysOnly, onError, signal } = this.#options;
     if (this.#end.signal.aborted || signal?.aborted === true) {
       throw abortedError({ outcome: "not-applied", cause: signal?.reason });
     }
     const type = CHANGE_TYPES[kind];
     if (entry === undefined || type === undefined) throw unknownChange();
-    advance();
+    this.#advance = advance;
     const { codec } = this.#view;
     const { key, value, revision } = entry;
     try {
@@ -291,6 +313,13 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
       return undefined;
     }
   }
+}
+
+function passing(...frame: Parameters<HistoryPlaces["pass"]>): Advance {
+  return (places) => {
+    places?.pass(...frame);
+    return places;
+  };
 }
 
 export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec {
