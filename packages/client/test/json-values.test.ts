@@ -9,7 +9,6 @@ const json = jsonValues<unknown>();
 const roundTrip = (value: unknown): unknown => json.decode(json.encode(value));
 
 class Wallet {
-  readonly owner = "Ada";
   readonly #cents = 5;
   cents(): number {
     return this.#cents;
@@ -24,6 +23,7 @@ const LOSSY: readonly unknown[] = [
   () => 1,
   new Set(),
   new Map([[1, 2]]),
+  Object.assign(new Map([[1, 2]]), { label: "a" }),
   new WeakMap(),
   /a/,
   new Error("e"),
@@ -120,24 +120,32 @@ test("an instance with public fields is stored, with one warning about its metho
   expect(warn).toHaveBeenCalledOnce();
 });
 
-test("an accessor is accepted only if it derives from the stored fields", () => {
+test("an instance with accessors is stored as its own fields, whatever their code", () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   class Square {
     readonly side = 2;
+    get corners(): number {
+      return 4;
+    }
+  }
+  const areaOf = ({ side }: Square): number => side ** 2;
+  class Tile extends Square {
     get area(): number {
-      return this.side ** 2;
+      return areaOf(this);
+    }
+    get [Symbol.toStringTag](): string {
+      return "Tile";
     }
   }
-  const colours = new WeakMap<object, string>();
-  class Painted extends Square {
-    get colour(): string | undefined {
-      return colours.get(this);
-    }
-  }
-  expect(roundTrip(new Square())).toStrictEqual({ side: 2 });
-  expect(warn).toHaveBeenCalledOnce();
-  expect(() => roundTrip(new Painted())).toThrow('the accessor "colour"');
+  // Compilers for ES5 make accessors enumerable.
+  Object.defineProperty(Tile.prototype, "area", { enumerable: true });
+  const shapes = [new Square(), new Tile(), new Tile()];
+  expect(roundTrip(shapes)).toStrictEqual([{ side: 2 }, { side: 2 }, { side: 2 }]);
+  expect(warn.mock.calls.map(([message]) => String(message).split(" ")[0])).toEqual([
+    "Square",
+    "Tile",
+  ]);
   const hidden = Object.defineProperty(new Square(), "side", { enumerable: false });
   expect(() => roundTrip(Object.assign(hidden, { id: 1 }))).toThrow("non-enumerable");
 });

@@ -3,18 +3,30 @@ import { TextDecoder, types } from "node:util";
 
 export type JsonPath = (string | number)[];
 
+/** What the prototypes of a class define. */
 interface ClassInfo {
-  /** What keeps every instance from being stored. */
-  hiddenState?: string;
+  readonly accessors: Set<string>;
   hasMethods: boolean;
-  hasAccessors?: true;
   hasWarned: boolean;
 }
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const PRIVATE_FIELD = /\bthis\.#[\w$]+(?![\w$(])/;
-const OTHER_USE_OF_THIS = /\bthis\b(?!\.[\w$])/;
 const MAX_PLAIN_DEPTH = 32;
+/** Kinds of objects whose contents are not in their fields, even if they have some. */
+const BUILT_INS: readonly ((value: object) => boolean)[] = [
+  types.isMap,
+  types.isSet,
+  types.isWeakMap,
+  types.isWeakSet,
+  types.isPromise,
+  types.isRegExp,
+  types.isDate,
+  types.isNativeError,
+  types.isBoxedPrimitive,
+  types.isAnyArrayBuffer,
+  types.isArrayBufferView,
+  types.isArgumentsObject,
+];
 const classes = new WeakMap<object, ClassInfo>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
@@ -119,50 +131,49 @@ function arrayProblem(array: readonly unknown[]): string {
   return lost === undefined ? "" : `the field ${JSON.stringify(lost[0])} of an array`;
 }
 
-/** An instance of a class is accepted if all of its data is in its own fields. */
+/**
+ * An instance of a class is stored as its own fields. Private state cannot be detected, so a class
+ * that could have some gets a warning.
+ */
 function objectProblem(value: object): string {
   const prototype = Object.getPrototypeOf(value) as object | null;
   if (prototype === Object.prototype || prototype === null) return "";
   const name = value.constructor?.name || "an object";
-  if (Object.prototype.toString.call(value) !== "[object Object]") return name;
+  const isTagged = Object.prototype.toString.call(value) !== "[object Object]";
+  if (isTagged && (Object.keys(value).length === 0 || BUILT_INS.some((is) => is(value))))
+    return name;
   const info = classes.get(prototype) ?? inspectClass(prototype);
-  const problem = info.hiddenState ?? fieldsProblem(value, info);
+  const problem = fieldsProblem(value, info);
   if (problem !== "") return `${name}, which has ${problem}; give it a toJSON method`;
   if (info.hasMethods && !info.hasWarned) {
     info.hasWarned = true;
-    const message = `${name} is stored as JSON and reads back as a plain object without methods`;
-    process.emitWarning(`${message}; give it a toJSON method to confirm`, "TitanValueWarning");
+    const message =
+      `${name} is stored as JSON and reads back as a plain object, without its methods, ` +
+      "accessors and private fields; give it a toJSON method to confirm";
+    process.emitWarning(message, "TitanValueWarning");
   }
   return "";
 }
 
-function fieldsProblem(instance: object, { hasMethods, hasAccessors }: ClassInfo): string {
-  if (hasAccessors && Reflect.ownKeys(instance).length > Object.keys(instance).length) {
+function fieldsProblem(instance: object, { hasMethods, accessors }: ClassInfo): string {
+  if (accessors.size > 0 && Reflect.ownKeys(instance).length > Object.keys(instance).length) {
     return "accessors and non-enumerable fields";
   }
   for (const field in instance) {
-    if (Object.hasOwn(instance, field)) continue;
+    if (Object.hasOwn(instance, field) || accessors.has(field)) continue;
     if (typeof Reflect.get(instance, field) !== "function") return `the inherited field "${field}"`;
   }
   return hasMethods && Object.keys(instance).length === 0 ? "no public fields" : "";
 }
 
 function inspectClass(prototype: object): ClassInfo {
-  const info: ClassInfo = { hasMethods: false, hasWarned: false };
+  const info: ClassInfo = { accessors: new Set(), hasMethods: false, hasWarned: false };
   // The last prototype of the chain is the `Object.prototype` of some realm.
   for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
     for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at))) {
-      if ("get" in member) {
-        // A getter that reads only public fields holds no data of its own.
-        const source = String(Reflect.get(member, "get") ?? Reflect.get(member, "set"));
-        const isDerived = source.includes("this.") && !OTHER_USE_OF_THIS.test(source);
-        if (!isDerived) info.hiddenState ??= `the accessor "${field}"`;
-        info.hasMethods = info.hasAccessors = true;
-      }
-      if (typeof member.value !== "function") continue;
-      // Reflection does not show private fields; only the source text does.
-      if (PRIVATE_FIELD.test(String(member.value))) info.hiddenState ??= "private fields";
-      info.hasMethods ||= field !== "constructor";
+      if ("get" in member) info.accessors.add(field);
+      const isMethod = typeof member.value === "function" && field !== "constructor";
+      info.hasMethods ||= isMethod || "get" in member;
     }
   }
   classes.set(prototype, info);
