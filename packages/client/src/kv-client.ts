@@ -36,7 +36,7 @@ import {
   tryAcquire,
 } from "./locks/lock.js";
 import { forMany, writeMany } from "./many.js";
-import { ENTRY_FIELDS, freshness, MessageCodec, markAsResult } from "./messages.js";
+import { ENTRY_FIELDS, freshness, MessageCodec } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "./options.js";
 import type { CallOnKeys } from "./ports.js";
 import type { QuorumKeyspaceOptions } from "./quorum/api.js";
@@ -255,7 +255,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.IncrementOptions,
   ): Promise<api.IncrementResult> {
     checkOptions(options, INCREMENT_OPTIONS, "increment()");
-    return markAsResult(await increment(this.shared, key, delta, options));
+    return increment(this.shared, key, delta, options);
   }
 
   async update(key: Key, change: Change<V>, options?: api.UpdateOptions): Promise<V | undefined> {

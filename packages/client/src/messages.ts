@@ -26,6 +26,7 @@ import {
   type ReadOptions as WireReadOptions,
 } from "@titan/proto";
 import { afterCall, ClientError, notApplied } from "./errors.js";
+import { asCondition } from "./expectations.js";
 import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
 import { checkInteger, checkOptional } from "./options.js";
 import { isQuorumLevel } from "./quorum/options.js";
@@ -38,6 +39,7 @@ import type {
   IncrementOptions,
   KeyEntry,
   TxnAnswer,
+  TxnCompare,
   TxnOperation,
   TxnRequest,
   TxnResult,
@@ -64,37 +66,6 @@ export const ENTRY_FIELDS = {
 const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 const GET_FIELDS = { type: true, key: true } as const;
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
-
-/** Results whose `value` need not encode to what is stored: callers change objects in place. */
-const ownResults = new WeakSet<object>();
-
-export function markAsResult<Result extends object>(result: Result): Result {
-  ownResults.add(result);
-  return result;
-}
-
-/** As a condition, a result or watch event of this client stands for its revision. */
-function asCondition(given: unknown): unknown {
-  if (typeof given !== "object" || given === null || !("revision" in given)) return given;
-  if ("revisions" in given && "answers" in given) {
-    throw new TypeError(
-      "a txn() across shards has a revision for each operation: pass { revision: result.revisions[index] }",
-    );
-  }
-  const {
-    type,
-    shard,
-    applied,
-    succeeded,
-    answers,
-    ttlMs: _,
-    ...rest
-  } = given as Record<string, unknown>;
-  const isResult =
-    (type && shard !== undefined) || applied === true || (answers && succeeded !== undefined);
-  if (isResult || ownResults.has(given)) return { ...rest, value: undefined };
-  return { ...given, ttlMs: undefined, siblings: undefined };
-}
 
 export type KeyCondition = Condition & { readonly key: Uint8Array };
 
@@ -163,10 +134,7 @@ export class MessageCodec<V, K extends Key> {
   entry({ key, value, revision, ttlMs, versions }: KeyValue): Entry<V, K> {
     const entry = { key: this.key(key), value: this.decode(value, key), revision };
     const result = ttlMs === undefined ? entry : { ...entry, ttlMs };
-    if (versions !== undefined) return { ...result, siblings: versions.count };
-    return this.values.kind === "bytes" && typeof entry.value === "string"
-      ? result
-      : markAsResult(result);
+    return versions === undefined ? result : { ...result, siblings: versions.count };
   }
 
   keyEntry({ key, revision, ttlMs }: KeyValue): KeyEntry<K> {
@@ -200,12 +168,13 @@ export class MessageCodec<V, K extends Key> {
   ): { message: CompareAndSetRequest; conditions: KeyCondition[] } {
     const key = keyToBytes(givenKey);
     const context = this.#conditionContext;
+    const isWritten = (value: string): boolean => value === request.value;
     const checked = request?.expected
-      ? { ...request, expected: asCondition(request.expected) }
+      ? { ...request, expected: asCondition(request.expected, this.values, isWritten) }
       : request;
     const expectations = parseCondition(casCondition(checked, context), context);
     const named = (request.expected as { readonly key?: Key }).key;
-    if (named !== undefined && Buffer.compare(keyToBytes(named), key) !== 0) {
+    if (named !== undefined && !isSameKey({ key: named }, { key })) {
       throw new TypeError("expected is the entry of another key");
     }
     const message: CompareAndSetRequest = {
@@ -244,16 +213,20 @@ export class MessageCodec<V, K extends Key> {
     checkOptions(request, TXN_FIELDS, "the request of txn()");
     const { if: conditions = [], then = [], otherwise = [] } = request;
     const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
-    return {
-      conditions: convertEach(conditions, "if", (given) =>
-        parseCondition(asCondition(given), this.#conditionContext).map((one) => ({
-          ...one,
-          key: keyToBytes(given.key),
-        })),
-      ).flat(),
+    const steps = {
       then: convertEach(then, "then", operation),
       otherwise: convertEach(otherwise, "otherwise", operation),
     };
+    const parse = (given: TxnCompare<V>): KeyCondition[] => {
+      const isWritten = (value: string): boolean =>
+        then.some((one) => one.type === "put" && one.value === value && isSameKey(one, given));
+      const condition = asCondition(given, this.values, isWritten);
+      return parseCondition(condition, this.#conditionContext).map((one) => ({
+        ...one,
+        key: keyToBytes(given.key),
+      }));
+    };
+    return { conditions: convertEach(conditions, "if", parse).flat(), ...steps };
   }
 
   txnResult(response: TxnResponse, { then, otherwise }: Transaction): TxnResult<V, K> {
@@ -324,6 +297,10 @@ export class MessageCodec<V, K extends Key> {
         throw new TypeError('an operation must have the type "put" or "delete"');
     }
   }
+}
+
+function isSameKey(a: { readonly key: Key }, b: { readonly key: Key }): boolean {
+  return Buffer.compare(keyToBytes(a.key), keyToBytes(b.key)) === 0;
 }
 
 function revisionsOf({ results, shard }: TxnResponse): Pick<TxnResult<unknown>, "revisions"> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { conditionHolds } from "@titan/platform";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import type { StandardSchema } from "../src/index.js";
+import { type StandardSchema, stringValues, type TitanClient } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
@@ -89,7 +89,7 @@ test("a write between the evaluation in the client and its transaction is notice
   expect([succeeded, calls, await client.get(key)]).toEqual([false, 2, '"2"']);
 });
 
-test("an entry as a condition requires both its revision and its value", async () => {
+test("an entry of text as a condition requires both its revision and its value", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
   const entry = { key, value: "a", revision, ttlMs: 5 };
@@ -133,6 +133,61 @@ test("a result of the client stands for its revision, even after its value was c
   assert.ok(event?.type === "put");
   expect((await client.txn({ if: [listed, event] })).succeeded).toBe(true);
   expect((await client.cas(key, { expected: event, remove: true })).applied).toBe(true);
+});
+
+test.each([
+  ["json", (n: number): unknown => ({ n })],
+  ["json", (n: number): unknown => n],
+  ["bytes", (n: number): unknown => Uint8Array.of(n)],
+  ["string", (n: number): unknown => String(n)],
+] as const)("an edited copy of a %s entry stands for its revision (%#)", async (values, make) => {
+  const db = start().client.view({ values }) as TitanClient<unknown>;
+  const edited = async (n: number) => ({
+    ...structuredClone((await db.getEntry(key))!),
+    value: make(n),
+  });
+  await db.put(key, make(0), { ttlMs: 600_000 });
+  const first = await edited(1);
+  const swap = () => db.cas(key, { expected: first, value: first.value });
+  expect([(await swap()).applied, (await swap()).applied]).toEqual([true, false]);
+  const second = await edited(2);
+  const txn = () => db.txn({ if: [second], then: [{ type: "put", key, value: second.value }] });
+  expect([(await txn()).succeeded, (await txn()).succeeded]).toEqual([true, false]);
+  const counted = { ...(await db.increment("counter")) };
+  expect((await db.cas("counter", { expected: counted, remove: true })).applied).toBe(true);
+});
+
+test("other fields of a condition are ignored, unless they could be meant as one", async () => {
+  const { client } = start();
+  const { revision } = await client.put(key, "a");
+  const holds = async (fields: object) =>
+    (await client.txn({ if: [{ key, ...fields } as never] })).succeeded;
+  expect(await holds({ id: 7, revision, version: "v2" })).toBe(true);
+  expect(await holds({ id: 7, revision: revision + 1 })).toBe(false);
+  expect(await holds({ id: 7, value: "a" })).toBe(true);
+  for (const fields of [
+    { revision, operator: "greater" },
+    { revision, absent: true },
+    { value: "a", result: "!=" },
+    { value: "a", modRevision: 1 },
+  ]) {
+    await expect(holds(fields)).rejects.toThrow(TypeError);
+    const cas = client.cas(key, { expected: fields as never, remove: true });
+    await expect(cas).rejects.toThrow(TypeError);
+  }
+  class Row {
+    readonly id = 7;
+    get revision(): number {
+      return revision;
+    }
+  }
+  expect((await client.cas(key, { expected: new Row(), remove: true })).applied).toBe(true);
+});
+
+test("a copy of a built-in codec compares like the original", async () => {
+  const db = start().client.view({ values: { ...stringValues } });
+  const { revision } = await db.put(key, "a");
+  expect((await db.txn({ if: [{ key, revision, value: "b" }] })).succeeded).toBe(false);
 });
 
 test("a counter under a schema does not get the keyspace's default TTL", async () => {

@@ -77,7 +77,7 @@ export function casCondition(request: unknown, context: ConditionContext): objec
     const forms = hasRevisions ? "{ value }, { revision }" : "{ value }";
     throw new TypeError(`expected must be ${forms}, "absent" or "present"`);
   }
-  const fields = revision === undefined ? { value: true } : ENTRY_FIELDS;
+  const fields = hasRevisions ? ENTRY_FIELDS : { value: true };
   checkOptions(expected, fields, "expected");
   return { revision, value: expected["value"] };
 }

@@ -31,10 +31,17 @@ export type JsonValue =
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** Names the built-in codec of a function, also for the copies of this code in other packages. */
+const CODEC = Symbol.for("titan.codec");
+
+function builtIn<V>(name: string, { encode, decode }: Omit<ValueCodec<V>, "name">): ValueCodec<V> {
+  for (const one of [encode, decode]) Object.defineProperty(one, CODEC, { value: name });
+  return Object.freeze({ name, encode, decode });
+}
+
 /** Text as UTF-8. Refuses lone surrogates when encoding, and bytes that are not UTF-8 when decoding. */
-export const stringValues: ValueCodec<string> = Object.freeze({
-  name: "string",
-  encode(value: string): Uint8Array {
+export const stringValues: ValueCodec<string> = builtIn("string", {
+  encode: (value: string): Uint8Array => {
     if (typeof value !== "string") throw new TypeError(`expected a string, got ${kindOf(value)}`);
     return utf8ToBytes(value);
   },
@@ -42,9 +49,8 @@ export const stringValues: ValueCodec<string> = Object.freeze({
 });
 
 /** Bytes as they are. A `Buffer` is a `Uint8Array`. Decoded values are plain `Uint8Array`s. */
-export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
-  name: "bytes",
-  encode(value: Uint8Array): Uint8Array {
+export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
+  encode: (value: Uint8Array): Uint8Array => {
     if (!isBytes(value)) {
       throw new TypeError(`expected a Uint8Array, got ${kindOf(value)}`);
     }
@@ -53,12 +59,7 @@ export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
   decode: (bytes: Uint8Array): Uint8Array => bytes,
 });
 
-/** Marks the JSON functions, also for the copies of this code in other packages. */
-const IS_JSON = Symbol.for("titan.json");
-const JSON_FUNCTIONS = {
-  encode: Object.assign((value: unknown) => encodeJson(value), { [IS_JSON]: true }),
-  decode: Object.assign((bytes: Uint8Array) => decodeJson(bytes), { [IS_JSON]: true }),
-};
+const anyJson = builtIn("json", { encode: encodeJson, decode: decodeJson });
 
 /**
  * Values as JSON text. Refuses, at any depth, what would not read back: `NaN`, a `Set`, a function,
@@ -66,7 +67,7 @@ const JSON_FUNCTIONS = {
  * type parameter is not checked: `new TitanClient({ values: jsonValues<User>() })`.
  */
 export function jsonValues<V = JsonValue>(): ValueCodec<V> {
-  return { name: "json", ...JSON_FUNCTIONS } as ValueCodec<V>;
+  return { ...anyJson } as ValueCodec<V>;
 }
 
 /** A {@link ValueCodec} of whatever values. */
@@ -106,8 +107,8 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
 
 /** The codec that `option` names. */
 export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
-  if (option === "string" || option === stringValues) return { ...stringValues, kind: "bytes" };
-  if (option === "bytes" || option === bytesValues) return { ...bytesValues, kind: "bytes" };
+  if (option === "string") return { ...stringValues, kind: "bytes" };
+  if (option === "bytes") return { ...bytesValues, kind: "bytes" };
   if (option === "json") return { ...jsonValues(), kind: "json" };
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) {
@@ -119,8 +120,11 @@ export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
     };
   }
   if (typeof option?.encode === "function" && typeof option.decode === "function") {
-    const isJson = (["encode", "decode"] as const).every((name) => IS_JSON in option[name]);
-    return isJson ? { ...JSON_FUNCTIONS, name: option.name, kind: "json" } : isolated(option);
+    const [name, other] = (["encode", "decode"] as const).map(
+      (method) => Reflect.get(option[method], CODEC) as "string" | "bytes" | "json" | undefined,
+    );
+    if (name === undefined || name !== other) return isolated(option);
+    return { ...resolveValues(name), name: option.name };
   }
   throw new TypeError(
     `values must be "string", "bytes", "json", a schema or a codec, got ${kindOf(option)}`,

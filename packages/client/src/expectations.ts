@@ -1,0 +1,64 @@
+/**
+ * Lets entries, results, watch events and callers' own records serve as conditions. They are
+ * recognised by their fields, so a copy behaves like the original.
+ */
+import { constrainsCounters, isRecord, type ResolvedCodec } from "@titan/platform";
+
+type Fields = Record<string, unknown>;
+
+const CONDITION_FIELDS = ["key", "value", "revision", "exists", "is", "as"];
+/** Names that suggest a comparison. Ignoring such a field would change what the caller meant. */
+const OPERATOR_NAME =
+  /^(op|operator|cmp|compar(e|ison|ator)|condition|not|absent|present|missing|exist|eq|equals?|neq?|not_?equals?|less|greater|[gl]te?)$/i;
+const OPERATOR = /^([<>]=?|[!=]==?|=|<>|eq|neq?|[gl]te?|(not[-_ ]?)?equals?|less|greater)$/i;
+const REVISION_NAME = /^(_?rev|version(stamp)?|etag|\w*revision)$/i;
+
+/**
+ * @param isWritten whether the call stores this string under the condition's key
+ * @returns `given` with only the fields that are conditions, or could be meant as one
+ */
+export function asCondition(
+  given: unknown,
+  codec: ResolvedCodec<unknown>,
+  isWritten: (value: string) => boolean,
+): unknown {
+  if (!isRecord(given)) return given;
+  if ("revisions" in given && "answers" in given) {
+    throw new TypeError(
+      "a txn() across shards has a revision for each operation: pass { revision: result.revisions[index] }",
+    );
+  }
+  const condition: Fields = {};
+  // A loop over the fields of `given` would miss getters.
+  for (const name of CONDITION_FIELDS) condition[name] = given[name];
+  const hasRevision = condition["revision"] !== undefined;
+  for (const [name, value] of Object.entries(given)) {
+    const isSuspect =
+      OPERATOR_NAME.test(name) ||
+      (!hasRevision && REVISION_NAME.test(name)) ||
+      (!hasRevision && typeof value === "string" && OPERATOR.test(value));
+    if (isSuspect) condition[name] = value;
+  }
+  const isPlain = condition["is"] === undefined && condition["as"] === undefined;
+  if (hasRevision && isPlain && isResult(given, codec, isWritten)) condition["value"] = undefined;
+  return condition;
+}
+
+/**
+ * A result stands for its revision alone, because callers edit its value before they write it
+ * back. Text is read back exactly, so there a value that is not being written is a condition too.
+ */
+function isResult(
+  { key, value, type, shard }: Fields,
+  codec: ResolvedCodec<unknown>,
+  isWritten: (value: string) => boolean,
+): boolean {
+  if (type !== undefined && shard !== undefined) return true;
+  if (key === undefined) return typeof value === "number" && !canCompareCounters(codec);
+  return codec.kind !== "bytes" || typeof value !== "string" || isWritten(value);
+}
+
+/** Whether the value of an `increment` result encodes to what is stored. */
+function canCompareCounters(codec: ResolvedCodec<unknown>): boolean {
+  return codec.kind === "json" || (codec.kind === "schema" && constrainsCounters(codec));
+}
