@@ -289,12 +289,12 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
     machine: ports.machineTime,
     kept: await directory.readClock(),
     maxRoundTripMs: askTimeoutOf(settings.electionTimeout),
-    keep: (reading) => {
+    trustsWallClock: settings.trustClock,
+    keep: (reading) =>
       directory.writeClock(reading).catch((error: unknown) => {
         // The file only tells how long a stop of this machine took, which other nodes know too.
         logger.warn({ error }, "the cluster's time could not be saved in the data directory");
-      });
-    },
+      }),
   });
 }
 
