@@ -1,6 +1,6 @@
 /** Runs the command that the arguments name, or the shell when they name none. */
 
-import type { ExitCode } from "./exit-codes.js";
+import { EXIT, type ExitCode } from "./exit-codes.js";
 import { settingWarnings } from "./parse/setting-sources.js";
 import { initialSettings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
@@ -29,7 +29,10 @@ export async function runCli(words: readonly string[], ports: CliPorts): Promise
     for (const warning of warnings) await runner.warn(warning, fallback);
     if (parsed.kind === "text") return await runner.say(parsed.text, fallback);
     client = await ports.openClient(toClientSettings(parsed.settings));
-    if (parsed.kind === "shell") return await runShell(parsed.settings, ports, client);
+    if (parsed.kind === "shell") {
+      const exitCode = await runShell(parsed.settings, ports, client);
+      return exitCode === EXIT.ok ? await runner.end(exitCode, fallback) : exitCode;
+    }
     const connected = client;
     return await runner.untilInterrupted((signal) => runner.run(parsed, connected, signal));
   } catch (error) {

@@ -59,7 +59,7 @@ export class Runner {
         print: this.#printer(settings),
       });
       await this.#streams.finish();
-      return exitCode ?? EXIT.ok;
+      return await this.end(exitCode ?? EXIT.ok, settings);
     } catch (error) {
       const isUsage = error instanceof UsageError || error instanceof InputError;
       return this.fail(isUsage ? new UsageError(error.message, { usage }) : error, settings, place);
@@ -70,12 +70,18 @@ export class Runner {
     return this.#printer(settings).warn(text);
   }
 
+  /** Ends a command that has printed no failure. */
+  async end(exitCode: ExitCode, settings: Settings): Promise<ExitCode> {
+    await this.#printer(settings).flushWarnings(exitCode === EXIT.ok);
+    return exitCode;
+  }
+
   /** Prints plain text, such as help. Never rejects. */
   async say(text: string, settings: Settings): Promise<ExitCode> {
     try {
       await this.#streams.write(text);
       await this.#streams.finish();
-      return EXIT.ok;
+      return await this.end(EXIT.ok, settings);
     } catch (error) {
       return this.fail(error, settings);
     }
@@ -86,7 +92,7 @@ export class Runner {
     await this.#streams.out.flush().catch(() => {});
     const broken = this.#streams.out.failure;
     const needsAll = reason instanceof StoppedMidway && reason.soFar.needsWholeOutput === true;
-    if (broken instanceof OutputClosed && !needsAll) return EXIT.ok;
+    if (broken instanceof OutputClosed && !needsAll) return this.end(EXIT.ok, settings);
     const error = broken === undefined ? reason : new OutputFailed(broken);
     const failure = failureOf(error, settings.endpoints);
     await this.#printer(settings).failure({ ...failure, message: `${place}${failure.message}` });

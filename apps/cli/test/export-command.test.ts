@@ -42,7 +42,7 @@ async function store(): Promise<TestClient> {
 
 const LINES = [
   '{"key":"user:1","value":"Ada"}\n',
-  '{"key":"user:2","value":"a\\nb","expiresAtMs":1767225660000}\n',
+  '{"key":"user:2","value":"a\\nb","ttlMs":60000,"expiresAtMs":1767225660000}\n',
   '{"key":{"base64":"/wA="},"value":{"base64":"AP4="}}\n',
 ].join("");
 
@@ -195,9 +195,9 @@ describe("export", () => {
     expect(stderr).toBe(
       [
         count("1 key  31 bytes  1/s"),
-        count("2 keys  91 bytes  1/s"),
-        count("3 keys  143 bytes  1/s"),
-        count("titan: Exported 3 keys, 143 bytes\n"),
+        count("2 keys  105 bytes  1/s"),
+        count("3 keys  157 bytes  1/s"),
+        count("titan: Exported 3 keys, 157 bytes\n"),
       ].join(""),
     );
   });

@@ -61,3 +61,17 @@ test("settings shows values and sources, and hides the token", async () => {
     ]),
   );
 });
+
+test("with --json, the standard error of a failing command is one object", async () => {
+  const words = ["get", "", "--raw", "--json", "--endpoint", "a:1"];
+  const { stderr } = await titan(words, { env: { TITAN_ENDPOINTS: "b:1", TITAN_KEYSPACE: "x" } });
+  expect(JSON.parse(stderr)).toMatchObject({
+    error: { code: "USAGE" },
+    warnings: ["TITAN_KEYSPACE is not read; use --keyspace", "--raw has no effect with --json"],
+  });
+});
+
+test("with --json, an option overrides a variable without a warning", async () => {
+  const env = { TITAN_ENDPOINTS: "b:1" };
+  expect((await titan(["put", "a", "1", "--json", "--endpoint", "a:1"], { env })).stderr).toBe("");
+});

@@ -164,6 +164,24 @@ describe("import --dry-run", () => {
     expect(JSON.parse(json.stdout)).toMatchObject({ imported: 0, checked: 3, dryRun: true });
   });
 
+  test("checks the server's limits and the keyspace", async () => {
+    const stdin = JSON.stringify({ key: "k", value: "v".repeat(4 * 2 ** 20 + 1) });
+    const large = await titan(["import", "--dry-run"], { stdin });
+    expect([large.code, large.stderr]).toEqual([2, expect.stringContaining("--max-value-bytes")]);
+    const lost = await titan(["import", "--dry-run", "--keyspace", "no"], { stdin: linesOf(1) });
+    expect([lost.code, lost.stderr]).toEqual([1, expect.stringContaining("keyspace")]);
+  });
+
+  test("warns of a quota that is too low, and of a server that does not answer", async () => {
+    const client = testClient();
+    const quota = { keyspace: "default", maxKeys: 4, usedKeys: 2, maxBytes: null, usedBytes: 0 };
+    Object.assign(client.quotas, { list: async () => [quota] });
+    const run = () => titan(["import", "--dry-run"], { client, stdin: linesOf(3) });
+    expect(await run()).toMatchObject({ code: 0, stderr: expect.stringContaining("up to 5 keys") });
+    client.failures.push({ code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "gone" });
+    expect(await run()).toMatchObject({ code: 0, stderr: expect.stringContaining("not checked") });
+  });
+
   test("names a line that is wrong, also far behind", async () => {
     const stdin = `${linesOf(5_000)}{"key":"k"}\n`;
     const { code, stderr, client } = await titan(["import", "--dry-run"], { stdin });

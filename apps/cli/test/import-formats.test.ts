@@ -29,6 +29,10 @@ test.each([
   ["id,zip\n1,01", "--key-column id --whole-record", '1={"id":"1","zip":"01"}', /^$/],
   ['id:v:x\n1:"a":', "--key-column id --value-column v --delimiter : --no-quotes", '1="a"', /^$/],
   ['{"key":"YQ==","value":"Yg=="}', "--base64", "a=b", /^$/],
+  ['{"key":"face","value":"00"}\n{"key":"id:1","value":"x"}', "--hex", "face=00 id:1=x", /export/],
+  ['{"key":"user","value":"a b","expiresAtMs":4000000000000}', "--base64", "user=a b", /export/],
+  ['{"key":"61","value":"62"}', "--hex --format jsonl", "a=b", /^$/],
+  ['{"key": "61", "value": "62"}', "--hex", "a=b", /^$/],
 ])("%j is imported with '%s'", async (stdin, flags, expected, warning) => {
   const { code, client, stderr } = await run(flags, stdin);
   expect(stderr).toMatch(warning);
@@ -48,6 +52,9 @@ test.each([
   ["key,value,ttlMs\na,b,60.000", "", /line 2: "ttlMs" must be a whole number/],
   ["key,value,Value\na,b,c", "", /occurs twice/],
   ["{}", "--format object --delimiter ;", /CSV and TSV only/],
+  ['{"key":"face","value":"00"}', "--hex", /key "face" could be text or hex.*--format jsonl/],
+  ['{"key":"user","value":"true"}', "--base64", /could be text or base64/],
+  ["key,value\n\n\na,1\n\nb,1,5", "", /line 6: the row has 3 cells/],
   ["{}", "--encoding ansi", /--encoding takes/],
   ['[["a","1"],["","2"]]', "", /line 1, entry 2: .*1 key was written\n/],
 ])("%j is refused with '%s'", async (stdin, flags, message) => {
@@ -101,10 +108,10 @@ test("a slow scan or output does not extend expiry times", async () => {
       }
     },
   });
-  const lines = ["a", "b", "c"].map(
-    (key) => `${JSON.stringify({ key, value: "", expiresAtMs })}\n`,
+  const { stdout } = await titan(["export"], { client, ports: { clock } });
+  expect(JSON.parse(`[${stdout.trim().replaceAll("\n", ",")}]`)).toMatchObject(
+    ["a", "b", "c"].map((key) => ({ key, value: "", expiresAtMs })),
   );
-  expect((await titan(["export"], { client, ports: { clock } })).stdout).toBe(lines.join(""));
 });
 
 test.each(["--hex", "--base64"])("export and import agree with %s on both", async (flag) => {
@@ -112,6 +119,26 @@ test.each(["--hex", "--base64"])("export and import agree with %s on both", asyn
   await client.seed("cafe", "1234");
   const { stdout } = await titan(["export", flag], { client });
   expect(await contents((await run(flag, stdout)).client)).toBe("cafe=1234");
+});
+
+test.each([
+  ["key,value\n", ",", /line 2: the row has more than 250000 cells/],
+  ['key,value\na,"', "x", /line 2: the record is too large for .* 1000 bytes/],
+  ['{"key":"a","value":[', "{},", /line 1: the record is too large for .* 1000 bytes/],
+  ['{"a":"', "é", /line 1: the record is too large/],
+])("%j followed by endless %j is refused early", async (head, unit, message) => {
+  const client = testClient();
+  const limits = (await client.status()).limits;
+  client.nodeStatus = { limits: limits && { ...limits, valueBytes: 1_000 } };
+  let chunks = 0;
+  function* endless(): Generator<string> {
+    yield head;
+    while (++chunks < 1_000) yield unit.repeat(65_536);
+  }
+  const ports = { stdin: Readable.from(endless(), { highWaterMark: 1 }) };
+  const { code, stderr } = await titan(["import"], { client, ports });
+  expect([code, stderr]).toEqual([2, expect.stringMatching(message)]);
+  expect(chunks).toBeLessThan(100);
 });
 
 async function readTable(bytes: Buffer, size: number): Promise<string[][] | string> {

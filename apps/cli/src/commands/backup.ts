@@ -132,6 +132,7 @@ async function runBackup(context: CommandContext, path: string, flags: BackupFla
   const { print } = context;
   const manifest = await createBackup(context, path, flags);
   const text = summarize(manifest);
+  await print.flushWarnings(true);
   await (path === "-" ? print.aside(text, manifest) : print.done(text, manifest));
 }
 

@@ -29,7 +29,7 @@ export function registerExport(program: CliCommand): void {
     .addOption(
       new Option(
         "--ttl <mode>",
-        "write when keys expire (the default), or the time they have left",
+        "write when keys expire (the default), or only the time they have left",
       ).choices(["deadline", "remaining"]),
     )
     .examples(HELP)
@@ -89,7 +89,7 @@ async function run(
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
   if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
-  if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.aside(text, json);
+  if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.summary(text, json);
 }
 
 /** The newest comes last, so that it wins where siblings cannot be stored. */
@@ -108,9 +108,8 @@ async function siblingsOf(
     key,
     value,
     revision,
-    ...(hasDeadlines && ttlMs !== undefined
-      ? { expiresAtMs: Math.floor(startedAtMs + ttlMs) }
-      : { ttlMs }),
+    ttlMs,
+    ...(hasDeadlines && ttlMs !== undefined && { expiresAtMs: Math.floor(startedAtMs + ttlMs) }),
     ...(at > 0 && { sibling: true }),
   }));
 }
@@ -134,7 +133,7 @@ async function* scanWithDeadlines(
       answeredAtMs ??= nowMs;
       if (entry.ttlMs === undefined) yield entry;
       else if (Math.abs(nowMs - answeredAtMs) <= MAX_SCAN_AGE_MS) {
-        yield { ...entry, ttlMs: undefined, expiresAtMs: Math.floor(startedAtMs + entry.ttlMs) };
+        yield { ...entry, expiresAtMs: Math.floor(startedAtMs + entry.ttlMs) };
       } else {
         start = entry.key;
         break;
@@ -144,10 +143,10 @@ async function* scanWithDeadlines(
 }
 
 const HELP = `
-Lines are {"key":"user:1","value":"Ada","expiresAtMs":1800000000000}; keys and values that are not text are
-{"base64":"…"}, as all are with --base64 or --hex. An export is not a snapshot: concurrent writes may or may
-not be included. With -o an existing file is replaced only when the new one is complete. --json prints a
-summary, to standard error when the lines go to standard output.
+Lines are {"key":"user:1","value":"Ada","ttlMs":60000,"expiresAtMs":1800000000000}; keys and values that are
+not text are {"base64":"…"}, as all are with --base64 or --hex. An export is not a snapshot: concurrent writes
+may or may not be included. With -o an existing file is replaced only when the new one is complete. --json
+prints a summary, to standard error when the lines go to standard output.
 
 Examples:
   titan export -o keys.ndjson

@@ -21,6 +21,7 @@ import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
+import { ImportLimits } from "./import-limits.js";
 import { PutWindow } from "./put-window.js";
 import { SiblingLines } from "./sibling-lines.js";
 
@@ -65,7 +66,11 @@ function parseDelimiter(text: string): string {
   throw new UsageError(`--delimiter takes one character or "tab", not '${text}'`);
 }
 
-function createReader(flags: ImportFlags, { encodings }: CommandContext): EntryReader {
+function createReader(
+  flags: ImportFlags,
+  { encodings }: CommandContext,
+  limits: ImportLimits,
+): EntryReader {
   const isTable = (flags.columns ?? flags.delimiter) !== undefined || !flags.quotes;
   const format = flags.format ?? (isTable ? "csv" : undefined);
   if (isTable && format !== "csv" && format !== "tsv") {
@@ -73,7 +78,8 @@ function createReader(flags: ImportFlags, { encodings }: CommandContext): EntryR
   }
   const options = { ...flags, format, keyEncoding: encodings.key, valueEncoding: encodings.value };
   checkImportOptions(options);
-  return new EntryReader({ ...options, handlesSiblings: true }, async function* (text, decoder) {
+  const target = { handlesSiblings: true, maxValueBytes: () => limits.maxValueBytes() };
+  return new EntryReader({ ...options, ...target }, async function* (text, decoder) {
     // Loaded on demand, so that other commands start without the CSV parser.
     const { tableEntries } = await import("../input/table.js");
     yield* tableEntries(text, decoder, flags);
@@ -91,7 +97,8 @@ function checkEntry(entry: ImportEntry): void {
 async function run(context: CommandContext, file: string, flags: ImportFlags): Ending {
   const { client, ports, call, print } = context;
   const dryRun = flags.dryRun === true;
-  const reader = createReader(flags, context);
+  const limits = new ImportLimits(context);
+  const reader = createReader(flags, context, limits);
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
   const window = new PutWindow(client, { ...call, ...toLevels(flags) }, ports.clock);
   const siblings = new SiblingLines(context);
@@ -107,7 +114,8 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
       else {
         const isSibling = siblings.continuesKey(entry);
         if (isSibling) extraValues += 1;
-        if (!dryRun) await window.add(entry, isSibling ? siblings : undefined);
+        if (dryRun) await limits.check(entry, isSibling);
+        else await window.add(entry, isSibling ? siblings : undefined);
       }
       meter.entries += 1;
       if (window.hasFailed) break;
@@ -116,6 +124,7 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
       if (progress !== undefined) await print.status(progress);
     }
     await window.settled();
+    if (dryRun) await limits.checkKeyspace();
   } catch (error) {
     await window.settled();
     // When nothing was sent, the error about the file says all that there is to say.
@@ -132,6 +141,7 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
   if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
   const { bytes } = meter;
   const checked = meter.entries - extraValues;
+  expired += window.expired;
   const imported = dryRun ? 0 : checked - expired;
   const warnings = reader.warnings.length > 0 ? reader.warnings : undefined;
   const json = { imported, checked, bytes, dryRun, format: reader.origin, warnings };
@@ -179,10 +189,11 @@ Formats, detected from the content, also with gzip or in UTF-16:
   consul    the output of 'consul kv export'
   csv, tsv  a header with the columns key and value; a title above it and blank rows are skipped
 
-Strings are stored as text, or decoded with --base64 or --hex; other JSON values are stored as JSON. In a
-record, {"base64":"…"} and {"hex":"…"} are bytes, "ttlMs" counts from now, and an entry whose "expiresAtMs"
-has passed is skipped. Of two entries with one key the later one wins. An invalid entry ends the import,
-and earlier ones may be stored by then: --dry-run finds it first, without contacting a server.
+Strings are stored as text, or decoded with --base64 or --hex unless the file is an export; other JSON values
+are stored as JSON. In a record, {"base64":"…"} and {"hex":"…"} are bytes. "ttlMs" counts from now, unless
+there is an "expiresAtMs"; an entry is skipped if that has passed. Of two entries with one key the later one
+wins. An invalid entry ends the import, and earlier ones may be stored by then: --dry-run finds it first, and
+checks the server's limits if it can reach one.
 `;
 
 const EXAMPLES = `

@@ -139,6 +139,9 @@ interface DeleteFlags extends QuorumFlags {
   readonly prefix?: true;
 }
 
+const EMPTY_PREFIX =
+  "the prefix is empty, which would delete every key; check for an unset variable";
+
 export function registerDelete(program: CliCommand): void {
   const command = program
     .define("delete", "<key> [options]", "remove a key")
@@ -150,6 +153,7 @@ export function registerDelete(program: CliCommand): void {
     .option("--context <context>", `quorum keyspace: remove ${CONTEXT_HELP}`)
     .run(async (context, keyText: string, flags: DeleteFlags) => {
       const { client, call, print } = context;
+      if (flags.prefix && keyText === "") throw new UsageError(EMPTY_PREFIX);
       const key = toKey(keyText, context);
       const options = { ...call, ...toLevels(flags) };
       if (flags.prefix) {

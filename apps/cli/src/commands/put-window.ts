@@ -23,6 +23,8 @@ export class PutWindow {
   applied = 0;
   /** The number of those whose late deadline could not be corrected. */
   late = 0;
+  /** The number of entries that expired while they waited for room, and were not sent. */
+  expired = 0;
   /** Stays short, because no put is begun after the first failure. */
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
@@ -48,6 +50,10 @@ export class PutWindow {
     const bytes = put.key.length + put.value.length;
     while (!this.hasFailed && !this.#hasRoomFor(name, bytes)) await this.#untilNext();
     if (this.hasFailed) return;
+    if (put.expiresAtMs !== undefined && put.expiresAtMs <= this.#clock.wallMs()) {
+      if (siblings === undefined) this.expired += 1;
+      return;
+    }
     this.#underWay.add(name);
     this.#bytes += bytes;
     void this.#send(put, siblings).then(() => {

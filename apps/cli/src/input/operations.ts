@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
+import { checkJson } from "@titan/platform/import";
 import { checkKey, decodeArgument } from "../encoding.js";
 import { messageOf, UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
@@ -24,12 +25,14 @@ const FIELDS = {
   get: ["type", "key"],
 } as const;
 const OPERATORS = ["equal", "not-equal", "less", "greater"] as const;
+/** Far more than a server takes. Each value needs about a hundred bytes once it is parsed. */
+const MAX_JSON_VALUES = 1_000_000;
 const LINE_EXAMPLE = '{"type":"put","key":"k","value":"v"}';
 const TXN_EXAMPLE =
   '{"if":[{"key":"k","exists":false}],"then":[{"type":"put","key":"k","value":"v"}]}';
 
 /**
- * A put may have `expiresAtMs` in place of `ttlMs`, as `titan export` writes it.
+ * A put may have `expiresAtMs`, as `titan export` writes it, which takes precedence over `ttlMs`.
  * @param nowMs milliseconds since the Unix epoch
  */
 export function parseBatchLine(line: Line, nowMs: number): Operation<"put" | "delete"> | "expired" {
@@ -38,7 +41,6 @@ export function parseBatchLine(line: Line, nowMs: number): Operation<"put" | "de
     if (expiresAtMs === undefined) return toOperation(fields, ["put", "delete"]);
     if (fields["type"] === "delete") throw new UsageError('a "delete" has no field "expiresAtMs"');
     const put = toOperation(fields, ["put"]);
-    if (put.ttlMs !== undefined) throw new UsageError('give "ttlMs" or "expiresAtMs", not both');
     if (!isIntegerFrom(1, expiresAtMs)) {
       throw new UsageError('"expiresAtMs" must be a whole number of milliseconds since 1970');
     }
@@ -73,6 +75,9 @@ function at<T>(place: string, parse: () => T): T {
 }
 
 function parseObject(text: string, example: string): JsonObject {
+  if (text.length > MAX_JSON_VALUES && checkJson(text, MAX_JSON_VALUES).values > MAX_JSON_VALUES) {
+    throw new UsageError(`the JSON has more than ${MAX_JSON_VALUES} values; split the input`);
+  }
   let value: unknown;
   try {
     value = JSON.parse(text);

@@ -1,10 +1,11 @@
 /** Reads CSV and TSV. Cells are text and are never converted, so numbers keep their digits. */
+import { Buffer } from "node:buffer";
 import {
   excerpt,
   type Field,
   type ImportEntry,
   InputError,
-  MAX_RECORD_LENGTH,
+  MAX_FIELDS,
   normalizeName,
   peek,
   type RecordDecoder,
@@ -32,6 +33,16 @@ interface Row {
   readonly cells: readonly string[];
 }
 
+interface ParsedRow {
+  readonly record: string[];
+  readonly raw: string;
+  /** The number of empty lines in the file before this row. */
+  readonly skipped: number;
+}
+
+/** The parser has no limit on cells, and does not declare the row that it is collecting. */
+type ParserState = { readonly state: { readonly record: readonly unknown[] } };
+
 const DELIMITERS = [",", ";", "\t", "|"];
 /** The header is searched within these bounds. */
 const HEAD_LENGTH = 64 * 1024;
@@ -55,7 +66,7 @@ export async function* tableEntries(
   const toFields = fieldSelector(layout, decoder);
   const names = layout.names.map(normalizeName);
   const headerLine = options.columns === undefined ? layout.title.length + 1 : 0;
-  for await (const row of rowsOf(text, layout)) {
+  for await (const row of rowsOf(text, layout, decoder)) {
     const { line, cells } = row;
     if (line === headerLine || cells.every(isBlank)) continue;
     if (names.every((name, index) => name === normalizeName(cells[index] ?? ""))) {
@@ -66,6 +77,13 @@ export async function* tableEntries(
 
 function isBlank(text: string): boolean {
   return text.trim() === "";
+}
+
+function countLineBreaks(text: string): number {
+  const lineBreak = /\r\n?|\n/g;
+  let count = 0;
+  while (lineBreak.test(text)) count += 1;
+  return count;
 }
 
 /** The first row of `text`, or no cells if it is invalid in this dialect. */
@@ -188,20 +206,24 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
 async function* rowsOf(
   text: AsyncIterable<string>,
   { dialect, title }: Layout,
+  { limit }: RecordDecoder,
 ): AsyncGenerator<Row> {
-  const parsed: { readonly record: string[]; readonly raw: string }[] = [];
-  const parser = new Parser({
+  const parsed: ParsedRow[] = [];
+  const parser: Parser = new Parser({
     ...dialect,
     raw: true,
-    max_record_size: MAX_RECORD_LENGTH,
+    skip_empty_lines: true,
     // Rows bypass the stream's buffer, which would drop them at a later error.
-    on_record: (row: unknown) => void parsed.push(row as (typeof parsed)[number]),
+    on_record: (row: unknown) =>
+      void parsed.push({ ...(row as ParsedRow), skipped: parser.info.empty_lines }),
   });
   // Errors arrive through the callbacks of `write` and `end`.
   parser.on("error", () => {});
-  let line = title.length + 1;
+  let firstFreeLine = title.length + 1;
+  const pendingLine = (): number => firstFreeLine + parser.info.empty_lines;
   function* drain(error: unknown): Generator<Row> {
-    for (const { record: cells, raw } of parsed.splice(0)) {
+    for (const { record: cells, raw, skipped } of parsed.splice(0)) {
+      const line = firstFreeLine + skipped;
       // `relax_quotes` admits 5" in an unquoted cell, but also a quoted cell that is closed wrongly.
       const isMisquoted = (cell: string): boolean =>
         cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
@@ -209,21 +231,25 @@ async function* rowsOf(
         throw new InputError(`text follows a closing quote; ${QUOTE_ADVICE}`, { line });
       }
       yield { line, cells };
-      line += 1 + (cells.join().match(/\r\n?|\n/g)?.length ?? 0);
+      firstFreeLine += cells.reduce((lines, cell) => lines + countLineBreaks(cell), 1);
     }
     if (!(error instanceof Error)) return;
     if (!(error instanceof CsvError)) throw error;
-    const reason =
-      error.code === "CSV_MAX_RECORD_SIZE"
-        ? `the row has more than ${MAX_RECORD_LENGTH} bytes`
-        : `a quoted cell is not closed; ${QUOTE_ADVICE}`;
-    throw new InputError(reason, { line });
+    throw new InputError(`a quoted cell is not closed; ${QUOTE_ADVICE}`, { line: pendingLine() });
   }
+  let pendingBytes = 0;
   let skip = title.join("").length;
   for await (const chunk of text) {
     const rest = chunk.slice(skip);
     skip -= chunk.length - rest.length;
-    yield* drain(await new Promise((resolve) => void parser.write(rest, resolve)));
+    const error = await new Promise((resolve) => void parser.write(rest, resolve));
+    pendingBytes = parsed.length > 0 ? 0 : pendingBytes + Buffer.byteLength(rest);
+    yield* drain(error);
+    const line = pendingLine();
+    if ((parser as unknown as ParserState).state.record.length > MAX_FIELDS) {
+      throw new InputError(`the row has more than ${MAX_FIELDS} cells`, { line });
+    }
+    await limit.check(pendingBytes, 0, line);
   }
   yield* drain(await new Promise((resolve) => void parser.end(resolve)));
 }

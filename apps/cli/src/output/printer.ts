@@ -64,9 +64,31 @@ export class Printer {
     return this.streams.note(line);
   }
 
-  /** Prints a warning on standard error. The exit code does not change. */
-  warn(text: string): Promise<void> {
-    return this.aside(`warning: ${text}`, { warning: text });
+  /** Like {@link Printer.aside}, for the last output. As JSON it includes the warnings. */
+  summary(text: string, json: object): Promise<void> {
+    return this.aside(text, this.#withWarnings(json));
+  }
+
+  /**
+   * Prints a warning on standard error. The exit code does not change. As JSON it waits for the
+   * outcome, because the standard error of a failing command is one object.
+   */
+  async warn(text: string): Promise<void> {
+    if (this.isJson) this.streams.heldWarnings.push(text);
+    else await this.streams.note(`titan: warning: ${text}\n`);
+  }
+
+  /** Prints the warnings that no failure or summary has included. */
+  async flushWarnings(isSuccess: boolean): Promise<void> {
+    const held = this.streams.heldWarnings.splice(0);
+    for (const warning of isSuccess || held.length === 0 ? held : [held.join("; ")]) {
+      await this.streams.note(jsonLine({ warning }));
+    }
+  }
+
+  #withWarnings(json: object): object {
+    const warnings = this.streams.heldWarnings.splice(0);
+    return warnings.length === 0 ? json : { ...json, warnings };
   }
 
   /** Prints a line that is only for a person who is watching. */
@@ -85,7 +107,9 @@ export class Printer {
   }
 
   failure(failure: Failure): Promise<void> {
-    const text = this.isJson ? jsonLine({ error: failure }) : this.failureText(failure);
+    const text = this.isJson
+      ? jsonLine(this.#withWarnings({ error: failure }))
+      : this.failureText(failure);
     return this.streams.note(text);
   }
 

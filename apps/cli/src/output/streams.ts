@@ -10,6 +10,8 @@ export class Streams {
   /** Whether standard output is a terminal, which must not be sent raw control characters. */
   readonly isTerminal: boolean;
   readonly isErrorTerminal: boolean;
+  /** Warnings that wait for the end of a command that prints JSON. */
+  readonly heldWarnings: string[] = [];
   readonly #err: Output;
   readonly #status: StatusLine;
 

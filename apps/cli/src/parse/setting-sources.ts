@@ -98,7 +98,7 @@ function tlsOptionIn(rows: readonly SettingSource[]): SettingSource | undefined 
 export function settingWarnings(settings: Settings, env: Environment): string[] {
   const rows = settingSources(settings, env);
   const warnings = rows.flatMap(({ source, overrides }) =>
-    overrides === undefined ? [] : [`${source} overrides ${overrides}`],
+    overrides === undefined || settings.json ? [] : [`${source} overrides ${overrides}`],
   );
   const active = (name: string) => rows.find((row) => row.name === name && isOn(row));
   const tlsOption = tlsOptionIn(rows);

@@ -25,7 +25,7 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --key-field NAME     the field that holds the key (default: key)
       --value-field NAME   the field that holds the value (default: value); others are ignored
       --whole-record       store each record as a JSON object
-      --base64, --hex      keys and values are strings in this encoding
+      --base64, --hex      keys and values are strings in this encoding, unless it is a dump
       --key-encoding NAME, --value-encoding NAME
                            the encoding of only keys or only values: utf8, hex or base64
   checkpoint DIR TARGET    copy the store to a new or empty directory, using hard links

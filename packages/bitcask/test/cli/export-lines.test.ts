@@ -35,7 +35,6 @@ test("progress is shown and then removed", async () => {
 
 test.each([
   ['"value":"v","ttlMs":0', '"ttlMs" must be a whole number'],
-  ['"value":"v","ttlMs":1,"expiresAtMs":1', 'specify "ttlMs" or "expiresAtMs", not both'],
   ['"value":"v","type":"delete"', '"type" must be "put", not "delete"'],
   ['"value":{"hex":"6"}', 'the value "6" is not hex'],
 ])("%s is refused", async (fields, message) => {

@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { SeededRandom, seedFrom } from "../testing/seeded-random.js";
-import { EntryReader, type ImportOptions, InputError } from "./index.js";
+import { checkJson, EntryReader, type ImportOptions, InputError } from "./index.js";
 import { JsonScanner } from "./json-scanner.js";
 
 const seed = seedFrom(process.env, 1);
@@ -178,4 +178,44 @@ test("exported lines after the first skip the general scanner", async () => {
   const { pairs } = await read(input, { format: "jsonl" });
   expect([pairs.length, scan.mock.calls.length]).toEqual([100, 1]);
   scan.mockRestore();
+});
+
+test("expiresAtMs takes precedence over ttlMs", async () => {
+  async function* source(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('{"key":"a","value":"","ttlMs":5,"expiresAtMs":7}');
+  }
+  const { value } = await new EntryReader().read(source()).next();
+  expect(value).toMatchObject({ ttlMs: undefined, expiresAtMs: 7 });
+});
+
+test("a large value is validated and compacted without being built", async () => {
+  const items = '{ "a" : "\\" \\\\" },'.repeat(20_000);
+  const parse = vi.spyOn(JSON, "parse");
+  const { pairs } = await read(`{"k":[${items}1]}`);
+  expect(parse.mock.calls.filter(([text]) => text.length > 1_000)).toEqual([]);
+  parse.mockRestore();
+  expect(pairs).toEqual([["k", JSON.stringify(JSON.parse(`[${items}1]`))]]);
+  await expect(read(`{"k":[${items}\n01]}`)).rejects.toThrow(/^line 2: not JSON: unexpected "1]"/);
+});
+
+test("an export is recognized by a first line of any length", async () => {
+  const value = "x".repeat(300_000);
+  const options = { keyEncoding: "hex", valueEncoding: "hex" } as const;
+  expect((await read(JSON.stringify({ key: "ab", value }), options)).pairs).toEqual([
+    ["ab", value],
+  ]);
+});
+
+test(`checkJson agrees with JSON.parse (seed ${seed})`, () => {
+  const random = new SeededRandom(seed);
+  const valid = '{"a":[1,-0.5e+3,true,null,{},[]], "b\\u00e9\\n":{"c":"d"}}';
+  const alphabet = '{}[],:"\\ \n01e.-ut';
+  for (let run = 0; run < 10 * RUNS; run++) {
+    const at = random.nextInt(valid.length + 1);
+    const inserted = alphabet.charAt(random.nextInt(alphabet.length + 4));
+    const text = valid.slice(0, at) + inserted + valid.slice(at + random.nextInt(3));
+    const parse = (): unknown => JSON.parse(text);
+    if (checkJson(text).faultAt === undefined) assert.doesNotThrow(parse, text);
+    else assert.throws(parse, text);
+  }
 });

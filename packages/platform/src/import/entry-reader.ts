@@ -1,4 +1,5 @@
 /** The streaming reader of `titan import` and `bitcask load`. */
+import { isExport, mayBeExport, SAMPLE_LENGTH } from "./export-detection.js";
 import { InputError, type Position } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
@@ -69,7 +70,11 @@ export class EntryReader {
     if (this.#seenBytes === 0) this.#decoder.warn("the input has no entries");
     const keys = [...this.#seen];
     const isBase64 = (key: string): boolean => key.length % 4 === 0 && /^[\w+/]+=?=?$/.test(key);
-    if (keys.every(isBase64) && keys.some((key) => key.endsWith("="))) {
+    if (
+      keys.every(isBase64) &&
+      keys.some((key) => key.endsWith("=")) &&
+      !this.#decoder.hasTextStrings
+    ) {
       this.#decoder.warn("the keys look like base64 and are taken as text; --base64 decodes them");
     }
   }
@@ -83,7 +88,7 @@ export class EntryReader {
     const { format } = this.#decoder.options;
     const isTable =
       format === undefined ? /^\s*[^\s[{]/.test(head.join("")) : /^[ct]sv$/.test(format);
-    if (!isTable) return jsonEntries(text, this.#decoder);
+    if (!isTable) return jsonEntries(await this.#detectExport(text), this.#decoder);
     if (this.#readTable !== undefined) return this.#readTable(text, this.#decoder);
     throw new InputError(
       "not JSON: expected JSON lines, an array, an object, or an export of etcd (-w json) or " +
@@ -92,8 +97,17 @@ export class EntryReader {
     );
   }
 
+  async #detectExport(source: AsyncIterable<string>): Promise<AsyncIterable<string>> {
+    const { options } = this.#decoder;
+    if (!mayBeExport(options)) return source;
+    let length = 0;
+    const [head, text] = await peek(source, (chunk) => (length += chunk.length) >= SAMPLE_LENGTH);
+    this.#decoder.hasTextStrings = isExport(head.join(""), options);
+    return text;
+  }
+
   #remember(entry: ImportEntry): void {
-    const key = entry.key.toString("latin1");
+    const key = entry.key.toString("latin1", 0, SEEN_BYTES);
     const isSibling = entry.isSibling === true && key === this.#lastKey;
     this.#lastKey = key;
     if (entry.isSibling === true && !isSibling) {

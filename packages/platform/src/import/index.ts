@@ -1,6 +1,7 @@
 export { checkImportOptions, EntryReader, lastCompleteLine } from "./entry-reader.js";
 export { excerpt, InputError, type Position, positionText } from "./input-error.js";
-export { MAX_RECORD_LENGTH } from "./json-scanner.js";
+export { checkJson } from "./json-syntax.js";
+export { MAX_FIELDS, MAX_RECORD_LENGTH } from "./record-limit.js";
 export {
   decodeBytes,
   type Field,

@@ -25,7 +25,7 @@ const PLAIN_LINE = new RegExp(
 
 /** @throws InputError */
 export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordDecoder): Entries {
-  const json = new JsonScanner(text);
+  const json = new JsonScanner(text, decoder.limit);
   if ((await json.peek()) === "") return;
   const layout = await layoutOf(json, decoder);
   // Files of the same layout may be concatenated.

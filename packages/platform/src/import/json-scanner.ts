@@ -1,19 +1,27 @@
 /**
  * Splits a stream of JSON into the source text of its values, so that numbers keep their digits and
- * a large array or object is never in memory at once. `JSON.parse` validates each value.
+ * a large array or object is never in memory at once.
  */
+import { Buffer } from "node:buffer";
 import { reasonOf } from "../any-realm.js";
 import { excerpt, InputError } from "./input-error.js";
+import { checkJson } from "./json-syntax.js";
+import type { RecordLimit } from "./record-limit.js";
 import { countNewlines } from "./text.js";
 
-/** Maximum length of one record. It fits the largest value of a cluster (64 MiB) in hexadecimal. */
-export const MAX_RECORD_LENGTH: number = 256 * 1024 * 1024;
 const MAX_DEPTH = 10_000;
+/** Longer values are not validated with `JSON.parse`, which is faster but builds them. */
+const MAX_PARSED_LENGTH = 256 * 1024;
+/** A lookahead sees the end of the input after this many characters. */
+const MAX_LOOKAHEAD_LENGTH = 2 * 1024 * 1024;
 const STRING_STOP = /["\\\n]/g;
+const [QUOTE, BACKSLASH, SPACE] = [0x22, 0x5c, 0x20];
 
 /** Finds the end of one value across chunks. It stops early in a truncated line. */
 class ValueEnd {
   depth = 0;
+  /** The characters so far that only format or escape others. */
+  padding = 0;
   #isInString = false;
   #isEscaped = false;
   #previous = ":";
@@ -23,6 +31,7 @@ class ValueEnd {
     for (let at = from; at < text.length; at++) {
       if (this.#isEscaped) {
         this.#isEscaped = false;
+        this.padding += text[at] === "u" ? 5 : 1;
       } else if (this.#isInString) {
         STRING_STOP.lastIndex = at;
         if (!STRING_STOP.test(text)) return -1;
@@ -39,16 +48,20 @@ class ValueEnd {
           if (!"[,:".includes(this.#previous) || ++this.depth > MAX_DEPTH) return at;
         } else if ((char === "}" || char === "]") && --this.depth === 0) return at + 1;
         if (char > " ") this.#previous = char;
+        else this.padding += 1;
       }
     }
     return -1;
   }
 }
 
-/** The source text of the elements of a valid array, or the names and values of a valid object. */
-export function partsOf(json: string): string[] {
+/**
+ * The source text of the elements of a valid array, or the names and values of a valid object.
+ * Only the first `limit` are returned.
+ */
+export function partsOf(json: string, limit: number): string[] {
   const parts: string[] = [];
-  for (let at = 1; at < json.length - 1; at++) {
+  for (let at = 1; at < json.length - 1 && parts.length < limit; at++) {
     const char = json.charAt(at);
     if (char <= " " || char === "," || char === ":") continue;
     const end = new ValueEnd().find(json, at);
@@ -63,18 +76,38 @@ export function unquote(json: string): string {
   return json.includes("\\") ? (JSON.parse(json) as string) : json.slice(1, -1);
 }
 
-/** Valid JSON without the white space between its tokens. */
-export function compact(json: string): string {
-  let result = "";
-  let from = 0;
-  for (let at = 0; at < json.length; at++) {
-    if (json[at] === '"') at = new ValueEnd().find(json, at) - 1;
-    else if (json.charAt(at) <= " ") {
-      result += json.slice(from, at);
-      from = at + 1;
-    }
+/** The bytes of valid JSON without the white space between its tokens. */
+export function compact(json: string): Buffer {
+  const bytes = Buffer.from(json);
+  let length = 0;
+  let isInString = false;
+  let isEscaped = false;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at] ?? 0;
+    if (isInString || byte > SPACE) bytes[length++] = byte;
+    if (byte === QUOTE && !isEscaped) isInString = !isInString;
+    isEscaped = byte === BACKSLASH && !isEscaped;
   }
-  return result + json.slice(from);
+  // A view would keep the white space in memory, where no limit counts it.
+  return 2 * length < bytes.length
+    ? Buffer.from(bytes.subarray(0, length))
+    : bytes.subarray(0, length);
+}
+
+function findFault(json: string): { readonly reason: string; readonly at: number } | undefined {
+  if (json.length > MAX_PARSED_LENGTH) {
+    const { faultAt: at } = checkJson(json);
+    if (at === undefined) return undefined;
+    const found = at === json.length ? "end of the value" : excerpt(json.slice(at));
+    return { reason: `unexpected ${found}`, at };
+  }
+  try {
+    JSON.parse(json);
+    return undefined;
+  } catch (error) {
+    const [reason = "", at = "0"] = reasonOf(error).split(/(?: in JSON)? at position (\d+)/);
+    return { reason, at: Number(at) };
+  }
 }
 
 export class JsonScanner {
@@ -82,11 +115,15 @@ export class JsonScanner {
   /** The number of characters consumed. */
   offset = 0;
   readonly #chunks: AsyncIterator<string>;
+  readonly #limit: RecordLimit;
   #text = "";
   #at = 0;
   #lookahead: string | undefined;
+  /** Whether the lookahead has reached its bound, so that the last value may be incomplete. */
+  #isCut = false;
 
-  constructor(chunks: AsyncIterable<string>) {
+  constructor(chunks: AsyncIterable<string>, limit: RecordLimit) {
+    this.#limit = limit;
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
@@ -108,25 +145,30 @@ export class JsonScanner {
     if (!/["[{\w-]/.test(await this.peek())) throw await this.unexpected("a value");
     const { line } = this;
     const finder = new ValueEnd();
-    let json = "";
+    const pieces: (string | Buffer)[] = [];
+    let bytes = 0;
     let end: number;
     do {
       end = finder.find(this.#text, this.#at);
       const piece = this.#text.slice(this.#at, end < 0 ? undefined : end);
       this.#at += piece.length;
-      json += piece;
-      this.#checkLength(json);
+      if (end >= 0 && bytes === 0) pieces.push(piece);
+      else {
+        const size = Buffer.byteLength(piece);
+        // One wide character doubles the memory of a whole string.
+        pieces.push(size === piece.length ? piece : Buffer.from(piece));
+        await this.#limit.check((bytes += size), finder.padding, line);
+      }
     } while (end < 0 && (await this.#fill()));
     if (finder.depth > MAX_DEPTH) {
       throw new InputError(`JSON is nested more than ${MAX_DEPTH} levels deep`, { line });
     }
-    try {
-      JSON.parse(json);
-    } catch (error) {
-      const [reason, offset = "0"] = reasonOf(error).split(/(?: in JSON)? at position (\d+)/);
-      const lines = countNewlines(json.trimEnd().slice(0, Number(offset)));
+    const json = pieces.splice(0).join("");
+    const fault = this.#isCut ? undefined : findFault(json);
+    if (fault !== undefined) {
+      const lines = countNewlines(json.trimEnd().slice(0, fault.at));
       const hint = end < 0 ? "; the input may be truncated" : "";
-      throw new InputError(`not JSON: ${reason}${hint}`, { line: line + lines });
+      throw new InputError(`not JSON: ${fault.reason}${hint}`, { line: line + lines });
     }
     this.line += countNewlines(json);
     this.offset += json.length;
@@ -159,9 +201,9 @@ export class JsonScanner {
   /** Consumes the name of an object's member and the colon. */
   async name(): Promise<string> {
     if ((await this.peek()) !== '"') throw await this.unexpected("a name in double quotes");
-    const name = unquote(await this.value());
+    const name = await this.value();
     await this.#expect(":");
-    return name;
+    return unquote(name);
   }
 
   /** Runs `inspect`, then returns to the current position. */
@@ -171,6 +213,7 @@ export class JsonScanner {
     const result = await inspect();
     this.#text = this.#lookahead;
     this.#lookahead = undefined;
+    this.#isCut = false;
     this.#at = 0;
     this.line = line;
     this.offset = offset;
@@ -182,6 +225,8 @@ export class JsonScanner {
     const found = char === "" ? "the end of the input, which may be truncated" : excerpt(char);
     const hint = char === "/" || char === "#" ? "; JSON has no comments" : "";
     const { line } = this;
+    if (this.#isCut)
+      return new InputError("the format is unclear; name it with --format", { line });
     return new InputError(`not JSON: expected ${expected}, found ${found}${hint}`, { line });
   }
 
@@ -192,17 +237,13 @@ export class JsonScanner {
   }
 
   async #fill(): Promise<boolean> {
+    this.#isCut = (this.#lookahead?.length ?? 0) > MAX_LOOKAHEAD_LENGTH;
+    if (this.#isCut) return false;
     const next = await this.#chunks.next();
     if (next.done) return false;
     this.#text = next.value;
     this.#at = 0;
-    if (this.#lookahead !== undefined) this.#checkLength((this.#lookahead += next.value));
+    if (this.#lookahead !== undefined) this.#lookahead += next.value;
     return true;
-  }
-
-  #checkLength(text: string): void {
-    if (text.length <= MAX_RECORD_LENGTH) return;
-    const { line } = this;
-    throw new InputError(`the record has more than ${MAX_RECORD_LENGTH} characters`, { line });
   }
 }

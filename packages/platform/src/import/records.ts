@@ -2,6 +2,7 @@
 import { Buffer } from "node:buffer";
 import { excerpt, InputError, type Position, positionText } from "./input-error.js";
 import { compact, partsOf, unquote } from "./json-scanner.js";
+import { MAX_FIELDS, RecordLimit } from "./record-limit.js";
 
 export const JSON_FORMATS = [
   "json",
@@ -29,6 +30,8 @@ export interface ImportOptions {
   readonly wholeRecord?: boolean | undefined;
   /** The caller deals with siblings, so they are not reported as duplicate keys. */
   readonly handlesSiblings?: boolean | undefined;
+  /** The target's limit, so that a record far above it is refused before it is read whole. */
+  readonly maxValueBytes?: (() => Promise<number>) | undefined;
 }
 
 export interface ImportEntry extends Position {
@@ -52,10 +55,13 @@ const FOREIGN_FIELDS = {
   consul: /^(key|value|flags|namespace|partition|session|(lock|create|modify)index)$/,
 };
 const FIELD_ADVICE = "select fields with --key-field and --value-field or --whole-record";
+const MAX_WARNINGS = 100;
+/** Longer names are compared exactly, because rewriting a huge cell takes much memory. */
+const MAX_NAME_LENGTH = 1024;
 
 /** Field names match regardless of case and word separators. */
 export function normalizeName(name: string): string {
-  if (name === "key" || name === "value") return name;
+  if (name === "key" || name === "value" || name.length > MAX_NAME_LENGTH) return name;
   return name
     .trim()
     .toLowerCase()
@@ -66,17 +72,24 @@ export function normalizeName(name: string): string {
 export function decodeBytes(text: string, encoding: ByteEncoding): Buffer | undefined {
   const bytes = Buffer.from(text, encoding);
   if (encoding === "utf8") return /\p{Surrogate}/u.test(text) ? undefined : bytes;
-  if (encoding === "hex") return bytes.toString("hex") === text.toLowerCase() ? bytes : undefined;
-  const urlSafe = text
+  if (encoding === "hex") {
+    return 2 * bytes.length === text.length && !/[^\da-f]/i.test(text) ? bytes : undefined;
+  }
+  const digits = text.slice(0, text.endsWith("==") ? -2 : text.endsWith("=") ? -1 : undefined);
+  if (/[^\w+/-]/.test(digits)) return undefined;
+  // Only the last group can be incomplete or have stray bits.
+  const groups = Math.floor(digits.length / 4);
+  const tail = digits
+    .slice(4 * groups)
     .replaceAll("+", "-")
-    .replaceAll("/", "_")
-    .replace(/={1,2}$/, "");
-  return bytes.toString("base64url") === urlSafe ? bytes : undefined;
+    .replaceAll("/", "_");
+  return bytes.toString("base64url", 3 * groups) === tail ? bytes : undefined;
 }
 
 /** Methods throw InputError. */
 export class RecordDecoder {
   readonly options: ImportOptions;
+  readonly limit: RecordLimit;
   readonly keyName: string;
   readonly valueName: string;
   /** Whether the options name the fields to read. */
@@ -85,23 +98,29 @@ export class RecordDecoder {
   origin: "etcd" | "consul" | undefined;
   /** Appended to errors about fields, if the input could have another format. */
   formatAdvice = "";
+  /** Set for an export, whose strings are text whatever the options say. */
+  hasTextStrings = false;
   readonly #warnings = new Map<string, { readonly first: Position | undefined; count: number }>();
   #isFirst = true;
 
   constructor(options: ImportOptions) {
     const { format, keyField, valueField, wholeRecord = false } = options;
     this.options = options;
+    // The fields that a selection ignores can have any size.
+    this.limit = new RecordLimit(valueField === undefined ? options.maxValueBytes : undefined);
     this.keyName = normalizeName(keyField ?? "key");
     this.valueName = normalizeName(valueField ?? "value");
     this.selectsFields = (keyField ?? valueField) !== undefined || wholeRecord;
     this.origin = format === "etcd" || format === "consul" ? format : undefined;
   }
 
-  /** Counts a warning. `text` must not depend on the entry, which keeps their number bounded. */
+  /** Counts a warning. `text` must not depend on the entry. */
   warn(text: string, position?: Position): void {
     const known = this.#warnings.get(text);
-    if (known === undefined) this.#warnings.set(text, { first: position, count: 1 });
-    else known.count += 1;
+    if (known !== undefined) known.count += 1;
+    else if (this.#warnings.size < MAX_WARNINGS)
+      this.#warnings.set(text, { first: position, count: 1 });
+    else this.#warnings.set("further warnings are not shown", { first: undefined, count: 1 });
   }
 
   get warnings(): string[] {
@@ -113,14 +132,19 @@ export class RecordDecoder {
 
   /** Converts a valid JSON object, or a `[key, value]` pair inside an array. */
   fromJson(json: string, at: Position): ImportEntry {
-    const parts = json[0] === "{" || json[0] === "[" ? partsOf(json) : [];
     if (json[0] === "{") {
+      const parts = partsOf(json, 2 * MAX_FIELDS + 1);
+      if (parts.length > 2 * MAX_FIELDS) {
+        const reason = `the record has more than ${MAX_FIELDS} fields${this.formatAdvice}`;
+        throw new InputError(reason, at);
+      }
       const fields: Field[] = [];
       for (let index = 0; index < parts.length; index += 2) {
         fields.push([unquote(parts[index] ?? ""), parts[index + 1] ?? ""]);
       }
       return this.fromFields(fields, at);
     }
+    const parts = json[0] === "[" ? partsOf(json, 3) : [];
     if (parts.length !== 2 || at.item === undefined || this.selectsFields || this.origin) {
       throw new InputError('expected an object such as {"key":"k","value":"v"}', at);
     }
@@ -165,10 +189,10 @@ export class RecordDecoder {
   fromRecord(record: RecordFields, at: Position): ImportEntry {
     const key = this.#field(record.key, "key", at);
     const value = this.#field(record.value, "value", at);
-    const ttlMs = milliseconds(record.ttlMs, "ttlMs", at);
+    const remainingMs = milliseconds(record.ttlMs, "ttlMs", at);
     const expiresAtMs = milliseconds(record.expiresAtMs, "expiresAtMs", at);
+    const ttlMs = expiresAtMs === undefined ? remainingMs : undefined;
     if (ttlMs !== undefined) {
-      if (expiresAtMs) throw new InputError('specify "ttlMs" or "expiresAtMs", not both', at);
       this.warn('"ttlMs" counts from now, not from when the file was written', at);
     } else if (expiresAtMs !== undefined && expiresAtMs >= 1e9 && expiresAtMs < 1e11) {
       this.warn('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
@@ -180,7 +204,7 @@ export class RecordDecoder {
     for (const [given, json] of list) {
       const name = normalizeName(given);
       if (name === this.keyName || name === this.valueName) continue;
-      if (name === "type" && (JSON.parse(json) ?? "put") !== "put") {
+      if (name === "type" && json !== "null" && (json[0] !== '"' || unquote(json) !== "put")) {
         throw new InputError(`"type" must be "put", not ${json.slice(0, 40)}`, at);
       }
       if (OWN_FIELDS.includes(name) || (name === "sibling" && json === "true")) continue;
@@ -226,7 +250,7 @@ export class RecordDecoder {
       throw new InputError(`${name} is missing; ${FIELD_ADVICE}${this.formatAdvice}`, at);
     }
     if (json[0] !== "{") return this.#bytes(json, role, at);
-    const [name, text, more] = partsOf(json);
+    const [name, text, more] = partsOf(json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
     return this.#bytes(json, role, at);
@@ -234,14 +258,19 @@ export class RecordDecoder {
 
   #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Buffer {
     const { keyEncoding, valueEncoding } = this.options;
-    const encoding = tag ?? (role === "key" ? keyEncoding : valueEncoding) ?? "utf8";
+    const given = role === "key" ? keyEncoding : valueEncoding;
+    const encoding = tag ?? (this.hasTextStrings ? undefined : given) ?? "utf8";
     const isString = json[0] === '"';
+    if (tag === undefined && encoding !== (given ?? "utf8")) {
+      this.warn("the input is an export, so its strings are text and are not decoded");
+    }
     if (!isString && (encoding !== "utf8" || (role === "key" && !/^[\d-]/.test(json)))) {
       const expected = encoding === "utf8" ? "a string or a number" : `a ${encoding} string`;
       throw new InputError(`the ${role} must be ${expected}, not ${json.slice(0, 40)}`, at);
     }
     if (json === "null") this.warn('null is stored as the JSON text "null"', at);
-    const text = isString ? unquote(json) : compact(json);
+    if (!isString) return compact(json);
+    const text = unquote(json);
     const bytes = decodeBytes(text, encoding);
     if (bytes !== undefined) return bytes;
     const fault = encoding === "utf8" ? "has half of a surrogate pair" : `is not ${encoding}`;

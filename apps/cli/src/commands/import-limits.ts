@@ -1,0 +1,93 @@
+/** The server's limits, for `import --dry-run` and for bounding the records that are read. */
+
+import type { NodeStatus } from "@titan/client";
+import { type ImportEntry, InputError } from "@titan/platform/import";
+import { messageOf } from "../errors.js";
+import { isClientError } from "../failure.js";
+import { MAX_VALUE_BYTES } from "../input/read.js";
+import { formatCount } from "../output/format.js";
+import type { CommandContext } from "../parse/command.js";
+
+type Limits = Pick<NonNullable<NodeStatus["limits"]>, "keyBytes" | "valueBytes">;
+
+/** A dry run also works without a server, so it does not wait long for one. */
+const MAX_WAIT_MS = 2_000;
+const HIGHEST: Limits = { keyBytes: Number.POSITIVE_INFINITY, valueBytes: MAX_VALUE_BYTES };
+
+export class ImportLimits {
+  readonly #context: CommandContext;
+  readonly #total = { keys: 0, bytes: 0 };
+  #limits: Limits | undefined;
+  /** Why the server could not be asked. */
+  #failure: string | undefined;
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+  }
+
+  async maxValueBytes(): Promise<number> {
+    return (await this.#load()).valueBytes;
+  }
+
+  /** @throws InputError if the server would refuse the entry */
+  async check(entry: ImportEntry, isSibling: boolean): Promise<void> {
+    const limits = this.#limits ?? (await this.#load());
+    for (const role of ["key", "value"] as const) {
+      const [{ length }, limit] = [entry[role], limits[`${role}Bytes`]];
+      if (length <= limit) continue;
+      const advice =
+        length > MAX_VALUE_BYTES
+          ? "split it"
+          : `shorten it, or raise --max-${role}-bytes on every node`;
+      throw new InputError(
+        `the ${role} has ${length} bytes; the maximum is ${limit}: ${advice}`,
+        entry,
+      );
+    }
+    if (!isSibling) this.#total.keys += 1;
+    this.#total.bytes += entry.key.length + entry.value.length;
+  }
+
+  /**
+   * Call it after the last entry. Quotas only warn, since the entries may replace existing keys.
+   * @throws ClientError if the keyspace does not exist
+   */
+  async checkKeyspace(): Promise<void> {
+    const { client, call, print, settings } = this.#context;
+    await this.#load();
+    if (this.#failure !== undefined) {
+      return print.warn(`the server's limits were not checked: ${this.#failure}`);
+    }
+    await client.get(Uint8Array.of(0), call).catch((error: unknown) => {
+      if (!isClientError(error) || error.reason === "KEYSPACE_UNKNOWN") throw error;
+    });
+    // Only administrators may list quotas.
+    const quotas = await client.quotas.list(call).catch(() => []);
+    const quota = quotas.find(({ keyspace }) => keyspace === (settings.keyspace ?? "default"));
+    if (quota === undefined) return;
+    for (const [unit, used, max] of [
+      ["keys", quota.usedKeys, quota.maxKeys],
+      ["bytes", quota.usedBytes, quota.maxBytes],
+    ] as const) {
+      const total = used + this.#total[unit];
+      if (max === null || total <= max) continue;
+      await print.warn(
+        `the keyspace would have up to ${formatCount(total)} ${unit}, above its quota of ` +
+          `${formatCount(max)}; raise it with \`titan quota set\``,
+      );
+    }
+  }
+
+  async #load(): Promise<Limits> {
+    const { client, call } = this.#context;
+    try {
+      const options = { ...call, timeoutMs: Math.min(call.timeoutMs, MAX_WAIT_MS) };
+      this.#limits ??= (await client.status(undefined, options)).limits ?? HIGHEST;
+    } catch (error) {
+      call.signal.throwIfAborted();
+      this.#failure = messageOf(error);
+      this.#limits = HIGHEST;
+    }
+    return this.#limits;
+  }
+}
