@@ -16,6 +16,8 @@ export interface Clock {
    * @returns a function that cancels the call; idempotent
    */
   schedule(delayMs: number, callback: () => void): () => void;
+  /** As `schedule`, but lets the process exit. Without it, the client does not poll for changes. */
+  scheduleIdle?(delayMs: number, callback: () => void): () => void;
 }
 
 /** Gives uniform integers in `[0, bound)`, for `1 <= bound <= 2^32`. Tests pass a seeded one. */
@@ -130,6 +132,7 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
   // These timers keep the process alive, since somebody awaits the calls that they end.
   schedule: (delayMs, callback) => schedule(delayMs, callback, true),
+  scheduleIdle: (delayMs, callback) => schedule(delayMs, callback, false),
 };
 
 /** Lock owners must be unique, which rules out `Math.random`: programs seed and replace it. */

@@ -24,6 +24,12 @@ import type { LeaderRoutes } from "../routing/leader-routes.js";
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/** A node that has not been heard for this long is probed before it gets a call. */
+const TRUST_MS = 1_000;
+/** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
+const QUORUM_TRUST_MS = 250;
+/** A try waits for the probes of at most this many nodes. */
+const MOST_CHECKS = 4;
 
 /** What all calls of a client share. */
 export interface CallContext {
@@ -82,11 +88,14 @@ export class Attempts {
 
   /** Chooses where the next try goes and counts it, so the caller must then send it. */
   route(): Route | Promise<Route> {
-    const { target, key, besides, isQuorum } = this.#destination;
-    if (target !== undefined) return this.#connect();
-    const { routes } = this.#context;
-    const route = isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
-    if (route === undefined) return this.#connect();
+    const route = this.#choose();
+    if (route === undefined) return this.#find(undefined);
+    if (this.#isInDoubt(route)) {
+      // A read that can move need not wait: it moves as soon as the probe is late.
+      const canMove = !this.#nature.writes && this.#scope.onSlow !== undefined;
+      if (!canMove || route.link.health !== "fit") return this.#find(route);
+      void this.#context.routes.health.check(route);
+    }
     this.#begin(route);
     return route;
   }
@@ -154,10 +163,13 @@ export class Attempts {
   leaveSilent(): boolean {
     const { clock, budget, pool } = this.#context;
     const route = this.#underWay;
-    if (route === undefined || route.link.heardAtMs > this.#sentAtMs) return false;
+    if (route === undefined) return false;
     const silentMs = clock.monotonicMs() - this.#sentAtMs;
-    if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
-    if (route.connection.isAnswering?.() === true) return false;
+    if (!this.isOnUnfitNode) {
+      if (route.link.heardAtMs > this.#sentAtMs) return false;
+      if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
+      if (route.connection.isAnswering?.() === true) return false;
+    }
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
     // The current try may still be applied, whatever becomes of the next one.
     this.#uncertain ||= this.#nature.writes;
@@ -187,6 +199,12 @@ export class Attempts {
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
     this.#uncertain ||= this.#nature.writes;
     return true;
+  }
+
+  /** Whether the current try's node has failed, and a fit one could take the call. */
+  get isOnUnfitNode(): boolean {
+    const health = this.#underWay?.link.health ?? "fit";
+    return health !== "fit" && this.#context.pool.hasFitRoute;
   }
 
   get isQuorum(): boolean {
@@ -274,7 +292,37 @@ export class Attempts {
     this.#count += 1;
     this.#underWay = route;
     this.#lastEndpoint = route.link.endpoint.address;
+    this.#scope.sentTo = this.#lastEndpoint;
     this.awaits(route);
+  }
+
+  #choose(): Route | undefined {
+    const { target, key, besides, isQuorum } = this.#destination;
+    if (target !== undefined) return undefined;
+    const { routes } = this.#context;
+    return isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
+  }
+
+  #isInDoubt(route: Route): boolean {
+    if (this.#destination.target !== undefined) return false;
+    const trustMs = this.isQuorum && !this.mayOverlap ? QUORUM_TRUST_MS : TRUST_MS;
+    return this.#context.routes.health.isInDoubt(route, trustMs);
+  }
+
+  /** Connects or probes as necessary, beginning with the route that was chosen. */
+  async #find(chosen: Route | undefined): Promise<Route> {
+    const { routes } = this.#context;
+    let route = chosen ?? (await this.#connect());
+    for (let checks = 0; checks < MOST_CHECKS && this.#isInDoubt(route); checks += 1) {
+      await this.#scope.race(routes.health.check(route)).catch(() => {
+        throw this.ended("connecting");
+      });
+      if (route.connection.isUp() && route.link.health === "fit") break;
+      route = this.#choose() ?? (await this.#connect());
+    }
+    routes.touch();
+    this.#begin(route);
+    return route;
   }
 
   async #connect(): Promise<Route> {
@@ -283,9 +331,7 @@ export class Attempts {
     for (;;) {
       try {
         const toTarget = target === undefined ? undefined : pool.routeTo(target);
-        const route = await this.#scope.race(toTarget ?? pool.connect());
-        this.#begin(route);
-        return route;
+        return await this.#scope.race(toTarget ?? pool.connect());
       } catch (error) {
         if (this.#scope.end !== undefined) throw this.ended("connecting");
         this.#count += 1;

@@ -3,12 +3,20 @@
  */
 
 import { ChurnSet, isAbortSignal } from "@titan/platform";
-import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
+import {
+  type BatchRequest,
+  CALLS,
+  Consistency,
+  type GetRequest,
+  type OpenSessionResponse,
+  type SessionShard,
+} from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
 import { closedError, isClientError, notApplied, withOutcome } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { checkInteger, type ResolvedOptions } from "../options.js";
 import type { ClientPorts, Clock } from "../ports.js";
+import { quorumMessage } from "../quorum/options.js";
 import type { CallOptions, ReadOptions } from "../requests.js";
 import { RetryBudget } from "../retry/backoff.js";
 import { CallScope, takesScopes } from "../retry/call-scope.js";
@@ -24,7 +32,7 @@ import {
   InterceptorChain,
   withTraceparent,
 } from "./interceptors.js";
-import { KeyspaceKinds, type KeyspaceRequest } from "./keyspace-kinds.js";
+import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -34,6 +42,8 @@ export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true }
 /** A write that the cluster deduplicates, so that even two tries at once are safe. */
 export const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
 
+/** The calls with a write id that quorum keyspaces serve too. */
+const QUORUM_WRITES: ReadonlySet<Method> = new Set(["put", "delete", "batch"]);
 /** The cluster forgets a session that was not used on a shard for this long. */
 const SESSION_IDLE_MS = 300_000;
 /** How often a write takes a new session because the cluster has forgotten the last one. */
@@ -75,7 +85,7 @@ export class Caller {
   readonly #kinds: KeyspaceKinds;
   readonly #limiter: CallLimiter;
   readonly #scopes = new ChurnSet<CallScope>();
-  readonly #sessions = new SessionPool((scope) => this.#openSession(scope));
+  readonly #sessions = new SessionPool((scope, extend) => this.#openSession(scope, extend));
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -87,7 +97,10 @@ export class Caller {
     this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
-      check: (address, connection, signal) => identity.check(address, connection, signal),
+      check: async (address, connection, signal) => {
+        const map = await identity.check(address, connection, signal);
+        routes.health.report(address, map?.health);
+      },
       connectTimeoutMs: options.connectTimeoutMs,
       onLeader: (shard, node) => routes.heardOfLeader(shard, node),
       logger,
@@ -101,6 +114,9 @@ export class Caller {
         (await this.#make("getClusterMap", WITHOUT_WAITING, READ, call)).answer,
     });
     routes.onMap = (map) => this.#kinds.learn(map);
+    routes.health.onUnfit = ({ endpoint }) => {
+      for (const scope of [...this.#scopes.values()]) scope.suspect(endpoint.address);
+    };
     this.context = {
       clock,
       random,
@@ -154,10 +170,16 @@ export class Caller {
       return this.#make(method, request, nature, options, { target });
     }
     const feature = nature?.needsRaftFor;
-    const needsKind = feature !== undefined || (hasWriteId && this.options.exactlyOnce);
-    return this.#kinds.call(onKeys, needsKind, options, (isQuorum, rest) => {
-      if (isQuorum && feature !== undefined) throw this.#kinds.refuse(feature, onKeys.keyspace);
-      return this.#make(method, request, nature, rest, { target, isQuorum });
+    const isOnce = hasWriteId && this.options.exactlyOnce;
+    if (feature !== undefined || (isOnce && !QUORUM_WRITES.has(method))) {
+      this.#kinds.doubtQuorum(onKeys.keyspace);
+    }
+    return this.#kinds.call(onKeys, feature !== undefined || isOnce, options, (isQuorum, rest) => {
+      if (isQuorum && feature !== undefined) throw needsConsensus(feature, onKeys.keyspace);
+      // Without a session, the write must be refused if the keyspace has become a Raft keyspace.
+      const isGuarded = isQuorum && isOnce && QUORUM_WRITES.has(method);
+      const sent = isGuarded ? { ...request, quorum: onKeys.quorum ?? quorumMessage({}) } : request;
+      return this.#make(method, sent, nature, rest, { target, isQuorum });
     });
   }
 
@@ -314,7 +336,7 @@ export class Caller {
   /** Sends a write with a write id, which makes it safe to retry after an unknown outcome. */
   async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     for (let renewals = 0; ; renewals += 1) {
-      const ticket = this.#sessions.tryTake() ?? (await this.#takeTicket(sending));
+      const ticket = this.#sessions.tryTake(sending.request) ?? (await this.#takeTicket(sending));
       try {
         sending.request = { ...sending.request, writeId: ticket.writeId };
         return await this.#send(sending);
@@ -330,23 +352,27 @@ export class Caller {
     }
   }
 
-  async #takeTicket({ scope, attempts }: Sending<Method>): Promise<WriteTicket> {
+  async #takeTicket({ scope, attempts, request }: Sending<Method>): Promise<WriteTicket> {
     try {
-      return await this.#sessions.take(scope);
+      return await this.#sessions.take(scope, request);
     } catch (error) {
       if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
       throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
     }
   }
 
-  /** Opens a session within the deadline of the write that needs it. */
-  async #openSession(write: CallScope): Promise<Uint8Array> {
+  /** Opens or extends a session within the deadline of the write that needs it. */
+  async #openSession(write: CallScope, extend?: SessionShard): Promise<OpenSessionResponse> {
     const scope = write.inner();
     const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
-    const request = { idleTimeoutMs: SESSION_IDLE_MS };
+    const request = {
+      idleTimeoutMs: SESSION_IDLE_MS,
+      allowPartial: true,
+      ...(extend && { extend }),
+    };
     try {
       const { answer } = await this.#send(new Sending("openSession", request, scope, attempts));
-      return answer.sessionId;
+      return answer;
     } catch (error) {
       write.ranOut ||= scope.ranOut;
       throw error;

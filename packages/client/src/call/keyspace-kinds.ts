@@ -1,6 +1,6 @@
 /**
  * Sends each call on keys as its kind of keyspace requires. Calls on a quorum keyspace go to any
- * replica, and never use a session, since opening one needs the leaders of all shards.
+ * replica, and never use a session, since sessions need consensus.
  *
  * Kinds are learned from maps and answers. A call waits for the map only if a wrong guess would
  * matter: it would use a session or a lease, or it has quorum options, which an old server ignores.
@@ -54,11 +54,9 @@ export class KeyspaceKinds {
     return send(false, options).then((result) => this.#observe(keyspace, result));
   }
 
-  /** Also forgets the kind, since no answer will show if the keyspace is recreated. */
-  refuse(feature: string, keyspace: string): ClientError {
-    this.#isQuorum.delete(keyspace);
-    const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
-    return notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NEEDS_CONSENSUS" });
+  /** Has the kind looked up again, before a call is refused for a keyspace that may be gone. */
+  doubtQuorum(keyspace: string): void {
+    if (this.#isQuorum.get(keyspace) === true) this.#isQuorum.delete(keyspace);
   }
 
   async #checkAndSend<Result extends { readonly answer: object }>(
@@ -88,11 +86,12 @@ export class KeyspaceKinds {
     try {
       return this.#observe(keyspace, await send(isQuorum, options));
     } catch (error) {
-      const isRefused = isClientError(error) && error.outcome === "not-applied";
-      if (isQuorum || !isRefused || error.reason !== "NEEDS_CONSENSUS") throw error;
+      const wrongKind = isQuorum ? "NOT_QUORUM_KEYSPACE" : "NEEDS_CONSENSUS";
+      if (!isClientError(error) || error.reason !== wrongKind) throw error;
       // The keyspace has been created since its kind was learned.
-      this.#note(keyspace, true);
-      return send(true, rest());
+      this.#note(keyspace, !isQuorum);
+      if (quorum !== undefined || error.outcome !== "not-applied") throw error;
+      return send(!isQuorum, rest());
     }
   }
 
@@ -124,6 +123,11 @@ export class KeyspaceKinds {
     if (this.#isQuorum.size >= MAX_KNOWN) this.#isQuorum.clear();
     this.#isQuorum.set(keyspace, isQuorum);
   }
+}
+
+export function needsConsensus(feature: string, keyspace: string): ClientError {
+  const message = `${feature} needs consensus, and ${keyspace} is a quorum keyspace: use a Raft keyspace`;
+  return notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NEEDS_CONSENSUS" });
 }
 
 export function notQuorumKeyspace(keyspace: string, outcome: Outcome): ClientError {

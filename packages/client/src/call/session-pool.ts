@@ -1,9 +1,15 @@
 /**
  * Gives writes their ids for transactions and `exactlyOnce`. Sessions are opened on demand: one is
  * enough until a slow write holds up its window.
+ *
+ * A session leaves out the shards that are down, and is extended when a write needs one. No write
+ * reaches a shard before its session does, so `SESSION_EXPIRED` from a shard is final.
  */
-import type { WriteId } from "@titan/proto";
+import type { OpenSessionResponse, SessionShard, WriteId } from "@titan/proto";
+import type { TokenRanges } from "@titan/ring";
 import type { CallScope } from "../retry/call-scope.js";
+import { shardRangesOf } from "../routing/leader-routes.js";
+import { keysOfWrite } from "./write-keys.js";
 
 /** With this many sessions open and full, a write waits for room. */
 const MOST_SESSIONS = 64;
@@ -17,30 +23,43 @@ export interface WriteTicket {
   lose(): void;
 }
 
+/** Opens or extends a session within the deadline of a write. */
+type Open = (scope: CallScope, extend?: SessionShard) => Promise<OpenSessionResponse>;
+
+/** Stands for the opening of a new session, among those of single shards. */
+const NEW_SESSION = -1;
+
 export class SessionPool {
-  readonly #open: (scope: CallScope) => Promise<Uint8Array>;
+  readonly #open: Open;
   readonly #sessions = new Set<WriteSession>();
-  #opening: { readonly by: CallScope; readonly done: Promise<void> } | undefined;
+  readonly #openings = new Map<number, { readonly by: CallScope; readonly done: Promise<void> }>();
   readonly #line = new Set<() => void>();
 
-  /** @param open opens a session within the deadline of a write */
-  constructor(open: (scope: CallScope) => Promise<Uint8Array>) {
+  constructor(open: Open) {
     this.#open = open;
   }
 
-  /** Returns a ticket if a session has room now. */
-  tryTake(): WriteTicket | undefined {
-    for (const session of this.#sessions) if (session.hasRoom) return this.#ticket(session);
+  /** Returns a ticket if a session has room now, and is open on the shards of `request`. */
+  tryTake(request: object): WriteTicket | undefined {
+    for (const session of this.#sessions) {
+      if (session.hasRoom && session.lacks(request).length === 0) return this.#ticket(session);
+    }
     return undefined;
   }
 
   /** Waits for room. Rejects with what `open` does, or with the reason of the scope's end. */
-  async take(scope: CallScope): Promise<WriteTicket> {
+  async take(scope: CallScope, request: object): Promise<WriteTicket> {
     for (;;) {
-      const ticket = this.tryTake();
+      const ticket = this.tryTake(request);
       if (ticket !== undefined) return ticket;
-      if (this.#sessions.size < MOST_SESSIONS) await this.#openOne(scope);
-      else await this.#room(scope);
+      const partial = [...this.#sessions].find(({ hasRoom }) => hasRoom);
+      if (partial !== undefined) {
+        const extend = (shard: number) =>
+          this.#share(shard, scope, () => this.#extend(scope, partial, shard));
+        await Promise.all(partial.lacks(request).map(extend));
+      } else if (this.#sessions.size < MOST_SESSIONS) {
+        await this.#share(NEW_SESSION, scope, async () => this.#add(await this.#open(scope)));
+      } else await this.#room(scope);
     }
   }
 
@@ -51,16 +70,23 @@ export class SessionPool {
     return ids;
   }
 
-  /** Opens a session, or waits for one that another write opens. */
-  async #openOne(scope: CallScope): Promise<void> {
-    const opening = this.#opening;
+  #add({ sessionId, partial }: OpenSessionResponse): void {
+    this.#sessions.add(new WriteSession(sessionId, partial));
+  }
+
+  async #extend(scope: CallScope, session: WriteSession, shard: number): Promise<void> {
+    const answer = await this.#open(scope, { sessionId: session.id, shard });
+    if (Buffer.compare(answer.sessionId, session.id) === 0) session.missing.delete(shard);
+    // An older server has opened a complete session instead. This one is left to expire.
+    else if (this.#sessions.delete(session)) this.#add(answer);
+  }
+
+  /** Runs `open`, or waits for another write that is opening the same. */
+  async #share(subject: number, scope: CallScope, open: () => Promise<void>): Promise<void> {
+    const opening = this.#openings.get(subject);
     if (opening === undefined) {
-      const done = this.#open(scope)
-        .then((id) => void this.#sessions.add(new WriteSession(id)))
-        .finally(() => {
-          this.#opening = undefined;
-        });
-      this.#opening = { by: scope, done };
+      const done = open().finally(() => this.#openings.delete(subject));
+      this.#openings.set(subject, { by: scope, done });
       await done;
       return;
     }
@@ -129,7 +155,25 @@ export class WriteSession {
   /** Whether some shard has forgotten the session. */
   isLost = false;
 
-  constructor(readonly id: Uint8Array) {}
+  /** The shards on which the session has yet to be opened. */
+  readonly missing: Set<number>;
+  readonly #ranges: TokenRanges | undefined;
+
+  constructor(
+    readonly id: Uint8Array,
+    partial?: OpenSessionResponse["partial"],
+  ) {
+    this.missing = new Set(partial?.shards.flatMap(({ open }, shard) => (open ? [] : [shard])));
+    this.#ranges = partial && shardRangesOf(partial);
+  }
+
+  /** The missing shards that `request` needs. */
+  lacks(request: object): readonly number[] {
+    const ranges = this.#ranges;
+    if (ranges === undefined || this.missing.size === 0) return [];
+    const needed = keysOfWrite(request)?.map((key) => ranges.rangeOf(key)) ?? this.missing;
+    return [...new Set(needed)].filter((shard) => this.missing.has(shard));
+  }
 
   get hasRoom(): boolean {
     return !this.isLost && this.#next < this.#low + WINDOW;

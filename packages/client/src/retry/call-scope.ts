@@ -51,6 +51,8 @@ export class CallScope {
   readonly #cancelUser: (() => void) | undefined;
   /** Called at each check of a call that takes long, since its server may be stalled. */
   onSlow: (() => void) | undefined;
+  /** The address of the latest attempt. */
+  sentTo: string | undefined;
 
   constructor(
     clock: Clock,
@@ -104,6 +106,12 @@ export class CallScope {
   disarm(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+  }
+
+  /** Brings the next check forward if the call is waiting for the server at `address`. */
+  suspect(address: string): void {
+    const isWaiting = this.#cancelTimer !== undefined && this.#end === undefined;
+    if (isWaiting && this.sentTo === address) this.onSlow?.();
   }
 
   /** Settles as `promise` does, or rejects with the {@link ScopeEnd} when that comes first. */

@@ -4,7 +4,7 @@
  */
 
 import { onAbort } from "@titan/platform";
-import type { GetClusterMapResponse } from "@titan/proto";
+import type { GetClusterMapRequest, GetClusterMapResponse } from "@titan/proto";
 import { ClientError, type ClientErrorInit } from "../errors.js";
 import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../ports.js";
 import { nothing } from "../retry/call-scope.js";
@@ -42,6 +42,11 @@ const WITHHELD = new Set([STATUS.PERMISSION_DENIED, STATUS.UNIMPLEMENTED, STATUS
 /** Asks for the cluster map as it is, without waiting for a newer one. */
 export const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
 
+/** Asks for the nodes' health, and for the map unless it is still that of `knownEpoch`. */
+export function probeRequest(knownEpoch: number): GetClusterMapRequest {
+  return { knownEpoch, waitMs: 0, probe: true };
+}
+
 export class ClusterIdentity {
   readonly #endpoints: readonly Endpoint[];
   readonly #ports: ClientPorts;
@@ -58,13 +63,21 @@ export class ClusterIdentity {
     return this.#id !== "";
   }
 
-  /** Rejects a connection to a node of another cluster, with {@link WrongCluster}. */
-  async check(address: string, connection: Connection, signal: AbortSignal): Promise<void> {
-    if (this.#id === "" && this.#endpoints.length === 1) return;
+  /**
+   * Rejects a connection to a node of another cluster, with {@link WrongCluster}.
+   * @returns the node's map, if it was asked and showed it
+   */
+  async check(
+    address: string,
+    connection: Connection,
+    signal: AbortSignal,
+  ): Promise<GetClusterMapResponse | undefined> {
+    if (this.#id === "" && this.#endpoints.length === 1) return undefined;
     const map = await askForMap(connection, signal);
-    if (map === undefined) return;
+    if (map === undefined) return undefined;
     if (this.#id === "") await this.#compareEndpoints(address, map, signal);
     this.accept(address, map.clusterId);
+    return map;
   }
 
   /** Adopts the first cluster id that a node reports. @throws WrongCluster for another one */
@@ -128,7 +141,7 @@ async function askForMap(
   signal: AbortSignal,
 ): Promise<GetClusterMapResponse | undefined> {
   try {
-    return await connection.call("getClusterMap", WITHOUT_WAITING, signal, MAP_TIMEOUT_MS);
+    return await connection.call("getClusterMap", probeRequest(0), signal, MAP_TIMEOUT_MS);
   } catch (error) {
     if (error instanceof RpcFailure && WITHHELD.has(error.status)) return undefined;
     throw error;

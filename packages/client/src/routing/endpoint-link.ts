@@ -13,6 +13,9 @@ const FIRST_CONNECT: BackoffBounds = { baseMs: 50, maxMs: 30_000 };
 /** An endpoint that leaves calls unanswered this long is skipped, but for one probe as often. */
 const SILENT_MS = 1_000;
 
+/** A node that is cut off from its cluster still answers, and serves calls that need no majority. */
+export type Health = "fit" | "cut-off" | "unresponsive";
+
 export interface LinkOptions {
   readonly connectTimeoutMs: number;
   readonly onLeader: OnLeader;
@@ -37,6 +40,9 @@ export class EndpointLink {
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
   heardAtMs = Number.NEGATIVE_INFINITY;
+  /** What `NodeHealth` has found, and when it last found the node fit. */
+  health: Health = "fit";
+  checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when calls have been waiting without any answer. */
   #waitingSinceMs: number | undefined;
   /** When the next call may probe a silent server. */
@@ -77,6 +83,11 @@ export class EndpointLink {
       this.#attempt = undefined;
     });
     return this.#attempt;
+  }
+
+  /** Whether an attempt to connect is under way, or the back-off allows one. */
+  get mayConnect(): boolean {
+    return this.#attempt !== undefined || this.#ports.clock.monotonicMs() >= this.retryAtMs;
   }
 
   /** Connects in the background, unless an attempt is under way or the back-off forbids it. */
@@ -149,6 +160,7 @@ export class EndpointLink {
     this.#waitingSinceMs = undefined;
     this.#connection?.close();
     this.#connection = undefined;
+    this.health = "fit";
   }
 
   /** Checks a new connection, and closes it if that fails or has been aborted. */

@@ -8,6 +8,7 @@
  */
 
 import type { ClientPorts, Connection, Endpoint } from "../ports.js";
+import { nothing } from "../retry/call-scope.js";
 import type { WrongCluster } from "./cluster-identity.js";
 import { EndpointLink, type LinkOptions } from "./endpoint-link.js";
 
@@ -54,20 +55,29 @@ export class EndpointPool {
     return this.#closing.signal.aborted;
   }
 
+  /** The number of endpoints. */
+  get size(): number {
+    return this.#links.length;
+  }
+
+  get hasFitRoute(): boolean {
+    return this.#links.some((link) => link.health === "fit" && link.up() !== undefined);
+  }
+
   /** Says why there is no connection, for the end of an error message. Empty if there is one. */
   problemSuffix(): string {
     const isUp = this.#links.some((link) => link.up() !== undefined);
     return isUp ? "" : `: ${this.#describe(this.#links).message}`;
   }
 
-  /** Returns a route that is up. Silent endpoints and those in `besides` are the last resort. */
+  /** Returns a route that is up. Silent, unfit and `besides` endpoints are the last resort. */
   current(besides: readonly string[] = []): Route | undefined {
     let silent: Route | undefined;
     for (let step = 0; step < this.#links.length; step++) {
       const index = (this.#preferred + step) % this.#links.length;
       const link = this.#links[index];
       const connection = link?.up();
-      if (link === undefined || connection === undefined) continue;
+      if (link?.health !== "fit" || connection === undefined) continue;
       if (besides.includes(link.endpoint.address) || link.isSilent()) {
         silent ??= { link, connection };
         continue;
@@ -75,32 +85,37 @@ export class EndpointPool {
       this.#preferred = index;
       return { link, connection };
     }
-    return silent;
+    if (silent !== undefined) return silent;
+    const unfit = this.fittest();
+    return unfit.find(({ link }) => !besides.includes(link.endpoint.address)) ?? unfit[0];
   }
 
   /** Finds the address of another endpoint that can take a call now. */
   besides(address: string | undefined): string | undefined {
     const isFit = (link: EndpointLink): boolean =>
-      link.endpoint.address !== address && link.up() !== undefined && !link.isSilent();
+      link.endpoint.address !== address &&
+      link.up() !== undefined &&
+      link.health === "fit" &&
+      !link.isSilent();
     return this.#links.find(isFit)?.endpoint.address;
   }
 
   /** Returns the route to `address` if it is up, and otherwise connects in the background. */
   routeIfUp(address: string): Route | undefined {
-    const link = this.#find(address);
+    const link = this.find(address);
     if (link === undefined) return undefined;
     const connection = link.up();
-    if (connection !== undefined) return link.isSilent() ? undefined : { link, connection };
-    link.connectMeanwhile();
+    if (connection === undefined) link.connectMeanwhile();
+    else if (link.health === "fit" && !link.isSilent()) return { link, connection };
     return undefined;
   }
 
   /** As {@link routeIfUp}, for a caller that detects slow nodes by itself. */
   routeEvenIfSilent(address: string): Route | undefined {
-    const link = this.#find(address);
+    const link = this.find(address);
     const connection = link?.up();
     if (connection === undefined) link?.connectMeanwhile();
-    return link && connection && { link, connection };
+    return link?.health === "fit" ? connection && { link, connection } : undefined;
   }
 
   /** Returns the routes that are up, the preferred one first. */
@@ -109,6 +124,26 @@ export class EndpointPool {
       const connection = link.up();
       return connection === undefined ? [] : [{ link, connection }];
     });
+  }
+
+  /** As {@link all}, but only the routes of the best health that any has. */
+  fittest(): Route[] {
+    const routes = this.all();
+    for (const health of ["fit", "cut-off"]) {
+      const found = routes.filter(({ link }) => link.health === health);
+      if (found.length > 0) return found;
+    }
+    return routes;
+  }
+
+  /** Dials the endpoints that are down. Resolves when one is fit, or when none will be. */
+  async connectFit(): Promise<void> {
+    const down = this.#links.filter((link) => link.up() === undefined && link.mayConnect);
+    const attempts = down.map(async (link) => {
+      await link.connect();
+      if (link.health !== "fit") throw this.#describe([link]);
+    });
+    await Promise.any(attempts).catch(nothing);
   }
 
   /** Connects to all endpoints in the background. */
@@ -129,7 +164,7 @@ export class EndpointPool {
     const isGiven = new Set(given.map(({ endpoint }) => endpoint.address));
     const learned = endpoints
       .filter(({ address }) => !isGiven.has(address))
-      .map((endpoint) => this.#find(endpoint.address) ?? this.#linkTo(endpoint, true));
+      .map((endpoint) => this.find(endpoint.address) ?? this.#linkTo(endpoint, true));
     const links = new Set([...given, ...learned]);
     for (const link of this.#links) if (!links.has(link)) link.close();
     this.#links = [...links];
@@ -146,11 +181,15 @@ export class EndpointPool {
 
   /** Connects to the endpoint with this address; `undefined` when it is not one of the pool's. */
   routeTo(address: string): Promise<Route> | undefined {
-    const link = this.#find(address);
+    const link = this.find(address);
     if (link === undefined) return undefined;
     const connection = link.up();
     if (connection !== undefined) return Promise.resolve({ link, connection });
     return this.#tryOne(link);
+  }
+
+  find(address: string): EndpointLink | undefined {
+    return this.#links.find((each) => each.endpoint.address === address);
   }
 
   /** Prefers another endpoint from now on, without holding anything against this one. */
@@ -166,10 +205,6 @@ export class EndpointPool {
 
   #inOrder(): EndpointLink[] {
     return [...this.#links.slice(this.#preferred), ...this.#links.slice(0, this.#preferred)];
-  }
-
-  #find(address: string): EndpointLink | undefined {
-    return this.#links.find((each) => each.endpoint.address === address);
   }
 
   #linkTo(endpoint: Endpoint, isLearned = false): EndpointLink {

@@ -2,21 +2,24 @@
  * Sends each call to the leader of its key's shard if that is known and connected.
  *
  * The cluster map is fetched after the first call that succeeds, and again when it is old, a node
- * has failed, or a hint names a node that it lacks. Calls never wait for it.
+ * has failed, or a hint names a node that it lacks. Probes bring it when it has changed.
  */
 
 import type { GetClusterMapResponse } from "@titan/proto";
 import { TokenRanges, toToken } from "@titan/ring";
 import type { ResolvedOptions } from "../options.js";
 import type { Clock, Endpoint } from "../ports.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import {
   type ClusterIdentity,
   MAP_TIMEOUT_MS,
-  WITHOUT_WAITING,
+  probeRequest,
   WrongCluster,
 } from "./cluster-identity.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
+import { MapPoll } from "./map-poll.js";
+import { NodeHealth } from "./node-health.js";
 import { ReplicaRoutes } from "./replica-routes.js";
 
 /** A map is fetched again at this age, even if nothing shows that it is out of date. */
@@ -27,13 +30,17 @@ const FAILED_PAUSE_MS = 5_000;
 
 export class LeaderRoutes {
   readonly replicas: ReplicaRoutes;
+  readonly health: NodeHealth;
   onMap: ((map: GetClusterMapResponse) => void) | undefined;
   readonly #pool: EndpointPool;
   readonly #identity: ClusterIdentity;
   readonly #clock: Clock;
   readonly #options: ResolvedOptions;
   readonly #topology = new Topology();
-  readonly #closing = new AbortController();
+  readonly #poll: MapPoll | undefined;
+  /** Ends the requests for the map that are under way. */
+  readonly #requests = new Set<AbortController>();
+  #epoch = 0;
   #isAsking = false;
   #isOutdated = true;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -46,6 +53,8 @@ export class LeaderRoutes {
     options: ResolvedOptions,
   ) {
     this.replicas = new ReplicaRoutes(pool, clock);
+    this.health = new NodeHealth(pool, clock, (route) => this.#fetch(route, this.#epoch));
+    this.#poll = options.discovery ? new MapPoll(pool, this.health, clock) : undefined;
     this.#pool = pool;
     this.#identity = identity;
     this.#clock = clock;
@@ -65,7 +74,13 @@ export class LeaderRoutes {
     return this.replicas.current(replicas, besides) ?? this.#pool.current(besides);
   }
 
+  /** Notes that the client is in use, even if no call of it has ended yet. */
+  touch(): void {
+    this.#poll?.touch();
+  }
+
   succeeded(route: Route): void {
+    this.touch();
     if (this.#isAsking || (!this.#options.discovery && this.#identity.isKnown)) return;
     const nowMs = route.link.heardAtMs;
     if (!this.#isOutdated && nowMs < this.#renewAtMs) return;
@@ -88,12 +103,13 @@ export class LeaderRoutes {
   }
 
   close(): void {
-    this.#closing.abort();
+    this.#poll?.stop();
+    for (const request of this.#requests) request.abort();
   }
 
   #learn(address: string, map: GetClusterMapResponse): void {
     const { discovery, logger } = this.#options;
-    this.#identity.accept(address, map.clusterId);
+    this.#epoch = Math.max(this.#epoch, map.epoch);
     this.onMap?.(map);
     if (!discovery) return;
     this.#topology.learn(map);
@@ -103,33 +119,42 @@ export class LeaderRoutes {
     logger({ level: "debug", event: "map-learned", endpoint: address, message });
   }
 
-  async #ask({ connection, link }: Route): Promise<void> {
-    this.#isAsking = true;
+  /** Asks a node for the health of all, and for its map if that is later than `knownEpoch`. */
+  async #fetch({ connection, link }: Route, knownEpoch: number): Promise<void> {
+    const { address } = link.endpoint;
     const stop = new AbortController();
-    const abort = (): void => stop.abort();
-    const cancelTimer = this.#clock.schedule(MAP_TIMEOUT_MS, abort);
-    this.#closing.signal.addEventListener("abort", abort, { once: true });
+    const cancelTimer = this.#clock.schedule(MAP_TIMEOUT_MS, () => stop.abort());
+    this.#requests.add(stop);
+    try {
+      const request = probeRequest(knownEpoch);
+      const map = await connection.call("getClusterMap", request, stop.signal, MAP_TIMEOUT_MS);
+      throwIfAborted(stop.signal);
+      this.#identity.accept(address, map.clusterId);
+      if (knownEpoch === 0 || map.epoch > knownEpoch) this.#learn(address, map);
+      this.health.report(address, map.health);
+    } catch (error) {
+      // Behind a load balancer, another node may answer than when the connection was checked.
+      if (error instanceof WrongCluster) link.broke(connection, error.message);
+      throwIfAborted(stop.signal);
+      throw error;
+    } finally {
+      cancelTimer();
+      this.#requests.delete(stop);
+    }
+  }
+
+  async #ask(route: Route): Promise<void> {
+    this.#isAsking = true;
     let pauseMs = FAILED_PAUSE_MS;
     try {
       // This is cleared first, since the answer may not include what happens while it is awaited.
       this.#isOutdated = false;
-      const map = await connection.call(
-        "getClusterMap",
-        WITHOUT_WAITING,
-        stop.signal,
-        MAP_TIMEOUT_MS,
-      );
-      if (stop.signal.aborted) return;
-      this.#learn(link.endpoint.address, map);
+      await this.#fetch(route, 0);
       pauseMs = PAUSE_MS;
-    } catch (error) {
+    } catch {
       // Until there is a map, nodes forward the calls to their leaders.
       this.#isOutdated = true;
-      // Behind a load balancer, another node may answer than when the connection was checked.
-      if (error instanceof WrongCluster) link.broke(connection, error.message);
     } finally {
-      cancelTimer();
-      this.#closing.signal.removeEventListener("abort", abort);
       const nowMs = this.#clock.monotonicMs();
       this.#notBeforeMs = nowMs + pauseMs;
       this.#renewAtMs = nowMs + MAP_AGE_MS;
@@ -214,7 +239,11 @@ export class Topology {
   }
 }
 
-export function shardRangesOf({ shards }: GetClusterMapResponse): TokenRanges {
+export function shardRangesOf({
+  shards,
+}: {
+  readonly shards: readonly { readonly start: string }[];
+}): TokenRanges {
   return new TokenRanges(shards.map(({ start }) => toToken(BigInt(`0x${start}`))));
 }
 

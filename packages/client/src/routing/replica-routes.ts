@@ -45,7 +45,9 @@ export class ReplicaRoutes {
       const route = this.#pool.routeEvenIfSilent(address);
       if (route && !besides.includes(address) && !this.#isAvoided(route)) return route;
     }
-    const routes = this.#pool.all().filter(({ link }) => !besides.includes(link.endpoint.address));
+    const routes = this.#pool
+      .fittest()
+      .filter(({ link }) => !besides.includes(link.endpoint.address));
     return routes.find((route) => !this.#isAvoided(route)) ?? this.#bestAvoided(routes);
   }
 

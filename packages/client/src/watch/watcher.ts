@@ -1,6 +1,6 @@
 /**
  * Reads the frames of a watch. When a stream breaks, the next one begins where it ended, on any
- * node. A server that misses its progress interval is left for another.
+ * node. A server that has failed, or misses its progress interval, is left for another.
  */
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
@@ -205,6 +205,11 @@ class WatchRun {
       const { revisions: from, keyspace: keyspaceNumber } = this.#places;
       const request = { ...this.#request, from, keyspaceNumber };
       const repeats = this.#places.repeats();
+      let hasLeft = false;
+      scope.onSlow = () => {
+        hasLeft ||= attempts.isOnUnfitNode;
+        if (hasLeft) scope.close();
+      };
       frames = route.connection.watch(request, scope.signal)[Symbol.asyncIterator]();
       for (;;) {
         scope.arm();
@@ -212,6 +217,7 @@ class WatchRun {
         try {
           result = await scope.race(frames.next());
         } catch (error) {
+          if (hasLeft) return;
           if (scope.end?.kind === "timeout") {
             route.link.broke(route.connection, `no response for ${silenceMs} ms on a watch`);
           }

@@ -1,0 +1,160 @@
+/**
+ * Finds out which nodes are frozen or cut off from their cluster, before calls are sent to them.
+ *
+ * A write cannot be taken back from such a node, so a node that has not been heard lately is probed
+ * first. Its answer also names the nodes that the cluster has lost. A node that is not fit gets
+ * calls only as a last resort, until it answers a probe well.
+ */
+
+import type { ClusterHealth } from "@titan/proto";
+import { type Clock, RpcFailure } from "../ports.js";
+import { nothing } from "../retry/call-scope.js";
+import { judge } from "../retry/failure-mapping.js";
+import type { EndpointLink, Health } from "./endpoint-link.js";
+import type { EndpointPool, Route } from "./endpoint-pool.js";
+
+/** A probe is late after this time, or after a multiple of the last one's on a slow network. */
+const LATE_MS = 200;
+const LATE_FACTOR = 3;
+/** While calls are made, the nodes that are not fit are probed at this interval. */
+const RECHECK_MS = 1_000;
+/** How long calls wait for a connection that replaces the last fit one. */
+const STAND_IN_MS = 500;
+
+interface Probe {
+  /** Resolves when the probe has ended or is late. */
+  readonly verdict: Promise<void>;
+  /** Resolves with whether the node has answered. */
+  readonly ended: Promise<boolean>;
+}
+
+export class NodeHealth {
+  /** Called when a node has stopped being fit, so that calls which wait for it can move. */
+  onUnfit: (link: EndpointLink) => void = nothing;
+  /** Older servers cannot be probed cheaply, and do not say if they are cut off. */
+  isReported = false;
+  readonly #pool: EndpointPool;
+  readonly #clock: Clock;
+  readonly #send: (route: Route) => Promise<void>;
+  readonly #probes = new Map<Route["connection"], Probe>();
+  #standIn: Promise<void> | undefined;
+  #recheckAtMs = Number.NEGATIVE_INFINITY;
+  #probeMs = 0;
+
+  /** @param send sends a probe within a bounded time, and passes its answer to {@link report} */
+  constructor(pool: EndpointPool, clock: Clock, send: (route: Route) => Promise<void>) {
+    this.#pool = pool;
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  /** Whether a call has to {@link check} this route, if it trusts an answer for `trustMs`. */
+  isInDoubt({ link }: Route, trustMs: number): boolean {
+    if (!this.isReported) return false;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs >= this.#recheckAtMs) this.#recheck(link, nowMs);
+    if (link.health !== "fit") return this.#standIn !== undefined;
+    return nowMs - Math.max(link.heardAtMs, link.checkedAtMs) >= trustMs && this.#pool.size > 1;
+  }
+
+  /** Resolves when the route is known to be fit, or others have had their time to connect. */
+  async check(route: Route): Promise<void> {
+    if (route.link.health === "fit") await this.#probe(route).verdict;
+    if (route.link.health !== "fit") await this.#standIn;
+  }
+
+  /** Probes a node. @returns whether it has answered and is fit */
+  async probe(route: Route): Promise<boolean> {
+    return (await this.#probe(route).ended) && route.link.health === "fit";
+  }
+
+  /** Takes what the node at `address` says about itself and the others. */
+  report(address: string, health: ClusterHealth | undefined): void {
+    this.isReported ||= health !== undefined;
+    const own = this.#pool.find(address);
+    if (own !== undefined) this.#mark(own, health?.cutOff === true ? "cut-off" : "fit");
+    // A node that is cut off takes the healthy ones for dead.
+    if (health === undefined || health.cutOff) return;
+    for (const failed of health.failed) {
+      const link = this.#pool.find(failed);
+      if (link?.health === "fit" && link.up() !== undefined) this.#mark(link, "unresponsive");
+    }
+  }
+
+  #recheck(chosen: EndpointLink, nowMs: number): void {
+    this.#recheckAtMs = nowMs + RECHECK_MS;
+    if (chosen.health !== "fit") this.#pool.connectAll();
+    for (const route of this.#pool.all()) if (route.link.health !== "fit") this.#probe(route);
+  }
+
+  #probe(route: Route): Probe {
+    const { link, connection } = route;
+    const running = this.#probes.get(connection);
+    if (running !== undefined) return running;
+    const ended = this.#ask(route).finally(() => this.#probes.delete(connection));
+    const verdict = new Promise<void>((resolve) => {
+      const onLate = (): void => {
+        // The answer may be queued behind a large one.
+        const isBusy = connection.isAnswering?.() === true;
+        if (!isBusy && link.up() === connection) this.#mark(link, "unresponsive");
+        resolve();
+      };
+      // The second timer lets a process that was stalled read its sockets.
+      const halfMs = Math.max(LATE_MS, LATE_FACTOR * this.#probeMs) / 2;
+      let cancel = this.#clock.schedule(halfMs, () => {
+        cancel = this.#clock.schedule(halfMs, onLate);
+      });
+      void ended.finally(() => {
+        cancel();
+        resolve();
+      });
+    });
+    const probe = { verdict, ended };
+    this.#probes.set(connection, probe);
+    return probe;
+  }
+
+  async #ask(route: Route): Promise<boolean> {
+    const { link, connection } = route;
+    const sentAtMs = this.#clock.monotonicMs();
+    const wasFit = link.health === "fit";
+    try {
+      await this.#send(route);
+      // The time that a node took to wake up says nothing about the network.
+      if (wasFit) this.#probeMs = Math.min(LATE_MS, link.checkedAtMs - sentAtMs);
+      return true;
+    } catch (error) {
+      if (!(error instanceof RpcFailure)) return false;
+      const { endpoint } = judge(error, { writes: false, retryUnknown: false });
+      if (endpoint === "broken") link.broke(connection, error.message);
+      // A refusal is an answer too.
+      else if (error.info !== undefined) this.#mark(link, endpoint === "fine" ? "fit" : "cut-off");
+      return false;
+    }
+  }
+
+  #mark(link: EndpointLink, health: Health): void {
+    const hasFailed = link.health === "fit" && health !== "fit";
+    link.health = health;
+    if (health === "fit") link.checkedAtMs = this.#clock.monotonicMs();
+    if (!hasFailed) return;
+    if (this.#pool.hasFitRoute) {
+      this.onUnfit(link);
+      return;
+    }
+    this.#standIn ??= this.#connectStandIn().finally(() => {
+      this.#standIn = undefined;
+    });
+    void this.#standIn.then(() => this.onUnfit(link));
+  }
+
+  #connectStandIn(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.schedule(STAND_IN_MS, resolve);
+      void this.#pool.connectFit().then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+}
