@@ -3400,6 +3400,7 @@ function writeQuorumOptions($w: WireWriter, $m: kv.DeepPartial<kv.QuorumOptions>
   if ($m.context != null) { $w.bytes(34, $m.context); }
   if ($m.requestId != null && !($m.requestId.length === 0)) $w.bytes(42, $m.requestId);
   if ($m.siblings != null && !($m.siblings === false)) $w.bool(48, $m.siblings);
+  if ($m.expiresAtMs != null) { $w.uint64(56, $m.expiresAtMs); }
 }
 
 function readQuorumOptions($r: WireReader, $end: number): kv.QuorumOptions {
@@ -3409,6 +3410,7 @@ function readQuorumOptions($r: WireReader, $end: number): kv.QuorumOptions {
   let context: kv.QuorumOptions["context"] = undefined;
   let requestId: kv.QuorumOptions["requestId"] = EMPTY_BYTES;
   let siblings: kv.QuorumOptions["siblings"] = false;
+  let expiresAtMs: kv.QuorumOptions["expiresAtMs"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3430,12 +3432,15 @@ function readQuorumOptions($r: WireReader, $end: number): kv.QuorumOptions {
       case 48:
         siblings = $r.bool();
         break;
+      case 56:
+        expiresAtMs = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { level, r, w, context, requestId, siblings };
+  return { level, r, w, context, requestId, siblings, expiresAtMs };
 }
 
 function completeQuorumOptions($m: kv.DeepPartial<kv.QuorumOptions>): kv.QuorumOptions {
@@ -3446,6 +3451,7 @@ function completeQuorumOptions($m: kv.DeepPartial<kv.QuorumOptions>): kv.QuorumO
     context: $m.context ?? undefined,
     requestId: $m.requestId ?? EMPTY_BYTES,
     siblings: $m.siblings ?? false,
+    expiresAtMs: $m.expiresAtMs ?? undefined,
   };
 }
 
@@ -3460,12 +3466,14 @@ function writeSibling($w: WireWriter, $m: kv.DeepPartial<kv.Sibling>): void {
   if ($m.value != null && !($m.value.length === 0)) $w.bytes(10, $m.value);
   if ($m.ttlMs != null) { $w.uint64(16, $m.ttlMs); }
   if ($m.writtenAtMs != null && !($m.writtenAtMs === 0)) $w.uint64(24, $m.writtenAtMs);
+  if ($m.expiresAtMs != null) { $w.uint64(32, $m.expiresAtMs); }
 }
 
 function readSibling($r: WireReader, $end: number): kv.Sibling {
   let value: kv.Sibling["value"] = EMPTY_BYTES;
   let ttlMs: kv.Sibling["ttlMs"] = undefined;
   let writtenAtMs: kv.Sibling["writtenAtMs"] = 0;
+  let expiresAtMs: kv.Sibling["expiresAtMs"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3478,12 +3486,15 @@ function readSibling($r: WireReader, $end: number): kv.Sibling {
       case 24:
         writtenAtMs = $r.safeUint64();
         break;
+      case 32:
+        expiresAtMs = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { value, ttlMs, writtenAtMs };
+  return { value, ttlMs, writtenAtMs, expiresAtMs };
 }
 
 function completeSibling($m: kv.DeepPartial<kv.Sibling>): kv.Sibling {
@@ -3491,6 +3502,7 @@ function completeSibling($m: kv.DeepPartial<kv.Sibling>): kv.Sibling {
     value: $m.value ?? EMPTY_BYTES,
     ttlMs: $m.ttlMs ?? undefined,
     writtenAtMs: $m.writtenAtMs ?? 0,
+    expiresAtMs: $m.expiresAtMs ?? undefined,
   };
 }
 

@@ -155,6 +155,8 @@ export interface QuorumOptions {
   requestId: Uint8Array;
   /** Get and Scan: return all siblings and a context, instead of `value`. Put and Delete: return a context. */
   siblings: boolean;
+  /** Put: the expiry that a Sibling reported, which takes precedence over ttl_ms. Older nodes ignore it. */
+  expiresAtMs?: number | undefined;
 }
 
 /** One of the concurrently written values of a key. */
@@ -167,6 +169,8 @@ export interface Sibling {
     | undefined;
   /** When it was written, in milliseconds since the Unix epoch, by the clock of the node that took the write. */
   writtenAtMs: number;
+  /** When it expires, in the cluster's time; only for use in QuorumOptions. */
+  expiresAtMs?: number | undefined;
 }
 
 /** The causal state of a key in a quorum keyspace. */
