@@ -162,6 +162,34 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await stored("a", "b")).toEqual([undefined, undefined]);
   });
 
+  test("keepTtl keeps what the key has by then, and reads show it", async () => {
+    const HOUR = 3_600_000;
+    const keep = { initialTtlMs: 9 * HOUR };
+    const hours = (entry?: { ttlMs?: number }) => entry?.ttlMs && Math.round(entry.ttlMs / HOUR);
+    const expected = { deleted: 9, forever: undefined, new: 9, own: 3, plain: undefined, timed: 1 };
+    await seed({ forever: 0 });
+    for (const key of ["deleted", "own", "timed"]) await db.put(key, 0, { ttlMs: HOUR });
+    await db.transaction(async (tx) => {
+      tx.delete("deleted");
+      expect(await tx.getEntry("deleted")).toBeUndefined();
+      tx.put("own", 0, { ttlMs: 3 * HOUR });
+      tx.put("plain", 0, { keepTtl: true });
+      for (const key of Object.keys(expected)) tx.put(key, 1, keep);
+      expect(() => tx.put("a", 1, { keepTtl: true, ttlMs: 1 })).toThrow(TypeError);
+      for (const [key, left] of Object.entries(expected)) {
+        expect([key, hours(await tx.getEntry(key))]).toEqual([key, left]);
+      }
+      const listed = [];
+      for await (const entry of tx.entries()) listed.push([entry.key, hours(entry)]);
+      expect(listed).toEqual(Object.entries(expected));
+    });
+    await db.transaction((tx) => tx.put("timed", 1, { keepTtl: true }));
+    for (const [key, left] of Object.entries(expected)) {
+      const entry = await db.getEntry(key);
+      expect([key, entry?.value, hours(entry)]).toEqual([key, 1, left]);
+    }
+  });
+
   test("invalid arguments and values write nothing", async () => {
     await expect(db.transaction([] as never)).rejects.toThrow(TypeError);
     await expect(db.transaction(() => 1, { timeout: 1 } as never)).rejects.toThrow("timeoutMs");

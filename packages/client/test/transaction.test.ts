@@ -192,3 +192,18 @@ test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
     await expect(call).rejects.toThrow(TypeError);
   },
 );
+
+test("a kept expiry does not move, and a value that expires meanwhile is read again", async () => {
+  const client = server.client();
+  await client.put("n", "", { ttlMs: 100 });
+  const extend = async (tx: Transaction): Promise<number> => {
+    const entry = await tx.getEntry("n");
+    await server.advance(40);
+    tx.put("n", `${entry?.value ?? ""}x`, { initialTtlMs: 500 });
+    return tx.attempt;
+  };
+  expect([await client.transaction(extend), await client.transaction(extend)]).toEqual([1, 1]);
+  expect(await client.getEntry("n")).toMatchObject({ value: "xx", ttlMs: 20 });
+  expect(await client.transaction(extend)).toBe(2);
+  expect(await client.getEntry("n")).toMatchObject({ value: "x", ttlMs: 500 });
+});

@@ -201,6 +201,10 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
 
   #decide({ reads, ranges, writes }: CommitRequest<StoreRead>): CommitResult {
     const state = this.#state;
+    // Found before the reads are checked: a key that expires in between must not count as new.
+    const kept = writes.map(({ key, keepTtl }) =>
+      keepTtl ? state.find(key)?.expiresAt : undefined,
+    );
     const keys: Uint8Array[] = [];
     for (const read of reads) {
       if (this.#isUntouched(read)) continue;
@@ -214,7 +218,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     if (state.store.isReadOnly) return { committed: true, durable: state.pause() };
     // Otherwise a blocking sync would come between each transaction and the next on its keys.
     if (writes.length > 0 && this.#runner.size > 1) state.store.queue.gather();
-    const stored = state.store.queue.append(this.#toRecords(writes), this.#sync);
+    const stored = state.store.queue.append(this.#toRecords(writes, kept), this.#sync);
     return {
       committed: true,
       durable: writes.length > 0 ? stored : stored.then(() => state.pause()),
@@ -242,12 +246,16 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     return range.entries[index]?.key;
   }
 
-  #toRecords(writes: readonly BufferedWrite[]): QueuedRecord[] {
+  #toRecords(
+    writes: readonly BufferedWrite[],
+    kept: readonly (number | undefined)[],
+  ): QueuedRecord[] {
     const { time, options } = this.#state.store;
     // Keys with the same TTL expire together.
     let nowMs: number | undefined;
-    const records = writes.map(({ key, value, ttlMs }) => {
-      if (ttlMs === undefined) return { key, value, expiresAt: 0 };
+    const records = writes.map(({ key, value, ttlMs }, at) => {
+      if (kept[at] !== undefined || ttlMs === undefined)
+        return { key, value, expiresAt: kept[at] ?? 0 };
       nowMs ??= time.now();
       return { key, value, expiresAt: Math.min(nowMs + ttlMs, Number.MAX_SAFE_INTEGER) };
     });

@@ -405,3 +405,36 @@ test.each(["memory", "disk"] as const)(
     expect(await raw.view().getMany(keys, { consistent: true })).not.toContain(undefined);
   },
 );
+
+test("a kept expiry does not move, also for a queued value and after a power cut", async () => {
+  const { bench, db } = await open();
+  void db.put("n", 0, { ttlMs: 100 });
+  for (let round = 1; round <= 3; round++) {
+    await db.transaction(async (tx) => {
+      const entry = await tx.getEntry("n");
+      expect(entry).toEqual({ key: "n", value: round - 1, ttlMs: 120 - 20 * round });
+      bench.clock.advance(20);
+      tx.put("n", round, { keepTtl: true });
+    });
+  }
+  bench.cutPower();
+  const reopened = (await bench.open()).view({ values: "json" });
+  expect(reopened.getEntrySync("n")).toEqual({ key: "n", value: 3, ttlMs: 40 });
+});
+
+test("a value that expires at any step of the commit is never kept without its expiry", async () => {
+  for (let ttlMs = 1; ttlMs < 16; ttlMs++) {
+    const { bench, db } = await open();
+    await db.put("n", 1, { ttlMs });
+    await db.transaction(async (tx) => {
+      const value = await tx.get("n");
+      if (tx.attempt === 1) {
+        let nowMs = bench.clock.monotonicMs();
+        bench.clock.monotonicMs = () => nowMs++;
+      }
+      if (value !== undefined) tx.put("n", value + 1, { keepTtl: true });
+    });
+    const entry = db.getEntrySync("n");
+    assert.ok(entry === undefined || entry.ttlMs !== undefined, `revived with ${ttlMs} ms`);
+  }
+});

@@ -61,7 +61,10 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
 export function commit(state: MemoryState, request: CommitRequest): CommitResponse {
   const { store, keyspaces, limits } = state;
   const { reads, ranges, writeId } = request;
-  const steps = stepsOf(request.operations, "operations");
+  const operations = request.operations.map(({ operation, putKeepingTtl: value }) => ({
+    operation: operation ?? (value && ({ $case: "put", value } as const)),
+  }));
+  const steps = stepsOf(operations, "operations");
   const keyspace = keyspaces.get(request.keyspace);
   const writes = steps.map(({ value }) => value);
   const allReads = [...reads, ...ranges.flatMap(({ entries }) => entries)];
@@ -75,7 +78,9 @@ export function commit(state: MemoryState, request: CommitRequest): CommitRespon
     ].map(({ key }) => key);
     if (conflicts.length > 0) return { committed: false, conflicts, revisions: [] };
     const run = new TxnRun(store, keyspace);
-    for (const step of steps) run.step(step);
+    for (const [at, step] of steps.entries()) {
+      run.step(step, request.operations[at]?.operation === undefined);
+    }
     run.commit();
     const revisions = store
       .shardsOf(writes)
@@ -134,7 +139,7 @@ class TxnRun {
     this.#keyspace = keyspace;
   }
 
-  step({ $case, value: operation }: Step): TxnStepResult {
+  step({ $case, value: operation }: Step, keepTtl = false): TxnStepResult {
     const { key } = operation;
     if ($case === "get") return { type: "get", entry: this.#seen(key) };
     if ($case === "delete") {
@@ -144,10 +149,11 @@ class TxnRun {
     }
     const ttlMs = operation.ttlMs || this.#keyspace.defaultTtlMs;
     const expiresAtMs = ttlMs > 0 ? this.#store.nowMs() + ttlMs : undefined;
+    const kept = keepTtl ? this.#seen(key) : undefined;
     const entry = {
       value: operation.value,
       revision: this.#store.shardOf(key).revision,
-      expiresAtMs,
+      expiresAtMs: kept === undefined ? expiresAtMs : kept.expiresAtMs,
     };
     this.#changes.set(toLatin1(key), { key, entry });
     return { type: "put" };

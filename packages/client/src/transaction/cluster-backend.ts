@@ -190,7 +190,8 @@ export class ClusterBackend implements TransactionBackend<Read> {
   }
 }
 
-function toOperation({ key, value, ttlMs = 0 }: BufferedWrite): WriteOperation {
+function toOperation({ key, value, ttlMs = 0, keepTtl }: BufferedWrite): WriteOperation {
   if (value === undefined) return { operation: { $case: "delete", value: { key } } };
+  if (keepTtl) return { operation: undefined, putKeepingTtl: { key, value, ttlMs } };
   return { operation: { $case: "put", value: { key, value, ttlMs } } };
 }

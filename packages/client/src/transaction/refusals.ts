@@ -36,6 +36,10 @@ export function transactionFailure(error: unknown): unknown {
     const message = `the transaction reads and writes too much; split it (${error.message})`;
     return reworded(error, message, "TRANSACTION_TOO_LARGE");
   }
+  // An older node sees an operation of no kind.
+  if (isClientError(error) && error.metadata["field"]?.endsWith(".operation") === true) {
+    return reworded(error, "keepTtl and initialTtlMs need feature level 7: upgrade all nodes");
+  }
   return explainUnsupported(error, "transaction()");
 }
 

@@ -34,6 +34,10 @@ export interface TransactionEntry<V, K extends Key = string> {
 export interface TransactionPutOptions {
   /** Milliseconds that the value lives after the commit. @default it does not expire */
   readonly ttlMs?: number | undefined;
+  /** A key that exists keeps its expiry, or its lack of one. Not with `ttlMs`. @default false */
+  readonly keepTtl?: boolean | undefined;
+  /** As `ttlMs` if the put creates the key, and otherwise as `keepTtl`. */
+  readonly initialTtlMs?: number | undefined;
 }
 
 /**
@@ -44,6 +48,8 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
   /** 1 in the first run of the callback, 2 after one conflict, and so on. */
   readonly attempt: number;
   get(key: Key): Promise<V | undefined>;
+  /** As `get`, with the time that the key had left to live when the transaction first read it. */
+  getEntry(key: Key): Promise<TransactionEntry<V, K> | undefined>;
   getMany(keys: readonly Key[]): Promise<(V | undefined)[]>;
   /**
    * Reads a range, with the transaction's writes as of the first `next()`. Another caller's insert,

@@ -10,19 +10,27 @@ import type {
   TransactionPutOptions,
   TransactionRange,
 } from "./api.js";
-import type {
-  BufferedWrite,
-  CommitRequest,
-  KeyRead,
-  PageRequest,
-  TransactionBackend,
-  TransactionCall,
-  TransactionCoding,
-  TransactionErrorFactory,
+import {
+  afterWrite,
+  type BufferedWrite,
+  type CommitRequest,
+  type KeyRead,
+  type PageRequest,
+  type TransactionBackend,
+  type TransactionCall,
+  type TransactionCoding,
+  type TransactionErrorFactory,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
 
-const PUT_OPTIONS: OptionNames<TransactionPutOptions> = { ttlMs: true };
+type Expiry = Pick<BufferedWrite, "ttlMs" | "keepTtl">;
+
+const NO_EXPIRY: Expiry = { ttlMs: undefined, keepTtl: false };
+const PUT_OPTIONS: OptionNames<TransactionPutOptions> = {
+  ttlMs: true,
+  keepTtl: true,
+  initialTtlMs: true,
+};
 const RANGE_OPTIONS: OptionNames<TransactionRange> = {
   prefix: true,
   gt: true,
@@ -70,6 +78,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #view(coding: TransactionCoding<V, K, W>): Transaction<V, K, W> {
+    const valueOf = (read: KeyRead): V | undefined => this.#valueOf(coding, read);
+    const entryOf = (read: KeyRead) => read.value && this.#entryOf(coding, read);
     return {
       attempt: this.#owner.attempt,
       view: (options: { readonly values: ValuesOption }) => {
@@ -78,13 +88,14 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         // The overloads of `Transaction.view` work out the types.
         return this.#view(coding.withValues(options.values) as typeof coding) as never;
       },
-      get: (key) => this.#track(this.#read(coding, [key], (values) => values[0])),
-      getMany: (keys) => this.#track(this.#read(coding, keys, (values) => values)),
+      get: (key) => this.#track(this.#read([key], ([read]) => valueOf(read as KeyRead))),
+      getEntry: (key) => this.#track(this.#read([key], ([read]) => entryOf(read as KeyRead), true)),
+      getMany: (keys) => this.#track(this.#read(keys, (reads) => reads.map(valueOf))),
       entries: (range) => this.#entries(coding, range ?? {}),
       put: (key, value, options) => this.#put(coding, key, value, options),
       delete: (key) => {
         this.#checkOpen();
-        this.#write(key, undefined, undefined);
+        this.#write(key, undefined, NO_EXPIRY);
       },
     };
   }
@@ -128,9 +139,9 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   };
 
   async #read<T>(
-    coding: TransactionCoding<V, K, W>,
     keys: readonly Key[],
-    pick: (values: (V | undefined)[]) => T,
+    pick: (reads: KeyRead[]) => T,
+    needsTtl = false,
   ): Promise<T> {
     this.#checkOpen();
     if (!Array.isArray(keys)) throw new TypeError("tx.getMany() requires an array of keys");
@@ -138,13 +149,13 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     const missing: Uint8Array[] = [];
     const names: string[] = [];
     // Writes are looked up now, so that a later put does not change this read.
-    const sources: (KeyRead | string)[] = [];
+    const sources: { name: string; write: BufferedWrite | undefined }[] = [];
     for (const key of keys as readonly Key[]) {
       const bytes = this.#keyBytes(key);
       const name = nameOfGiven(key, bytes);
-      const known = this.#writes.get(name) ?? this.#reads.get(name);
-      sources.push(known ?? name);
-      if (known !== undefined) continue;
+      const write = this.#writes.get(name);
+      sources.push({ name, write });
+      if (this.#reads.has(name) || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
       missing.push(bytes);
       names.push(name);
     }
@@ -163,9 +174,10 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       throw this.#fail(error);
     }
     return pick(
-      sources.map((one) =>
-        this.#valueOf(coding, typeof one === "string" ? (this.#reads.get(one) as Read) : one),
-      ),
+      sources.map(({ name, write }) => {
+        const read = this.#reads.get(name);
+        return write === undefined ? (read as Read) : afterWrite(write, read);
+      }),
     );
   }
 
@@ -211,11 +223,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
         throw this.#fail(error);
       }
       if (found === undefined) return;
-      const entry = {
-        key: owner.coding.decodeKey(new Uint8Array(found.key)),
-        value: this.#valueOf(coding, found) as V,
-      };
-      yield found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs };
+      yield this.#entryOf(coding, found);
       this.#checkOpen();
     }
   }
@@ -227,18 +235,18 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     options: TransactionPutOptions | undefined,
   ): void {
     this.#checkOpen();
-    checkOptions(options, PUT_OPTIONS, "tx.put()");
-    const ttlMs = options?.ttlMs;
-    checkPositive(ttlMs, "ttlMs");
+    const expiry = options === undefined ? NO_EXPIRY : toExpiry(options);
     const bytes = coding.encodeValue(value);
-    this.#write(key, bytes === value ? copyOf(bytes) : bytes, ttlMs);
+    this.#write(key, bytes === value ? copyOf(bytes) : bytes, expiry);
   }
 
-  #write(key: Key, value: Uint8Array | undefined, ttlMs: number | undefined): void {
+  #write(key: Key, value: Uint8Array | undefined, given: Expiry): void {
     const { maxWrites, maxWriteBytes } = this.#owner.backend.limits;
-    const write = { key: this.#keyBytes(key), value, ttlMs };
-    const name = nameOfGiven(key, write.key);
+    const keyBytes = this.#keyBytes(key);
+    const name = nameOfGiven(key, keyBytes);
     const old = this.#writes.get(name);
+    const { ttlMs, keepTtl } = expiryAfter(old, given);
+    const write = { key: keyBytes, value, ttlMs, keepTtl };
     const bytes = this.#writeBytes + sizeOf(write) - (old === undefined ? 0 : sizeOf(old));
     if (bytes > maxWriteBytes) throw this.#tooLarge(`writes more than ${maxWriteBytes} bytes`);
     if (old === undefined && this.#writes.size >= maxWrites) {
@@ -288,12 +296,38 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     return bytes === key ? copyOf(bytes) : bytes;
   }
 
+  #entryOf(coding: TransactionCoding<V, K, W>, found: KeyRead): TransactionEntry<V, K> {
+    const entry = {
+      key: this.#owner.coding.decodeKey(new Uint8Array(found.key)),
+      value: this.#valueOf(coding, found) as V,
+    };
+    return found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs };
+  }
+
   #valueOf(coding: TransactionCoding<V, K, W>, { key, value }: KeyRead): V | undefined {
     if (value === undefined) return undefined;
     const decoded = coding.decodeValue(value, key);
     // Custom codecs get a copy from `resolveValues`, so only plain bytes can be shared.
     return decoded === value ? (new Uint8Array(value) as V) : decoded;
   }
+}
+
+function toExpiry(options: TransactionPutOptions): Expiry {
+  checkOptions(options, PUT_OPTIONS, "tx.put()");
+  const { ttlMs, initialTtlMs, keepTtl = initialTtlMs !== undefined } = options ?? {};
+  checkPositive(ttlMs, "ttlMs");
+  checkPositive(initialTtlMs, "initialTtlMs");
+  if (typeof keepTtl !== "boolean") throw new TypeError("keepTtl must be true or false");
+  if ((keepTtl ? ttlMs : initialTtlMs) === undefined) {
+    return { ttlMs: ttlMs ?? initialTtlMs, keepTtl };
+  }
+  throw new TypeError("specify ttlMs to replace the expiry, or keepTtl or initialTtlMs to keep it");
+}
+
+/** After an earlier write of the transaction, that write decides what there is to keep. */
+function expiryAfter(old: BufferedWrite | undefined, given: Expiry): Expiry {
+  if (old === undefined || !given.keepTtl) return given;
+  return old.value === undefined ? { ttlMs: given.ttlMs, keepTtl: false } : old;
 }
 
 /** A key as a Latin-1 string, which can index a Map. */

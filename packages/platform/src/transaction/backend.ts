@@ -30,6 +30,13 @@ export interface BufferedWrite {
   /** `undefined` deletes the key. */
   readonly value: Uint8Array | undefined;
   readonly ttlMs: number | undefined;
+  /** A key that exists at the commit keeps its expiry, and `ttlMs` is only for a new one. */
+  readonly keepTtl: boolean;
+}
+
+/** A key as the transaction sees it after `write`. */
+export function afterWrite(write: BufferedWrite, stored: KeyRead | undefined): KeyRead {
+  return write.keepTtl && stored?.value !== undefined ? { ...write, ttlMs: stored.ttlMs } : write;
 }
 
 /** Keys are distinct within `reads` and within `writes`. Ranges may overlap anything. */

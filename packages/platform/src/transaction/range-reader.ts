@@ -1,6 +1,13 @@
 /** Merges a stored range with a transaction's writes, and records how much of it was seen. */
 import type { KeySpan } from "../key-span.js";
-import type { BufferedWrite, KeyRead, PageRequest, RangePage, RangeRead } from "./backend.js";
+import {
+  afterWrite,
+  type BufferedWrite,
+  type KeyRead,
+  type PageRequest,
+  type RangePage,
+  type RangeRead,
+} from "./backend.js";
 
 /** Pages grow, because many loops end after a few entries. */
 const FIRST_PAGE = 32;
@@ -66,7 +73,8 @@ export class RangeReader<Read extends KeyRead> {
       this.#seen.push(stored);
       this.#at += 1;
     }
-    return order < 0 ? stored : this.#writes.pop();
+    if (order < 0) return stored;
+    return afterWrite(this.#writes.pop() as BufferedWrite, order === 0 ? stored : undefined);
   }
 
   async #fetch(): Promise<void> {
