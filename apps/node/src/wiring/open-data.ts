@@ -11,13 +11,14 @@ import type { DataKeys } from "../services/encryption/data-keys.js";
 import { checkKeysInUse, readKeyFile } from "../services/encryption/key-file.js";
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
-import { NodeDirectory } from "../services/join/node-identity.js";
+import type { NodeDirectory } from "../services/join/node-identity.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import { discardDepartedData } from "./departed-node.js";
 import { adoptIndexMode } from "./index-mode.js";
 import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
+import { nodeDirectory } from "./sealed-directory.js";
 import type { StorePorts } from "./store-ports.js";
 
 export interface NodeData {
@@ -44,8 +45,8 @@ export async function openData(
   const { ports, logger } = deps;
   const { dataDir, encryptionKeyFile } = settings;
   const path = ports.fileSystem.resolve?.(dataDir) ?? dataDir;
-  const unlocked = new NodeDirectory(ports.fileSystem, path);
   const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
+  const unlocked = nodeDirectory(ports.fileSystem, path, keys);
   const shard = shardOptionsOf(settings, keys);
   const memory = memoryPlanOf(settings);
   const cacheBytes = memory.bufferBytes;
@@ -82,7 +83,7 @@ export async function openData(
     }
     held = new HeldDirectory(ports.fileSystem, path);
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
-    const directory = new NodeDirectory(fileSystem, path);
+    const directory = nodeDirectory(fileSystem, path, keys);
     if (keys !== undefined) await directory.raiseLayout();
     return {
       path,

@@ -59,6 +59,8 @@ export async function reencrypt(job: Job): Promise<void> {
       logger.info(fields, "encrypting the existing data with a new key");
       await rewriteLog(job, used);
       await rewriteSnapshots(job);
+      const map = await directory.readMap();
+      if (map?.quorumSecret !== undefined) await directory.writeMap(map);
       const stores = { ...job, shard: await job.adoptIndex() };
       const isQuorumDone = await rewriteQuorum(stores);
       if (!(await rewriteShards(stores)) || !isQuorumDone) return;
