@@ -48,7 +48,10 @@ export class HintedHandoff {
     return this.#loop.stop();
   }
 
-  /** @returns whether every hint that existed at the call has been delivered and removed */
+  /**
+   * @returns whether every hint that existed at the call has been delivered. One that has gained a
+   * newer write since then remains, so that a hot key cannot fail every flush.
+   */
   async flush(): Promise<boolean> {
     try {
       await this.#store.open();
@@ -128,6 +131,6 @@ export class HintedHandoff {
     }
     await this.#hints.remove(target, storeKey, record);
     if (recipients.length > 0) stats.hintsDelivered += 1;
-    return this.#hints.get(target, storeKey) === undefined;
+    return true;
   }
 }
