@@ -1,0 +1,34 @@
+import { ManualClock } from "@titan/bitcask/testing";
+import { expect, test } from "vitest";
+import { MapSource } from "../../src/model/map/map-source.js";
+import type { PeerHandler } from "../../src/routing/peer/peer-calls.js";
+import { Epochs } from "../../src/routing/quorum/epochs.js";
+import { ToyCluster, toyNode } from "../balancer/support/toy-cluster.js";
+import { SCOPE } from "../support/quorum-nodes.js";
+
+const MAX_WAITING = 256;
+
+test("only so many calls wait for the store to open, and a failed opening frees their places", async () => {
+  const map = new MapSource(new ToyCluster([toyNode(1), toyNode(2)], 1, 1).map);
+  const handlers = new Map<string, PeerHandler>();
+  const calls = { serve: (method: string, handler: PeerHandler) => handlers.set(method, handler) };
+  const openings: { resolve: () => void; reject: (error: Error) => void }[] = [];
+  const store = {
+    isOpen: false,
+    prefetch: () => undefined,
+    open: () => new Promise<void>((resolve, reject) => openings.push({ resolve, reject })),
+  };
+  const epochs = new Epochs({ map, calls, clock: new ManualClock() } as never, store as never);
+  epochs.serve("quorumRead", async () => Uint8Array.of(7));
+  const call = () => handlers.get("quorumRead")!(2, Uint8Array.of(map.current.epoch), SCOPE);
+
+  for (const outcome of ["rejected", "fulfilled"]) {
+    const waiting = Promise.allSettled(Array.from({ length: MAX_WAITING }, call));
+    await expect(call()).rejects.toMatchObject({ code: "NOT_SERVING", outcome: "not-applied" });
+    expect(openings).toHaveLength(MAX_WAITING);
+    for (const { resolve, reject } of openings.splice(0))
+      if (outcome === "rejected") reject(new Error("cannot open"));
+      else resolve();
+    expect(new Set((await waiting).map(({ status }) => status))).toEqual(new Set([outcome]));
+  }
+});
