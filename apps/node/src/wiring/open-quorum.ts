@@ -41,11 +41,15 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
     nextLogMs.set(message, clock.monotonicMs() + LOG_INTERVAL_MS);
     logger.warn({ error }, message);
   };
-  const quorum = new Quorum({
+  const quorum: Quorum = new Quorum({
     ...shared,
     settings,
     random: ports.random,
-    openEngine: engineOpener({ ...setup, logger }, report),
+    openEngine: engineOpener(
+      { ...setup, logger },
+      report,
+      () => (quorum.stats.damagedRecords += 1),
+    ),
     saveMap: (map) => directory.writeMap(map),
     onWriteFailed: (error) => report("the quorum store could not be written", error),
   });
@@ -58,13 +62,15 @@ export function openQuorum(setup: QuorumSetup, shared: Shared): Quorum {
 function engineOpener(
   { data, failure, logger }: QuorumSetup,
   report: (message: string, error: unknown) => void,
+  countDamage: () => void,
 ): QuorumDeps["openEngine"] {
   const { directory, ports, shard } = data;
   const { clock } = ports;
   let openedMs: number | undefined;
   const onSalvaged = (damage: unknown): void => {
+    countDamage();
     report(
-      "the quorum store was damaged and has been salvaged; the other replicas will restore the rest",
+      "the quorum store was damaged and has been salvaged; the other replicas will refill it, but writes and deletes that only this node had may be lost",
       damage,
     );
     // The hash trees and counts of this process include the lost records, so repair would miss them.

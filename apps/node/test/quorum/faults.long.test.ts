@@ -191,6 +191,8 @@ describe("dots", () => {
     expect(world.node(1).stored("k")).toEqual(["first"]);
     await world.node(1).put("k", "third", { ...BLIND, w: 1 });
     world.isolated = [];
+    await expect(world.node(2).get("k", { r: 3 })).rejects.toThrow(/refilled/);
+    world.node(1).quorum.salvage.shards.clear();
     expect(await world.node(2).values("k", { r: 3 })).toEqual(["first", "second", "third"]);
     expect(await world.node(2).values("only here", { r: 3 })).toEqual(["v"]);
   });
@@ -215,6 +217,31 @@ it("lists a key whose first version was lost in a salvage", async () => {
   expect(world.node(1).stored("k")).toEqual(["third"]);
   expect(world.node(1).quorum.store.userKeys(range, 10).map(text)).toEqual(["k"]);
 });
+
+it.each([true, false])(
+  "hides a collected value that damage uncovers (clean stop: %s)",
+  async (isClean) => {
+    const world = await QuorumNodes.start();
+    const { quorum, disk } = world.node(1);
+    await world.node(1).put("k", "deleted", { w: 3 });
+    await Promise.all([
+      world.node(1).delete("k", { w: 3 }),
+      world.node(1).put("x", "beside", { w: 3 }),
+    ]);
+    world.change({ type: "fence-quorum" });
+    await quorum.store.update(world.storeKey("k"), () => undefined);
+    if (isClean) await quorum.close();
+    damage(world, 1, "beside");
+    if (isClean)
+      for (const path of disk.paths()) if (/manifest/i.test(path)) disk.flipBit(path, 30, 0);
+    for (let starts = 0; starts < 2; starts += 1) {
+      await world.restart(1);
+      const { store } = world.node(1).quorum;
+      expect(store.keys(Buffer.of(), undefined, 9)).toHaveLength(1);
+      expect(world.node(1).stored("k")).toBeUndefined();
+    }
+  },
+);
 
 it("has no store statistics after a failed sync", async () => {
   const node = (await QuorumNodes.start()).node(1);

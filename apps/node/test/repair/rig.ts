@@ -39,6 +39,7 @@ export const TOMBSTONE = remove(VALUE, VALUE.context);
 
 class Disk {
   reads = 0;
+  isSalvaged = false;
   readonly #keys = new SortedMap<string, string>();
   readonly #values = new Map<string, Uint8Array | "damaged">();
 
@@ -129,7 +130,10 @@ class Node {
         requestTimeout: 5_000,
         heartbeatInterval: 100,
       },
-      openEngine: async () => engine as ShardStore,
+      openEngine: async () => ({
+        ...(engine as ShardStore),
+        ...(disk.isSalvaged && { endSalvage: async () => void (disk.isSalvaged = false) }),
+      }),
       saveMap: (map) => whileUp(() => void (this.savedMap = map)),
       refusal: () =>
         this.isFull ? new KvError({ code: "DISK_FULL", message: "full" }) : undefined,

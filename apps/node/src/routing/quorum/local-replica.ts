@@ -46,14 +46,15 @@ export class LocalReplica {
 
   /** A node that is not a holder answers from its hints. */
   read(storeKey: Uint8Array): QuorumRecord {
-    const { placement, self, store, clock } = this.#parts;
-    const { holders } = placement.of(storeKey);
+    const { placement, salvage, self, store, clock } = this.#parts;
+    const { shard, holders } = placement.of(storeKey);
     if (!holders.includes(self)) {
       return holders.reduce<QuorumRecord>(
         (all, node) => mergeRecords(this.#hints.get(node, storeKey), all),
         EMPTY,
       );
     }
+    salvage.assertComplete(shard);
     const record = store.latest(storeKey);
     if (record !== undefined) return record;
     if ((this.#damagedUntil.get(toMapKey(storeKey)) ?? -Infinity) < clock.monotonicMs())

@@ -86,10 +86,12 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
   return { records: [...merged.values()].sort((a, b) => order(a.key, b.key)), through };
 }
 
-export function serveLists({ epochs, local, placement, self, store }: QuorumParts): void {
+export function serveLists(parts: QuorumParts): void {
+  const { epochs, local, placement, salvage, self, store } = parts;
   epochs.serve("quorumList", async (_from, body) => {
     const { range, page, shards } = decodeRequest(body);
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
+    for (const shard of held) salvage.assertComplete(shard);
     const keys = store.userKeys(range, MAX_EXAMINED_KEYS);
     const maxBytes = Math.min(page.maxBytes, MAX_CALL_BYTES);
     const writer = new ByteWriter();

@@ -3,13 +3,14 @@
 import type { Random } from "@titan/platform";
 import type { KvError } from "../../model/kv/kv-error.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
-import type { ShardStore } from "../../shard/store/shard-store.js";
 import type { Epochs, EpochsDeps } from "./epochs.js";
 import type { LocalReplica } from "./local-replica.js";
 import type { Placement } from "./placement.js";
 import type { QuorumStats } from "./quorum-stats.js";
 import type { RecordStore } from "./record-store.js";
 import type { ReplicaCalls } from "./replica-calls.js";
+import type { Salvage } from "./salvage.js";
+import type { QuorumEngine } from "./synced-store.js";
 
 export interface QuorumDeps extends EpochsDeps {
   readonly self: number;
@@ -22,7 +23,7 @@ export interface QuorumDeps extends EpochsDeps {
     readonly requestTimeout: number;
     readonly heartbeatInterval: number;
   };
-  readonly openEngine: (onIndexDamage: () => void) => Promise<ShardStore>;
+  readonly openEngine: (onIndexDamage: () => void) => Promise<QuorumEngine>;
   readonly onWriteFailed: (error: unknown) => void;
   /** Counts a coordinated request toward the shard's load, since clients prefer its leader. */
   readonly onRequest?: (shard: number) => void;
@@ -36,6 +37,7 @@ export interface LocalParts extends QuorumDeps {
   readonly store: RecordStore;
   readonly placement: Placement;
   readonly epochs: Epochs;
+  readonly salvage: Salvage;
   readonly stats: QuorumStats;
 }
 

@@ -113,10 +113,10 @@ class WriteRound {
 
   /** The record is read again, because a fence may have passed since the round began. */
   async #hintHere(holder: number): Promise<void> {
-    const { local, placement, self } = this.#parts;
+    const { local, placement, self, store } = this.#parts;
     if (holder === self || !placement.of(this.#storeKey).holders.includes(holder)) return;
     local.assertHolder(this.#storeKey);
-    await local.hint(holder, this.#storeKey, local.read(this.#storeKey));
+    await local.hint(holder, this.#storeKey, store.latest(this.#storeKey) ?? EMPTY);
   }
 }
 

@@ -14,6 +14,7 @@ import type { QuorumDeps, QuorumParts } from "./quorum-parts.js";
 import { QuorumStats } from "./quorum-stats.js";
 import { RecordStore } from "./record-store.js";
 import { ReplicaCalls } from "./replica-calls.js";
+import { Salvage } from "./salvage.js";
 import { SyncedStore } from "./synced-store.js";
 import { serveWrites } from "./write-routing.js";
 
@@ -27,17 +28,24 @@ export class Quorum {
   readonly peers: ReplicaCalls;
   readonly hints: HintedHandoff;
   readonly parts: QuorumParts;
-  readonly #disk: SyncedStore;
+  readonly salvage: Salvage;
+  readonly disk: SyncedStore;
 
   /** Registers peer calls, so it must run before the transport starts. */
   constructor(deps: QuorumDeps) {
-    const disk = new SyncedStore({ ...deps, beforeCommit: () => this.epochs.save() });
-    this.#disk = disk;
-    this.store = new RecordStore(disk, deps.self);
     this.placement = new Placement(deps.map);
+    this.salvage = new Salvage(deps.self, deps.map, this.placement);
+    const disk = new SyncedStore({
+      ...deps,
+      salvage: this.salvage,
+      fence: () => deps.map.current.quorumFence ?? 0,
+      beforeCommit: () => this.epochs.save(),
+    });
+    this.disk = disk;
+    this.store = new RecordStore(disk, deps.self);
     this.epochs = new Epochs(deps, disk);
-    const { store, placement, epochs, stats } = this;
-    const shared = { ...deps, store, placement, epochs, stats };
+    const { store, placement, epochs, salvage, stats } = this;
+    const shared = { ...deps, store, placement, epochs, salvage, stats };
     const hints = new HintStore(disk, deps.settings.maxHintBytes);
     const local = new LocalReplica(shared, hints, disk);
     this.peers = new ReplicaCalls(shared, local);
@@ -71,6 +79,6 @@ export class Quorum {
   /** The transport must be closed first, which ends the deliveries in flight. */
   async close(): Promise<void> {
     await this.hints.stop();
-    await this.#disk.close().catch(this.parts.onWriteFailed);
+    await this.disk.close().catch(this.parts.onWriteFailed);
   }
 }

@@ -3,7 +3,15 @@
  * need no lock. One batch is synced at a time, while the next one collects changes.
  */
 
-import { ByteReader, ByteWriter, MalformedBytes, type Random } from "@titan/platform";
+import {
+  ByteReader,
+  ByteWriter,
+  MalformedBytes,
+  type Random,
+  replaceFile,
+  syncNames,
+  unlinkIfPresent,
+} from "@titan/platform";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -29,12 +37,16 @@ import {
   sizeOfRecord,
   writeRecord,
 } from "./record-codec.js";
+import type { Salvage } from "./salvage.js";
 import { AREA, indexKeyOf } from "./store-keys.js";
 
 const FORMAT = 1;
 const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 const MAX_KEY_OVERHEAD_BYTES = 16;
 const INDEX_PAGE_KEYS = 1024;
+const HIDDEN_PAGE = { keys: 256, bytes: 1024 * 1024 };
+/** Beside the store, from before a salvage until its refill. */
+const SALVAGE_MARKER = "quorum-salvaged";
 const ACTORS_KEY = Uint8Array.of(AREA.actors);
 const SYNC = { sync: "always" } as const;
 const DONE = Promise.resolve();
@@ -43,6 +55,11 @@ export interface Stored {
   readonly record: QuorumRecord;
   /** This node's actor for the record, or 0. It is never replicated. */
   readonly incarnation: number;
+}
+
+export interface QuorumEngine extends ShardStore {
+  /** Present if the store was salvaged and has not been refilled since. */
+  readonly endSalvage?: () => Promise<void>;
 }
 
 interface Change {
@@ -58,7 +75,10 @@ interface AreaObserver {
 
 interface SyncedStoreDeps {
   readonly random: Random;
-  readonly openEngine: (onIndexDamage: () => void) => Promise<ShardStore>;
+  readonly openEngine: (onIndexDamage: () => void) => Promise<QuorumEngine>;
+  readonly salvage: Salvage;
+  /** The map's fence, which is stored with each entry. */
+  readonly fence: () => number;
   /** Runs before each batch is written. */
   readonly beforeCommit: () => Promise<void>;
   readonly onWriteFailed: (error: unknown) => void;
@@ -70,7 +90,9 @@ export async function openQuorumEngine(
   shard: ShardOptions,
   ports: EnginePorts,
   onSalvaged?: (damage: unknown) => void,
-): Promise<ShardStore> {
+): Promise<QuorumEngine> {
+  const { fileSystem } = ports;
+  const parent = fileSystem.join(path, "..");
   const maxKeyBytes = MAX_KEY_BYTES + MAX_KEY_OVERHEAD_BYTES;
   // A sync on the event loop would let a slow disk stall the whole node.
   const options = {
@@ -80,21 +102,28 @@ export async function openQuorumEngine(
   };
   const engine = await openShardStore(path, options).catch(async (error: unknown) => {
     if (toKvError(error)?.code !== "CORRUPT") throw error;
+    await replaceFile(fileSystem, parent, SALVAGE_MARKER, NO_BYTES);
     await salvageStore(path, options);
     onSalvaged?.(error);
     return openShardStore(path, options);
   });
   try {
-    if (await wasSalvaged(path, ports.fileSystem)) {
+    if (await wasSalvaged(path, fileSystem)) {
       // A record may have reverted to an older state, whose actor would reuse dots.
       await engine.batch([{ type: "delete", key: ACTORS_KEY }], SYNC);
       await restoreIndex(engine);
     }
+    const marker = fileSystem.join(parent, SALVAGE_MARKER);
+    if ((await fileSystem.stat(marker)) === undefined) return engine;
+    const endSalvage = async (): Promise<void> => {
+      await unlinkIfPresent(fileSystem, marker);
+      await syncNames(fileSystem, parent);
+    };
+    return { ...engine, endSalvage };
   } catch (error) {
     await engine.close();
     throw error;
   }
-  return engine;
 }
 
 /** An index entry is written only with the first version of its record, which a salvage may lose. */
@@ -224,9 +253,36 @@ export class SyncedStore {
     const before = this.latest(key, name);
     const after = change(before);
     if (after !== before) return this.#stage(name, { key, before, after });
-    return (
-      [this.#collecting, this.#syncing].find((batch) => batch?.changes.has(name))?.synced ?? DONE
-    );
+    return this.#batchWith(name)?.synced ?? DONE;
+  }
+
+  /** Durably keeps or removes the entries that a salvage hides. @returns how many there were */
+  async resolveHidden(
+    range: KeyRange,
+    keeps: boolean,
+    pause: () => Promise<void>,
+  ): Promise<number> {
+    let count = 0;
+    for (let rest = range; ; await pause()) {
+      const keys = this.keys(rest, HIDDEN_PAGE.keys);
+      if (keys.length === 0) return count;
+      const writes: Promise<void>[] = [];
+      for (const key of keys) {
+        const name = toMapKey(key);
+        rest = { ...range, gte: undefined, gt: key };
+        // A write in flight replaces the entry only if it succeeds.
+        const batch = this.#batchWith(name);
+        if (batch !== undefined) writes.push(batch.synced);
+        const stored = batch === undefined ? this.#read(key, name) : undefined;
+        if (stored === undefined || !this.#deps.salvage.hides(key, stored.fence)) continue;
+        count += 1;
+        writes.push(
+          this.#stage(name, { key, before: undefined, after: keeps ? stored : undefined }),
+        );
+        if ((this.#collecting?.bytes ?? 0) >= HIDDEN_PAGE.bytes) break;
+      }
+      await Promise.all(writes);
+    }
   }
 
   /** Resolves when all earlier updates are durable or have failed. */
@@ -268,6 +324,7 @@ export class SyncedStore {
       this.open().catch(() => undefined);
     });
     this.failure = undefined;
+    if (engine.endSalvage !== undefined) this.#deps.salvage.begin(engine.endSalvage);
     this.actors.retireAll();
     try {
       const saved = engine.getSync(ACTORS_KEY);
@@ -292,8 +349,17 @@ export class SyncedStore {
     return known;
   }
 
-  /** A damaged entry is removed, so that repair can replace it. */
+  #batchWith(name: string): Batch | undefined {
+    return [this.#collecting, this.#syncing].find((batch) => batch?.changes.has(name));
+  }
+
   #load(key: Uint8Array, name: string): Stored | undefined {
+    const stored = this.#read(key, name);
+    return stored === undefined || this.#deps.salvage.hides(key, stored.fence) ? undefined : stored;
+  }
+
+  /** A damaged entry is removed, so that repair can replace it. */
+  #read(key: Uint8Array, name: string): ReturnType<typeof decodeStored> | undefined {
     try {
       const bytes = this.#openEngine().getSync(key);
       return bytes && decodeStored(bytes);
@@ -335,7 +401,7 @@ export class SyncedStore {
     this.#syncing = batch;
     try {
       await this.#deps.beforeCommit();
-      await engine.batch(toEngineChanges(batch), SYNC);
+      await engine.batch(toEngineChanges(batch, this.#deps.fence()), SYNC);
     } catch (error) {
       this.#fail(error);
       return;
@@ -371,13 +437,13 @@ function notOpen(): KvError {
   return new KvError({ code: "NOT_SERVING", message: "the node's quorum store is not open" });
 }
 
-function toEngineChanges({ changes }: Batch): StoreChange[] {
+function toEngineChanges({ changes }: Batch, fence: number): StoreChange[] {
   const result: StoreChange[] = [];
   for (const { key, before, after } of changes.values()) {
     result.push(
       after === undefined
         ? { type: "delete", key }
-        : { type: "put", key, value: encodeStored(after) },
+        : { type: "put", key, value: encodeStored(after, fence) },
     );
     if (key[0] !== AREA.records) continue;
     if (after === undefined) result.push({ type: "delete", key: indexKeyOf(key) });
@@ -387,17 +453,19 @@ function toEngineChanges({ changes }: Batch): StoreChange[] {
   return result;
 }
 
-function encodeStored({ record, incarnation }: Stored): Uint8Array {
+function encodeStored({ record, incarnation }: Stored, fence: number): Uint8Array {
   const writer = new ByteWriter(sizeOfRecord(record));
   writer.u8(FORMAT);
   writer.varint(incarnation);
   writeRecord(writer, record);
+  writer.varint(fence);
   return writer.finish();
 }
 
-function decodeStored(bytes: Uint8Array): Stored {
+function decodeStored(bytes: Uint8Array): Stored & { readonly fence: number } {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== FORMAT) throw new MalformedBytes("unknown quorum record format");
   const incarnation = reader.varint();
-  return { record: readRecord(reader), incarnation };
+  const record = readRecord(reader);
+  return { record, incarnation, fence: reader.remaining > 0 ? reader.varint() : 0 };
 }

@@ -107,10 +107,14 @@ export class LocalRecords {
 
   /** Pauses if a page has been read since the last pause. @throws when repair has stopped */
   async pace(): Promise<void> {
-    if (this.#pages >= 1) {
-      this.#pages = 0;
-      await waitFor(this.#clock, PAGE_PAUSE_MS, this.#signal);
-    }
+    if (this.#pages >= 1) await this.pause();
+    this.#signal.throwIfAborted();
+  }
+
+  /** @throws when repair has stopped */
+  async pause(): Promise<void> {
+    this.#pages = 0;
+    await waitFor(this.#clock, PAGE_PAUSE_MS, this.#signal);
     this.#signal.throwIfAborted();
   }
 

@@ -5,6 +5,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
+import { randomHex } from "../../model/random-hex.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import { BackgroundLoop, sharedController, type Timers } from "../../model/waiting.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
@@ -15,6 +16,7 @@ import { type CollectionStall, Collector, type RepairMeta } from "./collector.js
 import { handOver } from "./handover.js";
 import { LocalRecords } from "./local-records.js";
 import { RecordIndex } from "./record-index.js";
+import { recoverFromSalvage } from "./refill.js";
 import { RepairCalls } from "./repair-calls.js";
 import type { RepairContext, RepairCounters } from "./repair-context.js";
 import { RepairService } from "./repair-service.js";
@@ -157,6 +159,7 @@ export class QuorumRepair {
     const { quorum, meta, clusterClock } = this.#deps;
     const context = this.#context;
     if (!(await this.#attempt("opening the store", () => quorum.store.open()))) return;
+    if (quorum.salvage.isActive) await this.#attempt("refill", (map) => this.#recover(map));
     const pass = this.#passCount++;
     const scrubbed = (pass % SCRUB_BRANCHES).toString(16).padStart(SCRUB_DIGITS, "0");
     for (const { shard } of this.#deps.map.current.shards) {
@@ -174,6 +177,17 @@ export class QuorumRepair {
     }
     await this.#rememberExpiries();
     await this.#compare();
+  }
+
+  async #recover(map: ClusterMap): Promise<void> {
+    const { quorum, random, logger } = this.#deps;
+    const removed = await recoverFromSalvage(this.#context, quorum, map, randomHex(random, 16));
+    quorum.stats.damagedRecords += removed;
+    if (removed === 0) return;
+    logger.warn(
+      { records: removed },
+      "removed salvaged quorum records that no other replica has: each was either deleted earlier, or a write that is now lost",
+    );
   }
 
   /** Another node may have reported a value as expired that this one still stores. */

@@ -11,9 +11,11 @@ const count = z.int().min(0);
 const hex = z.string().regex(/^[0-9a-f]*$/);
 
 const taskSchema = z.object({
-  kind: z.enum(["copy", "flush", "leave", "mark", "sweep"]),
+  kind: z.enum(["copy", "flush", "leave", "mark", "refill", "sweep"]),
   /** Requests with the same kind and id share one execution. */
   id: z.string(),
+  /** The node to refill. */
+  node: count.optional(),
 });
 export type Task = z.output<typeof taskSchema>;
 
@@ -26,6 +28,7 @@ const requestSchema = z.discriminatedUnion("type", [
   // Key and digest.
   z.object({ type: z.literal("collect"), tombstones: z.array(z.tuple([hex, hex])) }),
   z.object({ type: z.literal("adopt") }),
+  z.object({ type: z.literal("salvaged") }),
   z.object({ type: z.literal("task"), task: taskSchema }),
 ]);
 export type RepairRequest = z.output<typeof requestSchema>;
@@ -38,6 +41,8 @@ const ANSWERS = {
   collect: z.null(),
   /** The number of tombstones on the node. */
   adopt: count,
+  /** The shards that await a refill after a salvage. */
+  salvaged: z.array(count),
   /** Whether the task has completed. */
   task: z.boolean(),
 };

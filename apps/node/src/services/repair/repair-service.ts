@@ -5,6 +5,7 @@ import type { MapView } from "../../model/map/map-source.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
 import { copyMovingShards, handOver } from "./handover.js";
 import { answerMatch } from "./push.js";
+import { refill } from "./refill.js";
 import type { RepairAnswer, RepairMessage, Task } from "./repair-calls.js";
 import type { RepairContext } from "./repair-context.js";
 import type { Tasks } from "./tasks.js";
@@ -12,7 +13,7 @@ import { Tombstones } from "./tombstones.js";
 
 interface RepairServiceDeps {
   readonly map: MapView;
-  readonly quorum: Pick<Quorum, "store" | "hints">;
+  readonly quorum: Pick<Quorum, "store" | "hints" | "salvage">;
   readonly tasks: Tasks;
 }
 
@@ -57,17 +58,24 @@ export class RepairService {
       }
       case "adopt":
         return index.total("tombstones");
+      case "salvaged":
+        return [...this.#deps.quorum.salvage.shards];
       case "task":
         return this.#deps.tasks.poll(request.task, () => this.#run(request.task));
     }
   }
 
-  async #run({ kind, id }: Task): Promise<void> {
+  async #run({ kind, id, node = 0 }: Task): Promise<void> {
     const map = this.#deps.map.current;
     switch (kind) {
       case "copy":
         return copyMovingShards(this.#context, map);
+      case "refill":
+        return refill(this.#context, map, node);
       case "mark":
+        // The fences of a round would interrupt the refill.
+        if (this.#deps.quorum.salvage.isActive)
+          throw new KvError({ code: "CLUSTER_STATE", message: "its store awaits a refill" });
         return this.#tombstones.mark(map, id);
       case "sweep":
         return this.#tombstones.sweep(map, id);

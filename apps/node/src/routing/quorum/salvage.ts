@@ -1,0 +1,62 @@
+/**
+ * The state of a store between a salvage and its refill by the other replicas. A salvage can revert
+ * a key to a value whose tombstone has been collected everywhere. Such a value was stored before
+ * the latest fence, so everything that old stays hidden, and is replaced or removed.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import type { MapView } from "../../model/map/map-source.js";
+import type { Placement } from "./placement.js";
+import { AREA } from "./store-keys.js";
+
+export class Salvage {
+  /** The shards that await their refill. */
+  readonly shards: Set<number> = new Set();
+  /** Defined until the salvage is over. It removes the durable marker. */
+  #end: (() => Promise<void>) | undefined;
+  #fence = 0;
+  readonly #self: number;
+  readonly #map: Pick<MapView, "current">;
+  readonly #placement: Placement;
+
+  constructor(self: number, map: Pick<MapView, "current">, placement: Placement) {
+    this.#self = self;
+    this.#map = map;
+    this.#placement = placement;
+  }
+
+  get isActive(): boolean {
+    return this.#end !== undefined;
+  }
+
+  /** A shard without another replica keeps what it has. */
+  begin(end: () => Promise<void>): void {
+    const { shards, quorumFence = 0 } = this.#map.current;
+    this.#end = end;
+    this.#fence = quorumFence;
+    for (const { shard, replicas } of shards)
+      if (replicas.some((node) => node !== this.#self)) this.shards.add(shard);
+  }
+
+  async finish(): Promise<void> {
+    await this.#end?.();
+    this.#end = undefined;
+    this.#fence = 0;
+  }
+
+  /** @param fence the fence under which the entry was stored */
+  hides(engineKey: Uint8Array, fence: number): boolean {
+    if (fence >= this.#fence) return false;
+    if (engineKey[0] === AREA.hints) return true;
+    return this.shards.has(this.#placement.of(engineKey.subarray(1)).shard);
+  }
+
+  /** Until its refill, a replica may lack writes that it acknowledged. @throws KvError `CORRUPT` */
+  assertComplete(shard: number): void {
+    if (!this.shards.has(shard)) return;
+    throw new KvError({
+      code: "CORRUPT",
+      message: `the quorum store of node ${this.#self} was damaged, and serves reads again once all other replicas have refilled it`,
+    });
+  }
+}
