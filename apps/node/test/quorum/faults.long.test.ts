@@ -218,30 +218,27 @@ it("lists a key whose first version was lost in a salvage", async () => {
   expect(world.node(1).quorum.store.userKeys(range, 10).map(text)).toEqual(["k"]);
 });
 
-it.each([true, false])(
-  "hides a collected value that damage uncovers (clean stop: %s)",
-  async (isClean) => {
-    const world = await QuorumNodes.start();
-    const { quorum, disk } = world.node(1);
-    await world.node(1).put("k", "deleted", { w: 3 });
-    await Promise.all([
-      world.node(1).delete("k", { w: 3 }),
-      world.node(1).put("x", "beside", { w: 3 }),
-    ]);
-    world.change({ type: "fence-quorum" });
-    await quorum.store.update(world.storeKey("k"), () => undefined);
-    if (isClean) await quorum.close();
-    damage(world, 1, "beside");
-    if (isClean)
-      for (const path of disk.paths()) if (/manifest/i.test(path)) disk.flipBit(path, 30, 0);
-    for (let starts = 0; starts < 2; starts += 1) {
-      await world.restart(1);
-      const { store } = world.node(1).quorum;
-      expect(store.keys(Buffer.of(), undefined, 9)).toHaveLength(1);
-      expect(world.node(1).stored("k")).toBeUndefined();
-    }
-  },
-);
+it("hides a collected value that a salvage uncovers, also after another restart", async () => {
+  const world = await QuorumNodes.start();
+  const node = world.node(1);
+  await node.put("k", "deleted", { w: 3 });
+  const path = node.disk.paths().findLast((name) => name.endsWith(".data"))!;
+  const usedBytes = () => node.disk.contents(path).findLastIndex((byte) => byte > 0) + 1;
+  await node.put("before", "v", { w: 3 });
+  const from = usedBytes();
+  await node.delete("k", { w: 3 });
+  world.change({ type: "fence-quorum" });
+  await node.quorum.store.update(world.storeKey("k"), () => undefined);
+  const to = usedBytes();
+  for (const key of ["adjacent", "after"]) await node.put(key, "v", { w: 3 });
+  for (let at = from; at < to; at += 1) node.disk.flipBit(path, at, 0);
+  for (let starts = 0; starts < 2; starts += 1) {
+    await world.restart(1);
+    const keys = world.node(1).quorum.store.keys(Buffer.of(), undefined, 9);
+    expect(keys.map(text)).toContain(text(world.storeKey("k")));
+    expect([world.node(1).stored("k"), world.node(1).stored("after")]).toEqual([undefined, ["v"]]);
+  }
+});
 
 it("has no store statistics after a failed sync", async () => {
   const node = (await QuorumNodes.start()).node(1);
