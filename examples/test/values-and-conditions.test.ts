@@ -205,7 +205,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await db.get(key)).toEqual(output(4));
   });
 
-  test("update keeps the fields that its schema does not know, or warns", async () => {
+  test("update keeps the fields that its schema does not know, or refuses", async () => {
     const item = z.object({ n: z.number() });
     const db = view(z.object({ one: item, list: z.array(item), note: z.string().optional() }));
     await store('{"one":{"n":1,"x":1},"list":[{"n":1,"x":2},{"n":2,"x":3}],"note":"a","x":4}');
@@ -215,25 +215,50 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await stored()).toBe(
       '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":1,"x":2}],"x":4}',
     );
+    await expect(set(2, 3, 9)).rejects.toThrow("list[2]: update() would drop");
     const warn = warnings();
-    await set(2, 3, 9);
+    await set(3, 1, 9);
     expect(warn.mock.calls).toEqual([
-      [expect.stringContaining("list[2]: update() drops"), "TitanValueWarning"],
+      [expect.stringContaining("list[0]: update() drops this item"), "TitanValueWarning"],
     ]);
     expect(await stored()).toBe(
-      '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":9}],"x":4}',
+      '{"one":{"n":5,"x":1},"list":[{"n":3},{"n":1,"x":2},{"n":9}],"x":4}',
     );
   });
 
-  test("update does not bring back a field that the schema renames", async () => {
-    const older = z.object({ old: z.number() }).transform(({ old }) => ({ n: old }));
-    await store('{"old":1}');
-    await view(z.union([older, z.object({ n: z.number() })])).update(
-      key,
-      () => ({ n: 2 }),
-      PATIENT,
+  test.each(["id", "sku"])("update finds changed and moved items by their %s", async (name) => {
+    const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
+    const db = view(z.array(z.object({ [name]: z.string(), n: z.number() })));
+    await store(JSON.stringify([line("a", 1, 1), line("b", 1, 2), line("c", 1, 3)]));
+    await db.update(key, () => [line("c", 2), line("a", 2), line("b", 1), line("d", 1)], PATIENT);
+    const kept = [line("c", 2, 3), line("a", 2, 1), line("b", 1, 2), line("d", 1)];
+    expect(await stored()).toBe(JSON.stringify(kept));
+    const replace = db.update(key, (old) => (old as object[]).with(0, line("e", 2)), PATIENT);
+    const isRefused = await replace.then(Boolean, () => "refused");
+    expect([isRefused, await stored()]).toEqual(
+      name === "id"
+        ? [true, JSON.stringify(kept.with(0, line("e", 2)))]
+        : ["refused", JSON.stringify(kept)],
     );
-    expect(await stored()).toBe('{"n":2}');
+  });
+
+  test("hidden fields stay with their items under a schema that sorts", async () => {
+    const items = z.array(z.object({ n: z.number(), o: z.object({}) }));
+    const db = view(items.transform((list) => list.toSorted((a, b) => a.n - b.n)));
+    await store('[{"o":{"x":2},"n":2},{"o":{"x":1},"n":1}]');
+    await db.update(key, (old) => [...(old as object[]), { n: 3, o: {} }], PATIENT);
+    expect(await stored()).toBe('[{"n":1,"o":{"x":1}},{"n":2,"o":{"x":2}},{"n":3,"o":{}}]');
+  });
+
+  test("update does not bring back a field that the schema renames, but keeps others", async () => {
+    const older = z.object({ old: z.object({ n: z.number() }) }).transform(({ old }) => old);
+    const db = view(z.union([older, z.object({ n: z.number() })]));
+    await store('{"old":{"n":1},"x":1}');
+    await db.update(key, () => ({ n: 2 }), PATIENT);
+    expect(await stored()).toBe('{"n":2,"x":1}');
+    await store('{"old":{"n":1,"x":1}}');
+    const update = db.update(key, () => ({ n: 2 }), PATIENT);
+    await expect(update).rejects.toThrow("old.x: update() would drop");
   });
 
   test("update does not round a stored 64-bit integer", async () => {

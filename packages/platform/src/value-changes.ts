@@ -1,11 +1,9 @@
 /** Keeps `update` and `increment` from damaging the value that they change. */
-import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "./any-realm.js";
-import { decodeJson, encodeJson, formatPath, isRecord, type JsonPath } from "./json-values.js";
+import { withHiddenFields } from "./hidden-fields.js";
+import { decodeJson, formatPath, type JsonPath } from "./json-values.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
-
-type OnLoss = (path: JsonPath) => void;
 
 const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
@@ -13,18 +11,13 @@ const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 /** A codec that reads one of these as a number is taken to be meant for counters. */
 const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
-const DROPS_FIELDS =
-  "update() drops stored fields that the schema does not know; " +
-  "to preserve them, use a schema that keeps unknown fields";
-const warnedOfFields = new WeakSet<object>();
 const rejectsNumbers = new WeakMap<object, boolean>();
 const warnedKinds = new Set<string>();
 
 /**
  * The bytes that an `update` from `old` to `next` stores. Fields that a schema hid from the
- * caller's function, such as those of a newer program, are kept, or dropped with a warning if
- * their place in `next` is unknown.
- * @throws TypeError if the update would round a stored integer
+ * caller's function, such as those of a newer program, are kept.
+ * @throws TypeError if the update would round a stored integer or lose such fields
  */
 export function completeUpdate(
   codec: ResolvedCodec<unknown>,
@@ -126,85 +119,4 @@ function checkIntegers(oldText: string, next: Uint8Array): void {
     for (const [name, part] of parts) visit(part, [...path, name]);
   };
   if (rounded.size > 0) visit(decodeJson(next), []);
-}
-
-function withHiddenFields(
-  codec: ResolvedCodec<unknown>,
-  old: Uint8Array,
-  next: Uint8Array,
-): Uint8Array {
-  const rewritten = attempt(() => codec.encode(codec.decode(old)));
-  if (rewritten === undefined || Buffer.compare(rewritten, old) === 0) return next;
-  const [stored, seen] = [decodeJson(old), decodeJson(rewritten)];
-  const visible = visiblePart(stored, seen);
-  if (isDeepStrictEqual(visible, stored)) return next;
-  // A field that affects what is read was not hidden, but renamed or consumed by a transform.
-  // Reading `old` before and after rules out a difference that comes from a time-based default.
-  const before = codec.decode(old);
-  const without = attempt(() => codec.decode(encodeJson(visible)));
-  if (!isDeepStrictEqual(without, before) && isDeepStrictEqual(codec.decode(old), before))
-    return next;
-  const merged = decodeJson(next);
-  const onLoss = (path: JsonPath): void => {
-    if (warnedOfFields.has(codec)) return;
-    warnedOfFields.add(codec);
-    process.emitWarning(`${formatPath(path) || "the value"}: ${DROPS_FIELDS}`, "TitanValueWarning");
-  };
-  restoreHidden(stored, seen, merged, onLoss);
-  const bytes = encodeJson(merged);
-  if (attempt(() => isDeepStrictEqual(codec.decode(bytes), codec.decode(next)))) return bytes;
-  onLoss([]);
-  return next;
-}
-
-/** `stored` without the fields that are missing in `seen`. */
-function visiblePart(stored: unknown, seen: unknown): unknown {
-  if (Array.isArray(stored) && Array.isArray(seen)) {
-    return stored.map((item, index) => visiblePart(item, seen[index]));
-  }
-  if (!isRecord(stored) || !isRecord(seen)) return stored;
-  const fields = Object.keys(stored).filter((field) => Object.hasOwn(seen, field));
-  return Object.fromEntries(
-    fields.map((field) => [field, visiblePart(stored[field], seen[field])]),
-  );
-}
-
-/** Adds to `next` the fields of `stored` that are missing in `seen`. */
-function restoreHidden(stored: unknown, seen: unknown, next: unknown, onLoss: OnLoss): void {
-  if (Array.isArray(stored) && Array.isArray(seen) && Array.isArray(next)) {
-    restoreInItems(stored, seen, next, onLoss);
-  } else if (isRecord(stored) && isRecord(seen) && isRecord(next)) {
-    for (const [field, value] of Object.entries(stored)) {
-      const [wasSeen, isWritten] = [Object.hasOwn(seen, field), Object.hasOwn(next, field)];
-      if (wasSeen && isWritten)
-        restoreHidden(value, seen[field], next[field], (path) => onLoss([field, ...path]));
-      // An assignment would treat "__proto__" specially.
-      if (!wasSeen && !isWritten) Object.defineProperty(next, field, { value, enumerable: true });
-    }
-  }
-}
-
-/** Items may have moved, so they are recognised by their content. */
-function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], onLoss: OnLoss): void {
-  const unmatched = new Map<string, number[]>();
-  for (let index = seen.length - 1; index >= 0; index--) {
-    const text = JSON.stringify(seen[index]);
-    const indexes = unmatched.get(text) ?? [];
-    indexes.push(index);
-    unmatched.set(text, indexes);
-  }
-  let hasNewItems = false;
-  for (const [at, item] of next.entries()) {
-    const index = unmatched.get(JSON.stringify(item))?.pop();
-    if (index === undefined) hasNewItems = true;
-    else if (!isDeepStrictEqual(visiblePart(stored[index], item), stored[index])) {
-      // Stored fields win, so that a schema that sorts cannot move hidden fields to another item.
-      const original = stored[index];
-      next[at] = isRecord(item) && isRecord(original) ? { ...item, ...original } : original;
-    }
-  }
-  const lost = [...unmatched.values()]
-    .flat()
-    .find((index) => !isDeepStrictEqual(visiblePart(stored[index], seen[index]), stored[index]));
-  if (hasNewItems && lost !== undefined) onLoss([lost]);
 }
