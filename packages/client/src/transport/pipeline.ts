@@ -378,7 +378,10 @@ function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
 
 function bytesOfOperations(operations: Operations): number {
   let bytes = operations.length * OPERATION_BYTES;
-  for (const { operation } of operations) {
+  for (const one of operations) {
+    const { operation } = one;
+    const keeping = "putKeepingTtl" in one ? one.putKeepingTtl : undefined;
+    if (keeping) bytes += keeping.key.length + keeping.value.length;
     bytes += operation?.value.key.length ?? 0;
     if (operation?.$case === "put") bytes += operation.value.value.length;
   }

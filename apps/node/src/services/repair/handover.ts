@@ -9,11 +9,17 @@ import type { RepairContext } from "./repair-context.js";
 /**
  * Pushes this node's records of a moving shard to its new holder, or to the remaining ones if it
  * only loses one. One pass suffices, because writes since the move began reach both sets.
+ * @param only a shard; older nodes ask for all at once
  */
-export async function copyMovingShards(context: RepairContext, map: ClusterMap): Promise<void> {
+export async function copyMovingShards(
+  context: RepairContext,
+  map: ClusterMap,
+  only?: number,
+): Promise<void> {
   const { self, records, isReachable } = context;
   for (const { shard, replicas, move } of map.shards) {
     if (move === undefined) continue;
+    if (only !== undefined && shard !== only) continue;
     const remaining = replicas.filter((node) => node !== self && node !== move.remove);
     const targets = move.add === undefined ? remaining.filter(isReachable) : [move.add];
     for await (const runs of records.scan([rangeOf(map, shard)])) {
