@@ -48,10 +48,9 @@ export class MapPoll {
   }
 
   #schedule(delayMs: number): void {
-    if (this.#pool.isClosed) return;
+    if (this.#pool.isClosed || this.#clock.scheduleIdle === undefined) return;
     const poll = new WeakRef(this);
-    this.#cancel =
-      this.#clock.scheduleIdle?.(delayMs, () => void poll.deref()?.run(delayMs)) ?? nothing;
+    this.#cancel = this.#clock.scheduleIdle(delayMs, () => void poll.deref()?.run(delayMs));
   }
 
   /** Polls once, `waitedMs` after the last time. */
