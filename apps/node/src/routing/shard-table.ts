@@ -36,8 +36,11 @@ export class ShardTable {
     return this.#ranges.rangeOf(key);
   }
 
-  /** The shards that can hold keys of a range: one if it lies within a hash tag, otherwise all. */
+  /** The shards that can hold keys of a range: one for a key or a hash tag, otherwise all. */
   shardsOf(bounds: KeyBounds): readonly number[] {
+    const { start, end } = bounds;
+    const isOneKey = start.length > 0 && end.length === start.length + 1 && end.at(-1) === 0;
+    if (isOneKey && Buffer.compare(start, end.subarray(0, -1)) === 0) return [this.shardOf(start)];
     const tagged = hashTagOfRange(bounds);
     if (tagged !== undefined) return [this.shardOf(tagged)];
     return Array.from({ length: this.count }, (_, shard) => shard);
