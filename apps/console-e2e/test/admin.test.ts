@@ -38,6 +38,10 @@ test("manages keyspaces and quotas", async ({ tab, client }) => {
   await tab.audit("new-keyspace");
   await tab.submit("Create");
   await tab.sees("5m", row);
+  await client.keyspace("cache").put("page", "x".repeat(1020));
+  await tab.button("Drop", row).click();
+  await tab.sees("1 key (1 KiB)");
+  await tab.button("Cancel").click();
   await tab.button("Set quota", row).click();
   await tab.field("Maximum keys").fill("1000");
   await runInShell(await tab.text("CLI equivalent"));

@@ -1,6 +1,6 @@
 /** `doctor` asks every endpoint, and prints the findings of `@titan/client/doctor`. */
 
-import type { Diagnosis } from "@titan/client/doctor";
+import type { GroupedDiagnosis } from "@titan/client/doctor";
 import { EXIT } from "../exit-codes.js";
 import { counted } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
@@ -37,31 +37,41 @@ async function doctor(context: CommandContext, { wait = 0 }: { wait?: number }):
   for (;;) {
     const found = diagnose(await askAll(context));
     const diagnosis = wait === 0 ? found : judgedForRestart(found);
-    const { counts, findings } = diagnosis;
+    const { counts, findings, causes } = diagnosis;
     const healthy = counts.problem === 0;
     if (healthy || ports.clock.monotonicMs() >= endMs) {
-      await print.answer({ healthy, counts, findings }, (colors) => textOf(diagnosis, colors));
+      await print.answer({ healthy, counts, findings, causes }, (colors) =>
+        textOf(diagnosis, colors),
+      );
       return healthy ? EXIT.ok : EXIT.problemFound;
     }
     await sleep(ports.clock, POLL_MS, call.signal);
   }
 }
 
-function textOf({ findings, counts }: Diagnosis, colors: Colors): string {
+function textOf({ findings, causes }: GroupedDiagnosis, colors: Colors): string {
   const paint = { problem: colors.red, warning: colors.bold, ok: colors.green };
-  const lines = findings.flatMap(({ severity, meaning, advice }) => [
+  const passed = findings
+    .filter(({ severity }) => severity === "ok")
+    .map((one) => ({ ...one, effects: [] }));
+  const lines = [...causes, ...passed].flatMap(({ severity, meaning, advice, effects }) => [
     `${paint[severity](LABELS[severity].padEnd(LABEL_WIDTH))}  ${meaning}`,
     ...(advice === undefined ? [] : [`${" ".repeat(LABEL_WIDTH)}  → ${advice}`]),
+    ...effects.map((effect) => `${" ".repeat(LABEL_WIDTH)}  - ${effect.meaning}`),
   ]);
   const totals = (["problem", "warning"] as const)
-    .filter((severity) => counts[severity] > 0)
-    .map((severity) => counted(counts[severity], severity));
+    .map(
+      (severity) => [causes.filter((one) => one.severity === severity).length, severity] as const,
+    )
+    .filter(([count]) => count > 0)
+    .map(([count, severity]) => counted(count, severity));
   return `${lines.join("\n")}\n\n${totals.join(", ") || "No problems found."}\n`;
 }
 
 const HELP = `
-Problems come first, then warnings, which do not change the exit code. Local state, such as
-free disk space, is checked only on the given endpoints. --json prints one object.
+Problems come first, then warnings, which do not change the exit code. Each cause appears once, with
+its advice and its effects. Local state, such as free disk space, is checked only on the given
+endpoints. --json prints one object: "causes" has these items, and "findings" every check's result.
 
 With --wait it exits with 0 once it is safe to restart another node; use it between restarts. Other
 problems, such as a full disk, are then reported as warnings.
@@ -70,5 +80,5 @@ Examples:
   titan doctor
   titan doctor --wait 5m && systemctl restart titan-node
   titan doctor --endpoint a:7420,b:7420,c:7420
-  titan doctor --json | jq '.findings[] | select(.severity == "problem")'
+  titan doctor --json | jq '.causes[] | select(.severity == "problem")'
 `;

@@ -151,6 +151,8 @@ describe("keys", () => {
       keys: { length: 20 },
     });
     expect(await preview("f/0/")).toMatchObject({ count: 5_001, isExact: true });
+    const size = await admin.call("measureKeyspace", { keyspace });
+    expect(size).toMatchObject({ keys: 10_000, isExact: false });
     let deleted = 0;
     let step: { deleted: number; cursor?: string | undefined } | undefined;
     do {

@@ -10,6 +10,7 @@
 import type { NodeStatus } from "../admin/cluster-status.js";
 import { checkAccess } from "./access-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
+import { findingOf, groupByCause, toCause } from "./causes.js";
 import {
   checkClusters,
   checkCoverage,
@@ -17,7 +18,16 @@ import {
   checkEndpoints,
   checkLoad,
 } from "./endpoint-checks.js";
-import type { Check, Finding, Severity, StatusAnswer, View } from "./finding.js";
+import {
+  type Cause,
+  type Check,
+  type Finding,
+  type Observation,
+  SEVERITIES,
+  type Severity,
+  type StatusAnswer,
+  type View,
+} from "./finding.js";
 import { checkMachines } from "./machine-checks.js";
 import { checkMemory } from "./memory-checks.js";
 import {
@@ -39,6 +49,11 @@ export interface Diagnosis {
   readonly counts: Readonly<Record<Severity, number>>;
 }
 
+export interface GroupedDiagnosis extends Diagnosis {
+  /** The problems and warnings among `findings`, one for each cause. Problems first. */
+  readonly causes: readonly Cause[];
+}
+
 /** The checks that must pass before another node may be stopped. */
 const REDUNDANCY: readonly Check[] = [
   "endpoint",
@@ -53,17 +68,22 @@ const REDUNDANCY: readonly Check[] = [
 ];
 
 /** Grades findings for `--wait`: what makes a restart unsafe is a problem, the rest a warning. */
-export function judgedForRestart({ findings }: Diagnosis): Diagnosis {
+export function judgedForRestart({
+  findings,
+  causes,
+}: Diagnosis & Partial<GroupedDiagnosis>): GroupedDiagnosis {
+  const judged = (one: Finding): Finding => {
+    if (one.severity === "ok") return one;
+    const delays = one.delaysRestart ?? REDUNDANCY.includes(one.check);
+    return { ...one, severity: delays ? "problem" : "warning" };
+  };
   return inOrder(
-    findings.map((one) => {
-      if (one.severity === "ok") return one;
-      const delays = one.delaysRestart ?? REDUNDANCY.includes(one.check);
-      return { ...one, severity: delays ? "problem" : "warning" };
-    }),
+    findings.map(judged),
+    (causes ?? groupByCause(findings, undefined)).map((one) =>
+      toCause(judged(one), one.effects.map(judged)),
+    ),
   );
 }
-
-const ORDER: readonly Severity[] = ["problem", "warning", "ok"];
 
 /**
  * @param answers of all endpoints that were named
@@ -72,42 +92,46 @@ const ORDER: readonly Severity[] = ["problem", "warning", "ok"];
 export function diagnose(
   answers: readonly StatusAnswer[],
   others: readonly NodeStatus[] = [],
-): Diagnosis {
+): GroupedDiagnosis {
   const views = answers.flatMap((answer): View[] => {
     if (answer.kind === "no-status" || answer.status.cluster === undefined) return [];
     return [{ ...answer.status, cluster: answer.status.cluster }];
   });
   const nodes = answers.flatMap((answer) => (answer.kind === "status" ? [answer.status] : []));
   const known = [...nodes, ...others];
-  return inOrder([
+  const best = bestOf(views);
+  const found = [
     ...checkEndpoints(answers, views),
-    ...checkClusters(nodes),
+    ...checkClusters(nodes, best?.cluster),
     ...checkDisks(known),
     ...checkLoad(known),
     ...checkMemory(known),
     ...checkAccess(known),
-    ...checkCluster(views, others),
-  ]);
+    ...(best === undefined ? [] : checkCluster(best, views, others)),
+  ];
+  return inOrder(found.map(findingOf), groupByCause(found, best?.cluster));
 }
 
-function inOrder(found: readonly Finding[]): Diagnosis {
-  const findings = ORDER.flatMap((severity) => found.filter((one) => one.severity === severity));
+function inOrder(findings: readonly Finding[], causes: readonly Cause[]): GroupedDiagnosis {
+  const worstFirst = (a: Finding, b: Finding): number =>
+    SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity);
   const countOf = (severity: Severity): number =>
     findings.filter((one) => one.severity === severity).length;
   const counts = { problem: countOf("problem"), warning: countOf("warning"), ok: countOf("ok") };
-  return { findings, counts };
+  return { findings: findings.toSorted(worstFirst), counts, causes: causes.toSorted(worstFirst) };
 }
 
-function checkCluster(all: readonly View[], others: readonly NodeStatus[]): readonly Finding[] {
-  const best = bestOf(all);
-  if (best === undefined) return [];
-  const { cluster } = best;
+function checkCluster(
+  { cluster }: View,
+  all: readonly View[],
+  others: readonly NodeStatus[],
+): readonly Observation[] {
   const views = all.filter((view) => view.cluster.clusterId === cluster.clusterId);
   return [
     ...checkCoverage([...views, ...others], cluster),
     ...checkNodes(views, cluster),
     ...checkTroubles(cluster),
-    ...checkMaps(views),
+    ...checkMaps(views, cluster),
     ...checkMetaLeader(cluster),
     ...checkLeaving(cluster),
     ...checkVersions(cluster),

@@ -3,15 +3,21 @@
 import { formatCount, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
 import {
+  diskCause,
+  dueTo,
   type Finding,
   listed,
+  nodeCause,
+  type Observation,
   ok,
   orFine,
   problem,
+  rootOf,
   type StatusAnswer,
   type View,
   warning,
 } from "./finding.js";
+import { canReplace, howToReplaceLost } from "./majority.js";
 
 const MIB = 1024 * 1024;
 /** Below this a node refuses writes, unless --min-free-bytes says otherwise. */
@@ -23,7 +29,7 @@ const BUSY_SHARE = 0.8;
 export function checkEndpoints(
   answers: readonly StatusAnswer[],
   views: readonly View[],
-): readonly Finding[] {
+): readonly Observation[] {
   return answers.map((answer) => {
     if (answer.kind === "status") {
       const { nodeId, endpoint, version, uptimeMs } = answer.status;
@@ -33,23 +39,26 @@ export function checkEndpoints(
     const { endpoint, failure } = answer;
     if (failure.reason === "UNAUTHENTICATED") {
       const refusal = `${endpoint} answers, but denies access: ${failure.message}`;
-      return problem("endpoint", refusal, "Give any user's token with --token-file.");
+      return unanswered(refusal, "Give any user's token with --token-file.");
     }
     const meaning = `${endpoint} does not answer: ${failure.message}`;
     const node = knownAt(endpoint, views);
-    if (node === undefined) {
-      return problem("endpoint", meaning, failure.advice ?? "Check that server and its log.");
+    // With a reason, the server itself has refused the call.
+    if (node === undefined || (node.reachable && failure.reason !== undefined)) {
+      return unanswered(meaning, failure.advice ?? "Check that server and its log.");
     }
-    return problem(
-      "endpoint",
-      meaning,
-      node.reachable
-        ? `The other nodes reach ${node.nodeId} at that address: check for a firewall between it and this machine.`
-        : node.state === "draining"
-          ? `It is the address of ${node.nodeId}, which is leaving the cluster: use other endpoints.`
-          : `It is the address of ${node.nodeId}: restart that node; its log shows why it stopped.`,
-    );
+    const advice = node.reachable
+      ? `The other nodes reach ${node.nodeId} at that address: check for a firewall between it and this machine.`
+      : node.state === "draining"
+        ? `It is the address of ${node.nodeId}, which is leaving the cluster: use other endpoints.`
+        : `It is the address of ${node.nodeId}: restart that node; its log shows why it stopped.`;
+    return dueTo(nodeCause(node.nodeId), problem("endpoint", meaning, advice));
   });
+}
+
+/** Endpoints that need the same remedy have the same cause. */
+function unanswered(meaning: string, advice: string): Observation {
+  return dueTo(advice, problem("endpoint", meaning, advice));
 }
 
 function knownAt(
@@ -63,16 +72,13 @@ function knownAt(
 }
 
 /** Checks that all endpoints belong to one cluster. */
-export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] {
+export function checkClusters(
+  nodes: readonly NodeStatus[],
+  best: ClusterStatus | undefined,
+): readonly Observation[] {
   const homeless = nodes
     .filter(({ cluster }) => cluster === undefined)
-    .map(({ nodeId, endpoint }) =>
-      problem(
-        "cluster",
-        `${nodeId} at ${endpoint} is not in a cluster yet, and serves no requests.`,
-        "It is waiting to bootstrap (--bootstrap, --peers) or join (--join): its log shows which.",
-      ),
-    );
+    .map((node) => outsideCluster(node, best));
   const ids = [...new Set(nodes.flatMap(({ cluster }) => cluster?.clusterId ?? []))];
   if (ids.length <= 1) return homeless;
   const members = ids.map((id) => {
@@ -87,6 +93,26 @@ export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] 
       "Use endpoints of one cluster only, here and in your programs.",
     ),
   ];
+}
+
+function outsideCluster(
+  { nodeId, endpoint }: NodeStatus,
+  cluster: ClusterStatus | undefined,
+): Observation {
+  const meaning = `${nodeId} at ${endpoint} is not in a cluster yet, and serves no requests.`;
+  const member = cluster?.nodes.find(
+    (node) => !node.reachable && (node.nodeId === nodeId || node.grpcAddr === endpoint),
+  );
+  if (cluster === undefined || member === undefined) {
+    const advice =
+      "It is waiting to bootstrap (--bootstrap, --peers) or join (--join): its log shows which.";
+    return dueTo("waiting to found or join", problem("cluster", meaning, advice));
+  }
+  const replace = canReplace(member.nodeId, cluster)
+    ? ` If that is permanently lost: ${howToReplaceLost(member.nodeId, cluster)}`
+    : "";
+  const advice = `Unless it is still starting, it lacks the data of ${member.nodeId}: start it with that directory.${replace}`;
+  return rootOf(nodeCause(member.nodeId), problem("cluster", meaning, advice));
 }
 
 /** Names the nodes that are up but were not asked. */
@@ -107,7 +133,7 @@ export function checkCoverage(
   ];
 }
 
-export function checkDisks(nodes: readonly NodeStatus[]): readonly Finding[] {
+export function checkDisks(nodes: readonly NodeStatus[]): readonly Observation[] {
   const known = nodes.flatMap(({ nodeId, store }) =>
     store === undefined ? [] : [{ nodeId, free: store.diskFreeBytes }],
   );
@@ -115,17 +141,20 @@ export function checkDisks(nodes: readonly NodeStatus[]): readonly Finding[] {
   const found = known
     .filter(({ free }) => free < SCARCE_BYTES)
     .map(({ nodeId, free }) =>
-      free < FULL_BYTES
-        ? problem(
-            "disk",
-            `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes but still serves reads.`,
-            "Free space there; the node resumes automatically.",
-          )
-        : warning(
-            "disk",
-            `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`,
-            "Free space there, or add a node so that data moves away.",
-          ),
+      dueTo(
+        diskCause(nodeId),
+        free < FULL_BYTES
+          ? problem(
+              "disk",
+              `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes but still serves reads.`,
+              "Free space there; the node resumes automatically.",
+            )
+          : warning(
+              "disk",
+              `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`,
+              "Free space there, or add a node so that data moves away.",
+            ),
+      ),
     );
   const rooms = known.map(({ nodeId, free }) => `${nodeId} ${formatSize(free)}`);
   return orFine(found, ok("disk", `Disk space is sufficient: ${listed(rooms)} free.`));

@@ -42,6 +42,36 @@ export interface Finding {
   readonly delaysRestart?: boolean;
 }
 
+/** A problem or warning with the findings that follow from it. Its advice resolves all of them. */
+export interface Cause extends Finding {
+  readonly effects: readonly Finding[];
+}
+
+/** A finding as a check returns it. Findings with the same `cause` form one {@link Cause}. */
+export interface Observation extends Finding {
+  readonly cause?: string;
+  /** Whether the finding describes the cause itself. */
+  readonly isRoot?: boolean;
+}
+
+/** Worst first. */
+export const SEVERITIES: readonly Severity[] = ["problem", "warning", "ok"];
+
+/** The cause of what follows from any node being down, or from an election. */
+export const OUTAGE = "outage";
+export const PAUSED_BALANCER = "paused balancer";
+export const nodeCause = (nodeId: string): string => `node ${nodeId}`;
+export const diskCause = (nodeId: string): string => `disk of ${nodeId}`;
+export const damageCause = (nodeId: string): string => `damage on ${nodeId}`;
+
+export function rootOf(cause: string, finding: Finding): Observation {
+  return { ...finding, cause, isRoot: true };
+}
+
+export function dueTo(cause: string | undefined, finding: Finding): Observation {
+  return cause === undefined ? finding : { ...finding, cause };
+}
+
 /** Why an endpoint gave no status. */
 export interface EndpointFailure {
   readonly message: string;
@@ -72,7 +102,7 @@ export function problem(check: Check, meaning: string, advice: string): Finding 
 }
 
 /** Returns `found`, or `fine` when nothing was found. */
-export function orFine(found: readonly Finding[], fine: Finding): readonly Finding[] {
+export function orFine(found: readonly Observation[], fine: Finding): readonly Observation[] {
   return found.length === 0 ? [fine] : found;
 }
 

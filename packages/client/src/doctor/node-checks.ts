@@ -1,6 +1,28 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
 import type { ClusterStatus } from "../admin/cluster-status.js";
-import { type Finding, listed, ok, orFine, problem, type View, warning } from "./finding.js";
+import {
+  damageCause,
+  diskCause,
+  dueTo,
+  type Finding,
+  listed,
+  nodeCause,
+  type Observation,
+  OUTAGE,
+  ok,
+  orFine,
+  problem,
+  rootOf,
+  type View,
+  warning,
+} from "./finding.js";
+import {
+  canReplace,
+  hasLostMajority,
+  hasMajority,
+  howToRegainMajority,
+  howToReplaceLost,
+} from "./majority.js";
 
 type Node = ClusterStatus["nodes"][number];
 
@@ -11,11 +33,9 @@ const CLOCK_OFF_MS = 500;
 const CLOCK_FAR_OFF_MS = 5_000;
 
 /** @param views of all nodes that answered: one may reach a node that another does not */
-export function checkNodes(
-  views: readonly View[],
-  { nodes, metaLeader }: ClusterStatus,
-): readonly Finding[] {
-  const found = nodes.flatMap((node) => checkNode(node, views, metaLeader !== undefined));
+export function checkNodes(views: readonly View[], cluster: ClusterStatus): readonly Observation[] {
+  const { nodes } = cluster;
+  const found = nodes.flatMap((node) => checkNode(node, views, cluster));
   const asked = listed(views.map(({ nodeId }) => nodeId));
   // `checkLeaving` reports a node that is down and leaving.
   const staying = nodes.filter(({ state, reachable }) => reachable || state !== "draining").length;
@@ -30,8 +50,8 @@ export function checkNodes(
 function checkNode(
   { nodeId, raftAddr, state }: Node,
   views: readonly View[],
-  canReplace: boolean,
-): readonly Finding[] {
+  best: ClusterStatus,
+): readonly Observation[] {
   const seenBy = ({ cluster }: View): Node | undefined =>
     cluster.nodes.find((node) => node.nodeId === nodeId);
   // A node whose map is old may not know it yet.
@@ -40,89 +60,118 @@ function checkNode(
   const near = others.filter(reaches).map((view) => view.nodeId);
   const far = others.filter((view) => !reaches(view)).map((view) => view.nodeId);
   if (far.length === 0) return [];
+  // A node that is cut off reports every other node as unreachable.
+  const cutOff = isUp(nodeId, best) ? far.find((one) => !isUp(one, best)) : undefined;
+  const observed = (cause: string, finding: Finding): Observation[] => [
+    cutOff === undefined ? rootOf(cause, finding) : dueTo(nodeCause(cutOff), finding),
+  ];
   if (near.length > 0) {
     const meaning = `${listed(near)} ${near.length === 1 ? "reaches" : "reach"} ${nodeId}, but ${listed(far)} cannot.`;
     const advice = `Check the network between ${listed(far)} and ${raftAddr}.`;
-    return [problem("nodes", meaning, advice)];
+    const link = `link of ${[nodeId, ...far].toSorted().join()}`;
+    return observed(
+      isUp(nodeId, best) ? link : nodeCause(nodeId),
+      problem("nodes", meaning, advice),
+    );
   }
   if (views.some((view) => view.nodeId === nodeId)) {
     const meaning = `${nodeId} is running, but ${listed(far)} cannot reach it: it is isolated.`;
     const advice =
       `Check the network to ${raftAddr}, and whether --advertise-raft-addr of that node is ` +
       "reachable from the others.";
-    return [problem("nodes", meaning, advice)];
+    return observed(nodeCause(nodeId), problem("nodes", meaning, advice));
   }
   // Without a majority no node can leave, and this one may hold the last copy of some data.
-  if (state === "draining" && canReplace) return [];
-  return [
-    problem(
-      "nodes",
-      `${nodeId} is down: its replicas neither vote nor answer.`,
-      `Restart it; its log shows why it stopped.${canReplace ? replacing(nodeId) : ""}`,
-    ),
-  ];
+  const isReplaceable = canReplace(nodeId, best);
+  if (state === "draining" && isReplaceable) return [];
+  const replace = isReplaceable
+    ? ` If it is permanently lost: ${howToReplaceLost(nodeId, best)}`
+    : "";
+  const meaning = `${nodeId} is down: its replicas neither vote nor answer.`;
+  const advice = `Restart it; its log shows why it stopped.${replace}`;
+  return observed(nodeCause(nodeId), problem("nodes", meaning, advice));
 }
 
-function replacing(nodeId: string): string {
-  return (
-    ` If it is permanently lost: \`titan leave ${nodeId}\`, then start a new node with another id, an empty ` +
-    "directory and --join."
-  );
+function isUp(nodeId: string, { nodes }: ClusterStatus): boolean {
+  return nodes.some((node) => node.nodeId === nodeId && node.reachable);
 }
 
 /** Warns of nodes whose cluster map is out of date. */
-export function checkMaps(views: readonly View[]): readonly Finding[] {
+export function checkMaps(views: readonly View[], best: ClusterStatus): readonly Observation[] {
   const newest = Math.max(...views.map(({ cluster }) => cluster.epoch));
   return views
     .filter(({ cluster }) => cluster.epoch < newest)
     .map(({ nodeId, cluster }) =>
-      warning(
-        "map",
-        `${nodeId} lags: it has the cluster map of epoch ${cluster.epoch}, the newest is ${newest}.`,
-        "Retry shortly; if this persists, check that node's log and its connection to the others.",
+      dueTo(
+        isUp(nodeId, best) ? undefined : nodeCause(nodeId),
+        warning(
+          "map",
+          `${nodeId} lags: it has the cluster map of epoch ${cluster.epoch}, the newest is ${newest}.`,
+          "Retry shortly; if this persists, check that node's log and its connection to the others.",
+        ),
       ),
     );
 }
 
-export function checkMetaLeader({ metaLeader }: ClusterStatus): readonly Finding[] {
+export function checkMetaLeader(cluster: ClusterStatus): readonly Observation[] {
+  const { metaLeader, nodes } = cluster;
   if (metaLeader !== undefined) {
     return [ok("meta-leader", `${metaLeader} leads the metadata group.`)];
   }
-  return [
-    problem(
-      "meta-leader",
-      "The metadata group has no leader: no node can join or leave, and nothing is moved.",
-      "It needs a majority of the nodes: start those that are down. An election takes about a second.",
-    ),
-  ];
+  const meaning =
+    "The metadata group has no leader: no node can join or leave, and nothing is moved.";
+  const down = nodes.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId);
+  if (down.length > 0 && hasLostMajority(cluster)) {
+    // Shards without a majority matter more to the operator.
+    const mark = cluster.shards.every(hasMajority) ? rootOf : dueTo;
+    return [mark(OUTAGE, problem("meta-leader", meaning, howToRegainMajority(down, cluster)))];
+  }
+  const advice =
+    "It needs a majority of the nodes: start those that are down. An election takes about a second.";
+  return [dueTo(OUTAGE, problem("meta-leader", meaning, advice))];
 }
 
-export function checkLeaving(cluster: ClusterStatus): readonly Finding[] {
+export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
   return cluster.nodes
     .filter(({ state }) => state === "draining")
-    .map(({ nodeId, replicas, reachable }) =>
-      reachable
-        ? warning(
-            "leaving",
-            `${nodeId} is leaving the cluster; ${replicas} of its replicas still have to move.`,
-            `Leave it running until it exits, or cancel the removal: \`titan leave ${nodeId} --cancel\`.`,
-          )
-        : warning(
-            "leaving",
-            `${nodeId} is down and leaving the cluster; its replicas are being rebuilt on other nodes.`,
-            howToReplace(cluster),
-          ),
-    );
+    .map(({ nodeId, replicas, reachable }) => {
+      if (!reachable) {
+        const meaning = `${nodeId} is down and leaving the cluster; its replicas are being rebuilt on other nodes.`;
+        const force = cluster.nodes.some(({ quorum }) => quorum !== undefined)
+          ? ` It is removed only once it has handed over its quorum writes, or after \`titan leave ${nodeId} --force\`, which gives them up.`
+          : "";
+        return rootOf(
+          nodeCause(nodeId),
+          warning("leaving", meaning, howToReplace(cluster) + force),
+        );
+      }
+      const meaning = `${nodeId} is leaving the cluster; ${replicas} of its replicas still have to move.`;
+      const cancel = `cancel the removal: \`titan leave ${nodeId} --cancel\`.`;
+      const obstacle = replicas > 0 ? obstacleToMoves(cluster) : undefined;
+      const advice =
+        obstacle === undefined
+          ? `Leave it running until it exits, or ${cancel}`
+          : `${obstacle} Or ${cancel}`;
+      return warning("leaving", meaning, advice);
+    });
 }
 
 /** Says what the replicas of a node that is down and leaving are waiting for. */
-export function howToReplace({ nodes, replicationFactor, balancer }: ClusterStatus): string {
+export function howToReplace(cluster: ClusterStatus): string {
+  return obstacleToMoves(cluster) ?? "No action is needed: `titan status` shows the progress.";
+}
+
+function obstacleToMoves({
+  nodes,
+  replicationFactor,
+  balancer,
+}: ClusterStatus): string | undefined {
   if (balancer.paused)
     return "The paused balancer cannot create them: run `titan balancer resume`.";
   const active = nodes.filter(({ state, reachable }) => state === "active" && reachable).length;
   return active < replicationFactor
     ? "There are too few nodes for them: start a new one, with an empty --data-dir and --join."
-    : "No action is needed: `titan status` shows the progress.";
+    : undefined;
 }
 
 export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
@@ -142,14 +191,43 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 }
 
 /** What nodes say of themselves: full and slow disks, damaged replicas, memory that is short. */
-export function checkTroubles({ nodes }: ClusterStatus): readonly Finding[] {
-  return nodes.flatMap(({ nodeId, troubles = [] }) =>
+export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
+  return cluster.nodes.flatMap(({ nodeId, troubles = [] }) =>
     troubles.map((trouble) => {
-      const advice = "Fix this on that machine; its log has the details.";
-      const finding = problem("troubles", `${nodeId}: ${trouble}.`, advice);
-      return isOfReplica(trouble) ? { ...finding, delaysRestart: true } : finding;
+      const found = (advice: string): Finding =>
+        problem("troubles", `${nodeId}: ${trouble}.`, advice);
+      if (isOfReplica(trouble)) {
+        const advice = howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
+        return rootOf(damageCause(nodeId), { ...found(advice), delaysRestart: true });
+      }
+      if (trouble.startsWith("its disk is full")) {
+        const advice =
+          "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
+        return rootOf(diskCause(nodeId), found(advice));
+      }
+      if (trouble.startsWith("its disk is slow")) {
+        return rootOf(
+          diskCause(nodeId),
+          found("Check that disk's health, and what else is using it."),
+        );
+      }
+      if (trouble.startsWith("its key memory")) {
+        return found("Delete keys, or restart it with --index disk or a higher --max-key-memory.");
+      }
+      return found("That node's log has the details.");
     }),
   );
+}
+
+function howToRepair(nodeId: string, number: number, { shards }: ClusterStatus): string {
+  const others = shards
+    .find(({ shard }) => shard === number)
+    ?.replicas.filter((one) => one.nodeId !== nodeId);
+  const check = `Check the disk and the log of ${nodeId}.`;
+  if (others?.length === 0) {
+    return `${check} No other replica exists: rewrite the keys that fail with CORRUPT, or restore a backup into a new cluster.`;
+  }
+  return `${check} A damaged replica is then replaced automatically.`;
 }
 
 /** A node's report on a replica that is damaged, lost or does not open begins with the shard. */

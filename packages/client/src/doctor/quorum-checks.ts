@@ -2,35 +2,60 @@
 
 import { counted, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterNodeStatus, ClusterStatus } from "../admin/cluster-status.js";
-import { type Finding, listed, ok, orFine, problem, warning } from "./finding.js";
+import {
+  dueTo,
+  listed,
+  nodeCause,
+  type Observation,
+  OUTAGE,
+  ok,
+  orFine,
+  problem,
+  warning,
+} from "./finding.js";
+import { canReplace } from "./majority.js";
 
 const NEARLY_FULL = 0.8;
 /** Restarts and moves explain shorter delays. */
 const MAX_DELAY_MS = 5 * 60_000;
 
-export function checkQuorum({ nodes }: ClusterStatus): readonly Finding[] {
+export function checkQuorum(cluster: ClusterStatus): readonly Observation[] {
+  const { nodes } = cluster;
   if (nodes.every(({ quorum }) => quorum === undefined)) return [];
   const down = nodes.filter(({ reachable }) => !reachable);
   const advice =
     down.length > 0
       ? `Restart or reconnect ${listed(down.map(({ nodeId }) => nodeId))}.`
       : "If this persists, check the logs and the free disk space of all nodes.";
-  const found = [...nodes.flatMap((node) => [...checkNode(node, advice)]), ...down.map(awaited)];
+  const cause = down.length > 0 ? OUTAGE : "quorum repair";
+  const found = [
+    ...nodes.flatMap((node) => [...checkNode(node, cause, advice)]),
+    ...down.map(({ nodeId }) => awaited(nodeId, cluster)),
+  ];
   return orFine(
     found,
     ok("quorum", "Quorum keyspaces have no undelivered hints or overdue repairs."),
   );
 }
 
-function awaited({ nodeId }: ClusterNodeStatus): Finding {
-  return warning(
-    "quorum",
-    `${nodeId} may have quorum writes that no other node has. Until it returns, it cannot leave and no tombstones are collected.`,
-    `If it is permanently lost, give up those writes: \`titan leave ${nodeId} --force\`.`,
+function awaited(nodeId: string, cluster: ClusterStatus): Observation {
+  return dueTo(
+    nodeCause(nodeId),
+    warning(
+      "quorum",
+      `${nodeId} may have quorum writes that no other node has. Until it returns, it cannot leave and no tombstones are collected.`,
+      canReplace(nodeId, cluster)
+        ? `If it is permanently lost, give up those writes: \`titan leave ${nodeId} --force\`.`
+        : `Restart or reconnect ${nodeId}.`,
+    ),
   );
 }
 
-function* checkNode({ nodeId, quorum }: ClusterNodeStatus, advice: string): Generator<Finding> {
+function* checkNode(
+  { nodeId, quorum }: ClusterNodeStatus,
+  cause: string,
+  advice: string,
+): Generator<Observation> {
   if (quorum === undefined) return;
   const { hints, hintBytes, maxHintBytes, comparisonOverdueMs, collectionStalledMs } = quorum;
   if (!quorum.storeOpen) {
@@ -44,15 +69,18 @@ function* checkNode({ nodeId, quorum }: ClusterNodeStatus, advice: string): Gene
       hintBytes > NEARLY_FULL * maxHintBytes
         ? problem("quorum", `${held}: at --max-hint-bytes, sloppy writes can fail.`, advice)
         : warning("quorum", `${held}: some replicas lack recent writes.`, advice);
-    yield { ...finding, delaysRestart: true };
+    yield dueTo(cause, { ...finding, delaysRestart: true });
   }
   if (comparisonOverdueMs > MAX_DELAY_MS) {
     const meaning = `Anti-entropy on ${nodeId} is ${formatDuration(comparisonOverdueMs)} overdue: replicas may differ.`;
-    yield warning("quorum", meaning, advice);
+    yield dueTo(cause, warning("quorum", meaning, advice));
   }
   if (collectionStalledMs > MAX_DELAY_MS) {
     const meaning = `Tombstone collection has been blocked for ${formatDuration(collectionStalledMs)}: deleted keys still use memory.`;
-    yield warning("quorum", meaning, `${advice} Collection also waits for replica moves.`);
+    yield dueTo(
+      cause,
+      warning("quorum", meaning, `${advice} Collection also waits for replica moves.`),
+    );
   }
   if (quorum.damagedRecords > 0) {
     const meaning = `${nodeId} has discarded ${counted(quorum.damagedRecords, "damaged quorum record")} since it started.`;

@@ -1,15 +1,22 @@
 /** Checks that shards have leaders and enough replicas, and that those hold the same data. */
 import type { ClusterStatus, ShardStatus } from "../admin/cluster-status.js";
 import {
-  type Finding,
+  damageCause,
+  diskCause,
+  dueTo,
   listed,
+  type Observation,
+  OUTAGE,
   ok,
   orFine,
+  PAUSED_BALANCER,
   problem,
+  rootOf,
   sentence,
   shardsNamed,
   warning,
 } from "./finding.js";
+import { awayFrom, hasMajority, howToRegainMajority, upOf, votersOf } from "./majority.js";
 import { howToReplace, isOfReplica } from "./node-checks.js";
 
 /**
@@ -17,45 +24,43 @@ import { howToReplace, isOfReplica } from "./node-checks.js";
  */
 const LAG_ENTRIES = 1_000;
 
-const votersOf = ({ replicas }: ShardStatus) => replicas.filter(({ voter }) => voter);
-const upOf = (shard: ShardStatus): number =>
-  votersOf(shard).filter(({ reachable }) => reachable).length;
-export const hasMajority = (shard: ShardStatus): boolean =>
-  upOf(shard) * 2 > votersOf(shard).length;
 const plural = (shards: readonly unknown[], one: string, many: string): string =>
   shards.length === 1 ? one : many;
 
-export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
+export function checkLeaders({ shards }: ClusterStatus): readonly Observation[] {
   const orphans = shards.filter(({ leader }) => leader === undefined);
   if (orphans.length === 0) {
     return [ok("shard-leaders", `All ${shards.length} shards have a leader.`)];
   }
   const verb = plural(orphans, "has", "have");
   return [
-    problem(
-      "shard-leaders",
-      sentence(
-        `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`,
+    dueTo(
+      OUTAGE,
+      problem(
+        "shard-leaders",
+        sentence(
+          `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`,
+        ),
+        "An election takes about a second: check again. If this persists, a majority of the replicas is " +
+          "down: start those nodes.",
       ),
-      "An election takes about a second: check again. If this persists, a majority of the replicas is " +
-        "down: start those nodes.",
     ),
   ];
 }
 
 /** Reports shards that have lost their majority, lack a replica, or have fewer than wanted. */
-export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
+export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
   const { shards, replicationFactor } = cluster;
   const isWhole = (shard: ShardStatus): boolean => upOf(shard) === votersOf(shard).length;
   const lost = shards.filter((shard) => !hasMajority(shard));
   const thin = shards.filter((shard) => hasMajority(shard) && !isWhole(shard));
   const few = shards.filter((shard) => votersOf(shard).length < replicationFactor);
-  const found: Finding[] = [];
+  const found: Observation[] = [];
   if (lost.length > 0) {
     const verb = plural(lost, "has lost the majority of its", "have lost the majority of their");
     const meaning = `${shardsNamed(lost, shards.length)} ${verb} replicas: no writes.`;
-    const advice = `Restart ${listed(awayFrom(lost))} with the existing data. Do not empty their directories.`;
-    found.push(problem("replicas", sentence(meaning), advice));
+    const advice = howToRegainMajority(awayFrom(lost), cluster);
+    found.push(rootOf(OUTAGE, problem("replicas", sentence(meaning), advice)));
   }
   if (thin.length > 0) {
     const verb = plural(thin, "lacks some of its", "lack some of their");
@@ -68,7 +73,7 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
       expected.length > 0
         ? `Restart ${listed(expected)} before another node fails.`
         : howToReplace(cluster);
-    found.push(warning("replicas", sentence(meaning), advice));
+    found.push(dueTo(OUTAGE, warning("replicas", sentence(meaning), advice)));
   }
   if (few.length > 0) found.push(tooFew(few, cluster));
   // `checkTroubles` reports damaged replicas, so the replicas must not be called fine here.
@@ -81,7 +86,7 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
 function tooFew(
   few: readonly ShardStatus[],
   { nodes, shards, replicationFactor, balancer }: ClusterStatus,
-): Finding {
+): Observation {
   const active = nodes.filter(({ state }) => state === "active").length;
   const verb = plural(few, "has", "have");
   const wanted = `fewer than the ${replicationFactor} configured replicas`;
@@ -93,18 +98,16 @@ function tooFew(
         ? "The paused balancer cannot create them: run `titan balancer resume`."
         : "The balancer creates them one at a time: `titan status` shows its progress.";
   const judge = active < replicationFactor ? warning : problem;
-  const finding = judge("replicas", sentence(meaning), advice);
+  const isPaused = balancer.paused && active >= replicationFactor;
+  const finding = dueTo(
+    isPaused ? PAUSED_BALANCER : undefined,
+    judge("replicas", sentence(meaning), advice),
+  );
   const isOnEveryNode = few.every((shard) => votersOf(shard).length >= active);
   return isOnEveryNode ? { ...finding, delaysRestart: false } : finding;
 }
 
-/** Nodes whose replicas of these shards do not answer. */
-export function awayFrom(shards: readonly ShardStatus[]): readonly string[] {
-  const away = shards.flatMap((shard) => votersOf(shard).filter(({ reachable }) => !reachable));
-  return [...new Set(away.map(({ nodeId }) => nodeId))].toSorted();
-}
-
-export function checkLag({ shards }: ClusterStatus): readonly Finding[] {
+export function checkLag({ shards }: ClusterStatus): readonly Observation[] {
   const behind = shards.flatMap(({ shard, replicas }) =>
     replicas
       .filter(({ lag, voter, reachable }) => lag >= LAG_ENTRIES && voter && reachable)
@@ -120,16 +123,19 @@ export function checkLag({ shards }: ClusterStatus): readonly Finding[] {
     const advice =
       "It catches up automatically after a restart. If the lag does not shrink, its disk, CPU or " +
       "network is too slow.";
-    return warning("lag", meaning, advice);
+    return dueTo(diskCause(nodeId), warning("lag", meaning, advice));
   });
 }
 
-export function checkDivergence({ divergent }: ClusterStatus): readonly Finding[] {
+export function checkDivergence({ divergent }: ClusterStatus): readonly Observation[] {
   return divergent.map(({ shard, nodeId }) =>
-    problem(
-      "divergence",
-      `The replica of shard ${shard} on ${nodeId} differs from the majority.`,
-      `The cluster replaces it if a majority agrees. Check the disk and memory of ${nodeId}, and its log.`,
+    dueTo(
+      damageCause(nodeId),
+      problem(
+        "divergence",
+        `The replica of shard ${shard} on ${nodeId} differs from the majority.`,
+        `The cluster replaces it if a majority agrees. Check the disk and memory of ${nodeId}, and its log.`,
+      ),
     ),
   );
 }

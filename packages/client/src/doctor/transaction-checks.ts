@@ -2,13 +2,24 @@
 
 import { formatCount, formatDuration } from "@titan/platform";
 import type { ClusterStatus, TransactionStatus } from "../admin/cluster-status.js";
-import { type Finding, listed, ok, orFine, problem, shardsNamed, warning } from "./finding.js";
-import { awayFrom, hasMajority } from "./shard-checks.js";
+import {
+  dueTo,
+  type Finding,
+  listed,
+  type Observation,
+  OUTAGE,
+  ok,
+  orFine,
+  problem,
+  shardsNamed,
+  warning,
+} from "./finding.js";
+import { awayFrom, hasMajority } from "./majority.js";
 
 /** Fewer conflicts in a minute are no burden, whatever their share. */
 const MIN_CONFLICTS = 60;
 
-export function checkTransactions(cluster: ClusterStatus): readonly Finding[] {
+export function checkTransactions(cluster: ClusterStatus): readonly Observation[] {
   const reports = cluster.nodes.flatMap(({ transactions }) => transactions ?? []);
   const found = [...checkBlocked(reports, cluster), ...checkConflicts(reports)];
   const isUsed = reports.some(({ committed }) => committed > 0);
@@ -18,7 +29,10 @@ export function checkTransactions(cluster: ClusterStatus): readonly Finding[] {
   return orFine(found, ok("transactions", "No transaction is blocked."));
 }
 
-function checkBlocked(reports: readonly TransactionStatus[], { shards }: ClusterStatus): Finding[] {
+function checkBlocked(
+  reports: readonly TransactionStatus[],
+  { shards }: ClusterStatus,
+): Observation[] {
   const all = reports.flatMap(({ blocked }) => blocked).toSorted((a, b) => a.shard - b.shard);
   return shards.flatMap((deciding) => {
     const blocked = all.filter(({ decidingShard }) => decidingShard === deciding.shard);
@@ -33,10 +47,13 @@ function checkBlocked(reports: readonly TransactionStatus[], { shards }: Cluster
           `${meaning}.`,
           "Recovery is automatic. If this persists, check the disks and connections of those shards' leaders.",
         )
-      : problem(
-          "transactions",
-          `${meaning}, which has no majority: calls on those keys time out.`,
-          `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`,
+      : dueTo(
+          OUTAGE,
+          problem(
+            "transactions",
+            `${meaning}, which has no majority: calls on those keys time out.`,
+            `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`,
+          ),
         );
   });
 }

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { KeyspaceInfo, ResponseOf } from "../../model/api.js";
 import {
   COUNT,
+  counted,
   DURATION,
   exactQuantity,
   formatCount,
@@ -14,13 +15,14 @@ import {
 import { call } from "../../state/http.js";
 import { overview } from "../../state/live.js";
 import { useQuery } from "../../state/query.js";
-import { isAdmin, keyspaces, may } from "../../state/session.js";
+import { isAdmin, keyspaces } from "../../state/session.js";
 import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
 import { DialogButton } from "../../ui/dialog.js";
 import { Checkboxes, required, Select, TextField } from "../../ui/fields.js";
 import { Icon } from "../../ui/icon.js";
 import { type Column, PageHeader, Table } from "../../ui/layout.js";
-import { Badge, Failure, Meter } from "../../ui/status.js";
+import { Badge, Failure, Loaded, Meter } from "../../ui/status.js";
+import { mayDrop, type Size, useSizes } from "./keyspace-sizes.js";
 
 type Quota = ResponseOf<"listQuotas">["quotas"][number];
 
@@ -30,6 +32,7 @@ export function KeyspacesPage(): VNode {
     [isAdmin.value],
     () => overview.value,
   );
+  const sizes = useSizes();
   return (
     <>
       <PageHeader
@@ -49,23 +52,35 @@ export function KeyspacesPage(): VNode {
       <div class="card">
         <Table
           label="Keyspaces"
-          columns={columnsOf(query.data.value)}
+          columns={columnsOf(query.data.value, sizes)}
           rows={keyspaces.value}
           idOf={({ name }) => name}
         />
       </div>
-      {isAdmin.value && <small>Usage is measured only for keyspaces that have a quota.</small>}
+      {isAdmin.value && (
+        <small>Without a quota, only the first 10,000 keys or 8 MiB are counted.</small>
+      )}
     </>
   );
 }
 
-function columnsOf(quotas: readonly Quota[] | undefined): Column<KeyspaceInfo>[] {
+function columnsOf(
+  quotas: readonly Quota[] | undefined,
+  sizes: ReadonlyMap<string, Size>,
+): Column<KeyspaceInfo>[] {
   const quotaOf = (name: string) => quotas?.find(({ keyspace }) => keyspace === name);
   const usage: Column<KeyspaceInfo>[] = [
-    { title: "Size", cell: ({ name }) => usageOf(quotaOf(name), "Bytes") },
-    { title: "Keys", cell: ({ name }) => usageOf(quotaOf(name), "Keys") },
-    { title: "Calls/s", cell: ({ name }) => usageOf(quotaOf(name), "Rate") },
+    {
+      title: "Size",
+      cell: ({ name }) => usageOf(quotaOf(name), "Bytes") ?? measured(sizes.get(name), "bytes"),
+    },
+    {
+      title: "Keys",
+      cell: ({ name }) => usageOf(quotaOf(name), "Keys") ?? measured(sizes.get(name), "keys"),
+    },
   ];
+  if (isAdmin.value)
+    usage.push({ title: "Calls/s", cell: ({ name }) => usageOf(quotaOf(name), "Rate") });
   return [
     {
       title: "Name",
@@ -80,14 +95,17 @@ function columnsOf(quotas: readonly Quota[] | undefined): Column<KeyspaceInfo>[]
       title: "Default TTL",
       cell: ({ defaultTtlMs }) => exactQuantity(defaultTtlMs, DURATION) || undefined,
     },
-    ...(isAdmin.value ? usage : []),
+    ...(keyspaces.value.some(({ name }) => mayDrop(name)) ? usage : []),
     {
       title: "Actions",
       kind: "actions",
       cell: ({ name }) => (
         <>
-          {name !== "default" && may("admin", name, "") && (
-            <DialogButton class="quiet problem" opens={<DropKeyspace name={name} />}>
+          {name !== "default" && mayDrop(name) && (
+            <DialogButton
+              class="quiet problem"
+              opens={<DropKeyspace name={name} quota={quotaOf(name)} />}
+            >
               Drop
             </DialogButton>
           )}
@@ -126,6 +144,11 @@ function usageOf(quota: Quota | undefined, measure: "Bytes" | "Keys" | "Rate"): 
       {text} of {format(max)}
     </Meter>
   );
+}
+
+function measured(size: Size | undefined, unit: "keys" | "bytes"): string | undefined {
+  if (size === undefined) return undefined;
+  return `${size.isExact ? "" : "> "}${(unit === "bytes" ? formatSize : formatCount)(size[unit])}`;
 }
 
 const KINDS = {
@@ -190,7 +213,14 @@ function CreateKeyspace(): VNode {
   );
 }
 
-function DropKeyspace({ name }: { name: string }): VNode {
+function DropKeyspace({ name, quota }: { name: string; quota: Quota | undefined }): VNode {
+  const size = useQuery<Size>(
+    async (signal) =>
+      quota?.isCounted
+        ? { keys: quota.usedKeys, bytes: quota.usedBytes, isExact: true }
+        : await call("measureKeyspace", { keyspace: name }, signal),
+    [],
+  );
   return (
     <ActionDialog
       title={`Drop keyspace ${name}`}
@@ -200,6 +230,18 @@ function DropKeyspace({ name }: { name: string }): VNode {
       plan={() => action("dropKeyspace", { name }, `Dropped keyspace ${name}`)}
     >
       <p>This permanently deletes the keyspace, all its keys and the grants on it.</p>
+      <Loaded query={size}>
+        {({ keys, bytes, isExact }) => (
+          <p>
+            It holds{" "}
+            <strong>
+              {isExact ? "" : "more than "}
+              {counted(keys, "key")} ({formatSize(bytes)})
+            </strong>
+            .
+          </p>
+        )}
+      </Loaded>
     </ActionDialog>
   );
 }

@@ -12,17 +12,19 @@ const HEADLINES = {
   problem: "The cluster has problems",
 };
 
-export function Health({ findings }: Pick<Overview, "findings">): VNode {
+export function Health({ findings, causes }: Pick<Overview, "findings" | "causes">): VNode {
   const [showsAll, setShowsAll] = useState(false);
+  const passed = findings.filter(({ severity }) => severity === "ok");
+  const items = [...causes, ...passed.map((one) => ({ ...one, effects: [] }))];
   const count = (severity: string): number =>
-    findings.filter((one) => one.severity === severity).length;
+    items.filter((one) => one.severity === severity).length;
   const found = (["problem", "warning"] as const).filter((severity) => count(severity) > 0);
   const tone = isDisconnected.value ? "warning" : (found[0] ?? "ok");
   const summary = [
     ...found.map((severity) => counted(count(severity), severity)),
     `${counted(count("ok"), "check")} passed`,
   ];
-  const shown = findings.filter(({ severity }) => showsAll || severity !== "ok");
+  const shown = items.filter(({ severity }) => showsAll || severity !== "ok");
   return (
     <section class={`card health ${tone}`} aria-label="Health">
       <header>
@@ -42,13 +44,21 @@ export function Health({ findings }: Pick<Overview, "findings">): VNode {
       </header>
       {shown.length > 0 && (
         <ul>
-          {shown.map(({ severity, meaning, advice }) => (
+          {shown.map(({ severity, meaning, advice, effects }) => (
             <li class={severity}>
               <Icon name={severity} />
               <div>
                 <span class="visually-hidden">{severity}: </span>
                 {withCode(meaning)}
                 {advice && <p class="muted">{withCode(advice)}</p>}
+                {effects.length > 0 && (
+                  <details>
+                    <summary>{counted(effects.length, "effect")}</summary>
+                    {effects.map((effect) => (
+                      <p class="muted">{withCode(effect.meaning)}</p>
+                    ))}
+                  </details>
+                )}
               </div>
             </li>
           ))}

@@ -45,7 +45,7 @@ export function OverviewPage(): VNode {
         <Loading />
       </>
     );
-  const { status, findings, samples, slowCalls, nodes } = overview.value;
+  const { status, findings, causes, samples, slowCalls, nodes } = overview.value;
   const { cluster, nodeId } = status;
   return (
     <>
@@ -57,7 +57,7 @@ export function OverviewPage(): VNode {
             : `${nodeId} has not joined a cluster yet.`
         }
       />
-      <Health findings={findings} />
+      <Health findings={findings} causes={causes} />
       {cluster && <Totals cluster={cluster} />}
       <div class="columns">
         <Card title="Throughput" note="Calls per second, all nodes">

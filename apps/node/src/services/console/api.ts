@@ -90,16 +90,20 @@ export interface Overview {
   /** The last answer of each node, without `cluster`. That of a node that is down grows old. */
   readonly nodes: readonly (NodeStatus & { readonly ageMs: number })[];
   /** The findings of `titan doctor`, problems first. */
-  readonly findings: readonly {
-    readonly severity: "ok" | "warning" | "problem";
-    readonly check: string;
-    readonly meaning: string;
-    readonly advice: string | undefined;
-  }[];
+  readonly findings: readonly Finding[];
+  /** The problems and warnings among them, one for each cause. */
+  readonly causes: readonly (Finding & { readonly effects: readonly Finding[] })[];
   /** One every 2 s for 10 minutes, the oldest first. */
   readonly samples: readonly Sample[];
   /** The newest first. Empty unless the caller is an administrator. */
   readonly slowCalls: readonly SlowCall[];
+}
+
+interface Finding {
+  readonly severity: "ok" | "warning" | "problem";
+  readonly check: string;
+  readonly meaning: string;
+  readonly advice: string | undefined;
 }
 
 export type ListItem =
@@ -191,6 +195,8 @@ export interface ConsoleApi {
   delete: Call<OfKey & Seen, WriteResult>;
   /** Counts up to 10,000 keys, and returns the first 20. */
   previewDelete: Call<OfPrefix, { count: number; isExact: boolean; keys: Base64[] }>;
+  /** Counts keys and their bytes, until it has seen 10,000 keys or 8 MiB. */
+  measureKeyspace: Call<{ keyspace: string }, { keys: number; bytes: number; isExact: boolean }>;
   /** Deletes one batch. Repeat it with `cursor` until none is returned. */
   deletePrefix: Call<
     OfPrefix & { cursor?: Base64 | undefined },

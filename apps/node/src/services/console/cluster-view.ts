@@ -52,7 +52,7 @@ export class ClusterView {
   /** The last answer of each member, by node number. */
   readonly #activity = new Map<number, Activity>();
   #samples: Sample[] = [];
-  #latest: Pick<Overview, "status" | "findings" | "hasMajority"> | undefined;
+  #latest: Pick<Overview, "status" | "findings" | "causes" | "hasMajority"> | undefined;
   #majorityMs: number | undefined;
   #first: Promise<void> | undefined;
 
@@ -120,10 +120,10 @@ export class ClusterView {
     const others = answers
       .flatMap((answer) => answer?.status ?? [])
       .filter(({ nodeId }) => nodeId !== status.nodeId);
-    const { findings } = diagnose([{ kind: "status", status }], others);
+    const { findings, causes } = diagnose([{ kind: "status", status }], others);
     const nodes = status.cluster?.nodes ?? [];
     const hasMajority = 2 * nodes.filter(({ reachable }) => reachable).length > nodes.length;
-    this.#latest = { status, findings, hasMajority };
+    this.#latest = { status, findings, causes, hasMajority };
     this.collectedMs = clock.monotonicMs();
     if (hasMajority) this.#majorityMs = this.collectedMs;
   }

@@ -9,6 +9,7 @@ import { bytes, count, OF_PREFIX, type Routes, route } from "./route.js";
 
 const PREVIEW_COUNT = 10_000;
 const PREVIEW_KEYS = 20;
+const MEASURED_BYTES = 8 * 1024 * 1024;
 
 const OF_KEY = { keyspace: z.string(), key: bytes };
 const SEEN = { ...OF_KEY, revision: count.optional(), context: bytes.optional() };
@@ -49,6 +50,21 @@ export const KEY_ROUTES = {
       found += entries.length;
     }
     return { count: Math.min(found, PREVIEW_COUNT), isExact: found <= PREVIEW_COUNT, keys };
+  }),
+  measureKeyspace: route({ keyspace: z.string() }, async ({ keyspace }, gateway) => {
+    const size = { keys: 0, bytes: 0 };
+    for await (const { entries } of gateway.stream("scan", {
+      keyspace,
+      limit: PREVIEW_COUNT + 1,
+    })) {
+      for (const { key, value } of entries) {
+        if (size.keys === PREVIEW_COUNT || size.bytes >= MEASURED_BYTES)
+          return { ...size, isExact: false };
+        size.keys += 1;
+        size.bytes += key.length + value.length;
+      }
+    }
+    return { ...size, isExact: true };
   }),
   deletePrefix: route(
     {

@@ -1,0 +1,117 @@
+/** `titan doctor` shows each cause once, with advice that works in that state. */
+import type { ClusterStatus } from "@titan/client";
+import { diagnose, judgedForRestart, type StatusAnswer } from "@titan/client/doctor";
+import { expect, test } from "vitest";
+import { answerOf, noAnswerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+const HINTS = {
+  storeOpen: true,
+  keys: 9,
+  tombstones: 3,
+  hints: 4,
+  hintBytes: 10,
+  maxHintBytes: 1000,
+  damagedRecords: 0,
+  comparisonOverdueMs: 3_600_000,
+  collectionStalledMs: 3_600_000,
+};
+
+function without(away: readonly string[], cluster = THREE): ClusterStatus {
+  const down = Object.fromEntries(away.map((nodeId) => [nodeId, { reachable: false }]));
+  const seen = withNodes(down, withReplicas(down, cluster));
+  const leader = away.length > 1 ? undefined : "n1";
+  return { ...seen, metaLeader: leader, shards: seen.shards.map((one) => ({ ...one, leader })) };
+}
+
+function onlyCause(answers: readonly StatusAnswer[]) {
+  const { causes, findings } = diagnose(answers);
+  expect(causes.map(({ meaning }) => meaning)).toHaveLength(1);
+  const [cause] = causes;
+  expect(cause!.effects).toHaveLength(findings.filter((one) => one.severity !== "ok").length - 1);
+  return cause!;
+}
+
+function empty(nodeId: string): StatusAnswer {
+  return { kind: "status", status: { ...answerOf(nodeId).status, cluster: undefined } };
+}
+
+test("a node that is down is one cause, and its removal takes quorum keyspaces into account", () => {
+  const cluster = without(["n3"], withNodes({ n1: { quorum: HINTS }, n2: { quorum: HINTS } }));
+  const cause = onlyCause([
+    answerOf("n1", cluster),
+    answerOf("n2", cluster),
+    noAnswerOf("n3:7420"),
+  ]);
+  expect(cause.meaning).toContain("n3 is down");
+  expect(cause.advice).toContain("titan leave n3 --force");
+  expect(onlyCause([answerOf("n1", without(["n3"]))]).advice).toContain("`titan leave n3`");
+});
+
+test.each([
+  ["are down", [noAnswerOf("n1:7420"), noAnswerOf("n2:7420")]],
+  ["have restarted empty", [empty("n1"), empty("n2")]],
+])("two of three nodes that %s lead to the rescue, and nothing advises leave", (_, others) => {
+  const cluster = without(["n1", "n2"], withNodes({ n3: { quorum: HINTS } }));
+  const cause = onlyCause([...others, answerOf("n3", cluster)]);
+  expect(cause.meaning).toContain("lost the majority");
+  expect(cause.advice).toContain("titan backup DIR --stale --endpoint n3:7420");
+  expect(JSON.stringify(cause)).not.toContain("titan leave");
+});
+
+test("a shard with no surviving replica needs a backup, although the metadata group works", () => {
+  const shards = THREE.shards.map((one) => ({ ...one, replicas: [one.replicas[one.shard % 3]!] }));
+  const cluster = without(["n3"], { ...THREE, replicationFactor: 1, shards });
+  const cause = onlyCause([answerOf("n1", cluster)]);
+  expect(cause.advice).toContain("restore your latest backup");
+  expect(JSON.stringify(cause)).not.toContain("titan leave");
+});
+
+test("a member that restarted empty is not told to restart", () => {
+  const cause = onlyCause([answerOf("n1", without(["n3"])), empty("n3")]);
+  expect(cause.advice).toMatch(/lacks the data of n3.*titan leave n3/);
+});
+
+test("an isolated node is one cause, and so is a broken link", () => {
+  const most = without(["n3"]);
+  const alone = { ...without(["n1", "n2"]), epoch: 11 };
+  const views = [answerOf("n1", most), answerOf("n2", most), answerOf("n3", alone)];
+  expect(onlyCause(views).meaning).toContain("n3 is running, but n1 and n2 cannot reach it");
+  const [n2, n3] = ["n3", "n2"].map((far) => withNodes({ [far]: { reachable: false } }));
+  const link = onlyCause([answerOf("n1"), answerOf("n2", n2), answerOf("n3", n3)]);
+  expect(link.advice).toContain("Check the network between");
+});
+
+test("a full disk is one cause, and a warning until its replicas fall behind", () => {
+  const troubles = ["its disk is full (free space is below --min-free-bytes)"];
+  const full = withNodes({ n1: { troubles } });
+  const store = { keys: 1, liveBytes: 1, deadBytes: 1, dataFiles: 1, diskFreeBytes: 0 };
+  for (const [lag, severity] of [
+    [0, "warning"],
+    [5_000, "problem"],
+  ] as const) {
+    const answers = [answerOf("n1", withReplicas({ n1: { lag } }, full), { store })];
+    expect(onlyCause(answers).advice).toContain("Enlarge the disk");
+    expect(judgedForRestart(diagnose(answers)).causes).toMatchObject([{ severity }]);
+  }
+});
+
+test("endpoints that need the same remedy are one cause", () => {
+  expect(onlyCause(["a:1", "b:1", "c:1"].map(noAnswerOf)).advice).toBe("Is it running?");
+});
+
+test("a leaving node that cannot finish says what it waits for", () => {
+  const cause = onlyCause([answerOf("n1", withNodes({ n3: { state: "draining" } }))]);
+  expect(cause.advice).toMatch(/too few nodes.*titan leave n3 --cancel/);
+});
+
+test("unrelated causes stay apart, and the text has one label and one remedy for each", async () => {
+  const client = testClient();
+  const cluster = without(["n3"], withNodes({ n2: { version: "2" } }));
+  client.nodeStatus = answerOf("n1", cluster).status;
+  const { stdout } = await titan(["doctor"], { client });
+  expect(stdout.match(/^(PROBLEM|warning)/gm)).toEqual(["PROBLEM", "warning"]);
+  expect(stdout).toMatch(/^ {9}- All 6 shards lack some of their replicas/m);
+  expect(stdout).toMatch(/\n1 problem, 1 warning\n$/);
+});
