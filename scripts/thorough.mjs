@@ -17,6 +17,7 @@ const split = (task, names) => [
 // Longest first, so that no core is idle while the last job ends. Turbo has no priorities.
 const LONG = [
   ...split("test:long", ["node", "bitcask", "sim"]),
+  ["//#test:released"],
   ["//#install-check"],
   ["//#test:docs:long"],
   ["//#test:site"],

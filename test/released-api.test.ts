@@ -90,53 +90,56 @@ async function read(release: string): Promise<Released> {
   return JSON.parse(gunzipSync(bytes).toString()) as Released;
 }
 
-describe.each(["e77ed7d", "2b353c36"])("what relies on release %s goes on:", (release) => {
-  test("programs compile", async () => {
-    const { files, entries } = await read(release);
-    const folder = await mkdtemp(join(tmpdir(), "titan-api-"));
-    try {
-      await linkPackages(folder);
-      await writeAll(join(folder, "released"), files);
-      await writeAll(join(folder, "today"), withoutNewCalls(publicDeclarations(ROOT), files));
-      for (const [at, entry] of Object.values(entries).entries()) {
-        await writeFile(join(folder, `compare-${at}.ts`), comparison(entry));
+describe.each(["e77ed7d", "2b353c36", "9eb556e5"])(
+  "what relies on release %s goes on:",
+  (release) => {
+    test("programs compile", async () => {
+      const { files, entries } = await read(release);
+      const folder = await mkdtemp(join(tmpdir(), "titan-api-"));
+      try {
+        await linkPackages(folder);
+        await writeAll(join(folder, "released"), files);
+        await writeAll(join(folder, "today"), withoutNewCalls(publicDeclarations(ROOT), files));
+        for (const [at, entry] of Object.values(entries).entries()) {
+          await writeFile(join(folder, `compare-${at}.ts`), comparison(entry));
+        }
+        const compilerOptions = {
+          module: "nodenext",
+          target: "esnext",
+          strict: true,
+          noEmit: true,
+          skipLibCheck: true,
+          types: ["node"],
+        };
+        await writeFile(join(folder, "package.json"), JSON.stringify({ type: "module" }));
+        await writeFile(
+          join(folder, "tsconfig.json"),
+          JSON.stringify({ compilerOptions, include: ["compare-*.ts"] }),
+        );
+        const run = promisify(execFile)(process.execPath, [TSC, "-p", "."], { cwd: folder });
+        const problems = await run.then(
+          () => "",
+          (error: { readonly stdout: string }) => error.stdout,
+        );
+        expect(problems).toBe("");
+      } finally {
+        await rm(folder, { recursive: true, force: true });
       }
-      const compilerOptions = {
-        module: "nodenext",
-        target: "esnext",
-        strict: true,
-        noEmit: true,
-        skipLibCheck: true,
-        types: ["node"],
-      };
-      await writeFile(join(folder, "package.json"), JSON.stringify({ type: "module" }));
-      await writeFile(
-        join(folder, "tsconfig.json"),
-        JSON.stringify({ compilerOptions, include: ["compare-*.ts"] }),
-      );
-      const run = promisify(execFile)(process.execPath, [TSC, "-p", "."], { cwd: folder });
-      const problems = await run.then(
-        () => "",
-        (error: { readonly stdout: string }) => error.stdout,
-      );
-      expect(problems).toBe("");
-    } finally {
-      await rm(folder, { recursive: true, force: true });
-    }
-  });
+    });
 
-  test("clients of the gRPC contract find each field and method where it was", async () => {
-    const { contract } = await read(release);
-    expect(contract.length).toBeGreaterThan(100);
-    expect(contractOf(ROOT)).toEqual(expect.arrayContaining([...contract]));
-  });
+    test("clients of the gRPC contract find each field and method where it was", async () => {
+      const { contract } = await read(release);
+      expect(contract.length).toBeGreaterThan(100);
+      expect(contractOf(ROOT)).toEqual(expect.arrayContaining([...contract]));
+    });
 
-  test("scripts find each flag, variable and subcommand", async () => {
-    const { commands } = await read(release);
-    const today = commandsOf(ROOT);
-    for (const [line, words] of Object.entries(commands)) {
-      expect(words.length).toBeGreaterThan(3);
-      expect(today[line], line).toEqual(expect.arrayContaining([...words]));
-    }
-  });
-});
+    test("scripts find each flag, variable and subcommand", async () => {
+      const { commands } = await read(release);
+      const today = commandsOf(ROOT);
+      for (const [line, words] of Object.entries(commands)) {
+        expect(words.length).toBeGreaterThan(3);
+        expect(today[line], line).toEqual(expect.arrayContaining([...words]));
+      }
+    });
+  },
+);

@@ -1,0 +1,111 @@
+/**
+ * Runs each release's own tests of the public API, as `write-tests.mjs` has packed them, against
+ * today's build. Arguments select files by a part of their path.
+ *
+ * A long test is left out while it and its support files are the same in this checkout, because
+ * `test:long` runs it. `--all` runs those too.
+ */
+import { spawnSync } from "node:child_process";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, relative } from "node:path";
+import { parseArgs } from "node:util";
+import { brotliDecompressSync } from "node:zlib";
+import { EXCLUSIONS } from "./exclusions.mjs";
+
+const ROOT = join(import.meta.dirname, "..", "..");
+const VITEST = join(ROOT, "node_modules", "vitest", "vitest.mjs");
+const { values: flags, positionals: filters } = parseArgs({
+  options: { all: { type: "boolean" } },
+  allowPositionals: true,
+});
+
+function write(file, bytes) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, bytes);
+}
+
+/** Links what `today` has and `folder` lacks, such as builds, commands and dependencies. */
+function linkMissing(folder, today) {
+  mkdirSync(folder, { recursive: true });
+  for (const name of existsSync(today) ? readdirSync(today) : []) {
+    if (name.startsWith(".vite") || name === ".git" || existsSync(join(folder, name))) continue;
+    symlinkSync(join(today, name), join(folder, name), "junction");
+  }
+}
+
+function unpack({ folders, tools, standIns, files }, root) {
+  for (const [path, text] of Object.entries(files))
+    write(join(root, path), Buffer.from(text, "latin1"));
+  for (const [path, statements] of Object.entries(standIns)) {
+    const today = relative(dirname(join(root, path)), ROOT).replaceAll("\\", "/");
+    write(join(root, path), statements.join("\n").replaceAll("@today", today));
+  }
+  for (const folder of [...folders, ...tools]) {
+    const scope = join(root, folder, "node_modules", "@titan");
+    mkdirSync(scope, { recursive: true });
+    for (const tool of tools)
+      symlinkSync(join(root, tool), join(scope, tool.split("/")[1]), "junction");
+    for (const part of ["node_modules/@titan", "node_modules", "test/gen", "."])
+      linkMissing(join(root, folder, part), join(ROOT, folder, part));
+  }
+  for (const part of ["apps", "scripts", "."]) linkMissing(join(root, part), join(ROOT, part));
+}
+
+function isUnchanged(paths, files) {
+  return paths.every(
+    (path) =>
+      existsSync(join(ROOT, path)) && readFileSync(join(ROOT, path), "latin1") === files[path],
+  );
+}
+
+function passes(cwd, mode, tests, exclusions) {
+  if (tests.length === 0) return true;
+  const titles = exclusions.map(({ test }) => test.replaceAll(/[^\w ]/g, "\\$&"));
+  const skip = titles.length === 0 ? [] : ["--testNamePattern", `^(?!.*(${titles.join("|")}))`];
+  const args = [VITEST, "run", "--mode", mode, "--passWithNoTests", ...skip, ...tests];
+  return spawnSync(process.execPath, args, { cwd, stdio: "inherit" }).status === 0;
+}
+
+function check(release, root) {
+  const file = join(import.meta.dirname, `${release}-tests.json.br`);
+  const packed = JSON.parse(brotliDecompressSync(readFileSync(file)));
+  unpack(packed, root);
+  const selected = Object.keys(packed.tests).filter(
+    (test) => filters.length === 0 || filters.some((part) => test.includes(part)),
+  );
+  if (selected.length === 0) throw new Error(`${release} has no test of ${filters.join(", ")}`);
+  for (const folder of packed.folders) {
+    const own = selected.filter((test) => test.startsWith(`${folder}/`));
+    const changed = own.filter(
+      (test) => flags.all || !isUnchanged(packed.tests[test], packed.files),
+    );
+    const exclusions = EXCLUSIONS[release].filter((one) => own.includes(one.file));
+    const hasModes = packed.files[`${folder}/vitest.config.ts`].includes("preset(");
+    for (const [mode, tests] of Object.entries({ quick: own, long: hasModes ? changed : [] })) {
+      const paths = tests.map((test) => join(root, test));
+      if (passes(join(root, folder), mode, paths, exclusions)) continue;
+      process.stderr.write(`FAILED: ${mode} tests of ${folder} from release ${release}\n`);
+      process.exitCode = 1;
+    }
+  }
+}
+
+for (const release of Object.keys(EXCLUSIONS)) {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), "titan-released-tests-")));
+  try {
+    check(release, root);
+  } finally {
+    rmSync(root, { recursive: true, force: true });
+  }
+}

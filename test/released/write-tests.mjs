@@ -1,0 +1,147 @@
+/**
+ * Packs a release's tests of the public API, for `run-tests.mjs`. Run it once per release:
+ *
+ *     node test/released/write-tests.mjs <built checkout of the release> <file to write>
+ *
+ * A test qualifies if it and its support files import only names that the packages export. The
+ * source files that they import are replaced by modules that re-export those names from the build.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, posix, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { brotliCompressSync } from "node:zlib";
+import ts from "typescript";
+
+const [checkout = "", target = ""] = process.argv.slice(2).map((path) => resolve(path));
+
+const LIBRARIES = ["bitcask", "client", "proto", "raft", "ring", "versions"];
+const FOLDERS = [
+  ...LIBRARIES.map((name) => `packages/${name}`),
+  "apps/node",
+  "apps/cli",
+  "examples",
+];
+/** The private packages that tests use as tools. */
+const TOOLS = ["packages/platform", "packages/testkit"];
+/** The command line's tests run it in their own process, through these modules of today's source. */
+const CLI_SOURCES = ["apps/cli/src/cli.ts", "apps/cli/src/system/files.ts"];
+/** These examine the repository, or run other releases. */
+const NOT_API =
+  /^(apps\/node\/test\/(releases|chart|monitoring\/promtool)|packages\/raft\/test\/(mutants|purity))\b/;
+
+const tracked = execFileSync("git", ["ls-files"], { cwd: checkout, encoding: "utf8" }).split("\n");
+const read = (path) => readFileSync(join(checkout, path));
+const folderOf = (path) => FOLDERS.find((folder) => path.startsWith(`${folder}/`));
+const isTest = (path) => path.endsWith(".test.ts");
+const isExample = (path) => path.startsWith("examples/");
+const isSource = (path) => path.includes("/src/") && !isTest(path) && !isExample(path);
+
+/** The built entry points of a package, each with the names that it exports. */
+async function entriesOf(folder) {
+  const { exports = {} } = JSON.parse(read(`${folder}/package.json`));
+  const built = Object.values(exports).flatMap((to) => to.import?.default ?? []);
+  return await Promise.all(
+    built.map(async (path) => ({
+      path: posix.join(folder, path),
+      names: Object.keys(await import(pathToFileURL(join(checkout, folder, path)).href)),
+    })),
+  );
+}
+
+/** A file's relative imports at run time. `*` stands for a whole module. */
+function importsOf(path) {
+  const found = [];
+  const add = (specifier, names) => {
+    if (!specifier?.text?.startsWith(".")) return;
+    const named = posix.join(dirname(path), specifier.text);
+    const file = [named.replace(/\.js$/, ".ts"), named].find((one) =>
+      existsSync(join(checkout, one)),
+    );
+    found.push({ file: file ?? named, names });
+  };
+  const namesOf = (bindings) =>
+    bindings?.elements
+      ?.filter(({ isTypeOnly }) => !isTypeOnly)
+      .map((one) => (one.propertyName ?? one.name).text) ?? ["*"];
+  const visit = (node) => {
+    if (ts.isImportDeclaration(node) && !node.importClause?.isTypeOnly)
+      add(node.moduleSpecifier, namesOf(node.importClause?.namedBindings));
+    if (ts.isExportDeclaration(node) && !node.isTypeOnly)
+      add(node.moduleSpecifier, namesOf(node.exportClause));
+    if (node.expression?.kind === ts.SyntaxKind.ImportKeyword) add(node.arguments[0], ["*"]);
+    ts.forEachChild(node, visit);
+  };
+  visit(ts.createSourceFile(path, read(path).toString(), ts.ScriptTarget.Latest));
+  return found;
+}
+
+const entries = new Map();
+for (const folder of FOLDERS) entries.set(folder, await entriesOf(folder));
+
+/** The statements that stand in for a source file, or `undefined` if a name is not public. */
+function reexports({ file, names }) {
+  if (CLI_SOURCES.includes(file)) return [`export * from "@today/${file}";`];
+  const own = entries.get(folderOf(file)) ?? [];
+  const entry = own.find(({ path }) => path === file.replace(/\/src\/(.*)\.ts$/, "/dist/$1.js"));
+  if (entry !== undefined) {
+    const exported = entry.names.includes("default") ? ["*", "{ default }"] : ["*"];
+    return exported.map((what) => `export ${what} from "@today/${entry.path}";`);
+  }
+  const statements = names.map((name) => {
+    const from = own.find((one) => one.names.includes(name));
+    return from && `export { ${name} } from "@today/${from.path}";`;
+  });
+  return statements.includes(undefined) ? undefined : statements;
+}
+
+/** What a test needs, or `undefined` if it uses internals. */
+function needsOf(test) {
+  const support = new Set([test]);
+  const sources = [];
+  for (const path of support) {
+    // A module mock replaces a part of the implementation.
+    if (NOT_API.test(path) || /\bvi\.(doM|m)ock\(/.test(read(path))) return undefined;
+    for (const imported of importsOf(path)) {
+      if (isSource(imported.file)) sources.push([imported.file, reexports(imported)]);
+      else if (tracked.includes(imported.file)) support.add(imported.file);
+    }
+  }
+  return sources.every(([, statements]) => statements) ? { support, sources } : undefined;
+}
+
+const tests = {};
+const standIns = {};
+for (const test of tracked.filter((path) => isTest(path) && folderOf(path))) {
+  const needs = needsOf(test);
+  if (needs === undefined) continue;
+  tests[test] = [...needs.support];
+  for (const [file, statements] of needs.sources)
+    standIns[file] = [...new Set([...(standIns[file] ?? []), ...statements])];
+}
+
+const needed = new Set(Object.values(tests).flat());
+const isPacked = (path) => {
+  if (needed.has(path) || ["tsconfig.base.json", "scripts/vitest-preset.ts"].includes(path))
+    return true;
+  if (isTest(path) || NOT_API.test(path)) return false;
+  if (isExample(path)) return true;
+  if (TOOLS.some((tool) => path.startsWith(`${tool}/`))) return !path.includes("/test/");
+  const folder = folderOf(path);
+  return (
+    folder &&
+    /^((test|examples)\/|README\.md$|(tsconfig\.json|vitest\.config\.ts)$)/.test(
+      path.slice(folder.length + 1),
+    )
+  );
+};
+// Latin-1 keeps every byte, and compresses better than base64.
+const files = tracked.filter(isPacked).map((path) => [path, read(path).toString("latin1")]);
+const content = {
+  folders: FOLDERS,
+  tools: TOOLS,
+  tests,
+  standIns,
+  files: Object.fromEntries(files),
+};
+writeFileSync(target, brotliCompressSync(JSON.stringify(content)));
