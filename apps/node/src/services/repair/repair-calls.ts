@@ -14,6 +14,8 @@ const taskSchema = z.object({
   kind: z.enum(["copy", "flush", "leave", "mark", "refill", "sweep"]),
   /** Requests with the same kind and id share one execution. */
   id: z.string(),
+  /** The shard of a copy. Older nodes ignore it and copy all moving shards. */
+  shard: count.optional(),
   /** The node to refill. */
   node: count.optional(),
 });

@@ -65,11 +65,11 @@ export class RepairService {
     }
   }
 
-  async #run({ kind, id, node = 0 }: Task): Promise<void> {
+  async #run({ kind, id, shard, node = 0 }: Task): Promise<void> {
     const map = this.#deps.map.current;
     switch (kind) {
       case "copy":
-        return copyMovingShards(this.#context, map);
+        return copyMovingShards(this.#context, map, shard);
       case "refill":
         return refill(this.#context, map, node);
       case "mark":
