@@ -28,8 +28,6 @@ const DISK_BATCH_BYTES = 8 * 1024;
 const MAX_HIDDEN_KEYS = 4000;
 
 export interface BoundedRange extends TextSpan {
-  /** All keys of the range begin with it. */
-  readonly prefix: string;
   readonly reverse: boolean;
 }
 
@@ -52,10 +50,7 @@ export function toTextRange(options: ScanOptions): BoundedRange {
   const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix(prefix)];
   const from = lower.reduce((a, b) => (a > b ? a : b));
   const to = upper.reduce((a, b) => (a < b ? a : b));
-  let shared = 0;
-  while (shared < from.length && from[shared] === to[shared]) shared++;
-  const common = shared > prefix.length ? from.slice(0, shared) : prefix;
-  return { from, to, prefix: common, reverse: cursor.reverse === true };
+  return { from, to, reverse: cursor.reverse === true };
 }
 
 /** The first key after all that begin with `prefix`. */

@@ -2,7 +2,7 @@
  * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
  * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
  */
-import { type Clock, onAbort } from "@titan/platform";
+import { type Clock, onAbort, SpanTree } from "@titan/platform";
 import { notApplied } from "../errors.js";
 import type { Holds } from "./holds.js";
 import type { ByteEntry, LatestState, WriteObserver } from "./latest-state.js";
@@ -19,10 +19,9 @@ interface Waiter {
 export class WaitingTakes implements WriteObserver {
   readonly #clock: Clock;
   readonly #holds: Holds;
-  /** The lines by the prefix of their range, and then by its bounds. None is empty. */
-  readonly #lines = new Map<string, Map<string, Set<Waiter>>>();
-  /** How many waiters have a prefix of each length. A put looks up only those prefixes. */
-  readonly #prefixLengths = new Map<number, number>();
+  /** The waiters of equal ranges form a line. */
+  readonly #lines = new SpanTree<Waiter>();
+  readonly #waiters = new Set<Waiter>();
   #holdEndMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
@@ -35,7 +34,7 @@ export class WaitingTakes implements WriteObserver {
   }
 
   get isActive(): boolean {
-    return this.#lines.size > 0;
+    return this.#waiters.size > 0;
   }
 
   /** Repeats `attempt` until it has entries or `waitMs` is over. */
@@ -65,16 +64,12 @@ export class WaitingTakes implements WriteObserver {
   /** Ends all waiting with `BITCASK_CLOSED`. */
   stop(): void {
     this.#isStopped = true;
-    for (const lines of this.#lines.values()) for (const line of lines.values()) line.forEach(wake);
+    this.#waiters.forEach(wake);
   }
 
   onPutApplied(keyText: string): void {
     if (!this.isActive) return;
-    for (const length of this.#prefixLengths.keys()) {
-      for (const [first] of this.#lines.get(keyText.slice(0, length))?.values() ?? []) {
-        if (first && first.range.from <= keyText && keyText < first.range.to) wake(first);
-      }
-    }
+    for (const [first] of this.#lines.find(keyText)) wake(first as Waiter);
   }
 
   onLeft(): void {
@@ -83,27 +78,15 @@ export class WaitingTakes implements WriteObserver {
 
   /** @returns the function with which it leaves its line */
   #join(waiter: Waiter): () => void {
-    const { prefix, from, to } = waiter.range;
-    const name = JSON.stringify([from, to]);
-    const lines = this.#lines.get(prefix) ?? new Map<string, Set<Waiter>>();
-    const line = lines.get(name) ?? new Set();
-    this.#lines.set(prefix, lines.set(name, line.add(waiter)));
-    this.#countPrefix(prefix, 1);
+    const line = this.#lines.add(waiter.range, waiter);
+    this.#waiters.add(waiter);
     return () => {
       const [first, second] = line;
-      line.delete(waiter);
-      if (second === undefined) lines.delete(name);
-      else if (first === waiter) wake(second);
-      if (lines.size === 0) this.#lines.delete(prefix);
-      this.#countPrefix(prefix, -1);
+      this.#lines.delete(waiter.range, waiter);
+      this.#waiters.delete(waiter);
+      if (first === waiter && second !== undefined) wake(second);
       this.#watchHolds();
     };
-  }
-
-  #countPrefix({ length }: string, change: number): void {
-    const count = (this.#prefixLengths.get(length) ?? 0) + change;
-    if (count === 0) this.#prefixLengths.delete(length);
-    else this.#prefixLengths.set(length, count);
   }
 
   /** While takes wait, one timer ends the earliest hold. */

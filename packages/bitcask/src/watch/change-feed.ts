@@ -1,5 +1,5 @@
 /** Hands visible changes to the buffers of watches. It runs no user code and never delays writes. */
-import type { TextSpan } from "@titan/platform";
+import { SpanTree, type TextSpan } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 
 const MAX_WATCHES = 100_000;
@@ -19,10 +19,6 @@ export interface StoredChange {
 export interface Interest extends TextSpan {
   readonly keysOnly: boolean;
   readonly maxBufferedBytes: number;
-}
-
-export function isSingleKey({ from, to }: TextSpan): boolean {
-  return from !== "" && to === `${from}\0`;
 }
 
 /** The unread changes of one watch. */
@@ -68,8 +64,7 @@ export class Subscription {
 
 export class ChangeFeed {
   readonly #all = new Set<Subscription>();
-  readonly #byKey = new Map<string, Set<Subscription>>();
-  readonly #ranges = new Set<Subscription>();
+  readonly #spans = new SpanTree<Subscription>();
   /** Publishers test this first, so that they do no work without watches. */
   isWatched = false;
 
@@ -79,10 +74,7 @@ export class ChangeFeed {
       throw new BitcaskError({ code: "BITCASK_OVERLOADED", message });
     }
     const subscription = new Subscription(interest);
-    const { from } = interest;
-    if (!isSingleKey(interest)) this.#ranges.add(subscription);
-    else
-      this.#byKey.set(from, (this.#byKey.get(from) ?? new Set<Subscription>()).add(subscription));
+    this.#spans.add(interest, subscription);
     this.#all.add(subscription);
     this.isWatched = true;
     return subscription;
@@ -104,8 +96,7 @@ export class ChangeFeed {
     const { keyText, value } = change;
     let copy: StoredChange | undefined;
     const offer = (subscription: Subscription): void => {
-      const { from, to, keysOnly, maxBufferedBytes } = subscription.interest;
-      if (keyText < from || keyText >= to) return;
+      const { keysOnly, maxBufferedBytes } = subscription.interest;
       if (!keysOnly) copy ??= { ...change, value: value && new Uint8Array(value) };
       if (subscription.push(copy && !keysOnly ? copy : { ...change, value: undefined })) return;
       const message =
@@ -113,15 +104,11 @@ export class ChangeFeed {
         "start a new one with { initial: true }";
       this.cancel(subscription, new BitcaskError({ code: "BITCASK_COMPACTED", message }));
     };
-    this.#byKey.get(keyText)?.forEach(offer);
-    this.#ranges.forEach(offer);
+    for (const subscriptions of this.#spans.find(keyText)) subscriptions.forEach(offer);
   }
 
   #remove(subscription: Subscription, error: Error | undefined): void {
-    const { from } = subscription.interest;
-    const ofKey = this.#byKey.get(from);
-    if (ofKey?.delete(subscription) && ofKey.size === 0) this.#byKey.delete(from);
-    this.#ranges.delete(subscription);
+    this.#spans.delete(subscription.interest, subscription);
     this.#all.delete(subscription);
     this.isWatched = this.#all.size > 0;
     subscription.error ??= error;

@@ -7,7 +7,7 @@ import { BitcaskError, isBitcaskError } from "../errors.js";
 import { createLocation } from "../keydir/key-index.js";
 import type { Store } from "../store.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions, WatchPosition } from "./api.js";
-import { isSingleKey, type StoredChange, type Subscription } from "./change-feed.js";
+import type { StoredChange, Subscription } from "./change-feed.js";
 import { checkWatchOptionNames, toWatchSettings, type WatchSettings } from "./watch-options.js";
 
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
@@ -161,7 +161,7 @@ export class StoreWatch<V, K extends Key> implements Watch<Event<V, K>> {
 async function* storedEntries(store: Store, settings: WatchSettings): AsyncGenerator<StoredChange> {
   const { from, to, keysOnly } = settings;
   const gte = fromKeyText(from);
-  if (isSingleKey(settings)) {
+  if (from !== "" && to === `${from}\0`) {
     // A lookup also works with `ordered: false`.
     const location = createLocation();
     if (!store.keydir.get(gte, location) || store.time.hasExpired(location.expiresAt)) return;
