@@ -365,11 +365,11 @@ export class RecordTable {
   }
 
   /** A kept old version has no key, so its key words hold its links. */
-  link(id: number, slot: 0 | 1 | 2): number {
+  link(id: number, slot: 0 | 1 | 2 | 3): number {
     return this.chunkOf(id)[this.baseOf(id) + 6 + slot] as number;
   }
 
-  setLink(id: number, slot: 0 | 1 | 2, target: number): void {
+  setLink(id: number, slot: 0 | 1 | 2 | 3, target: number): void {
     this.#chunks.writable(id)[this.baseOf(id) + 6 + slot] = target;
   }
 

@@ -7,6 +7,7 @@
  *
  * ```
  * head record ──(column)──▶ newest kept version ──▶ older ──▶ … (link 0)
+ * kept version ──▶ the record that replaced it                  (link 3)
  * oldest kept version of all keys ──▶ next ──▶ …               (link 2: the order of being replaced)
  * ```
  * Versions are given up from the front of that queue, a few per write, as soon as the oldest open
@@ -26,6 +27,7 @@ import { SparseColumn } from "./sparse-column.js";
 const OLDER = 0;
 const OWNER = 1;
 const NEXT = 2;
+const NEWER = 3;
 /** Versions freed in one step: about a millisecond. */
 const STEP_VERSIONS = 4096;
 
@@ -91,7 +93,10 @@ export class VersionHistory {
     const records = this.#records;
     const version = records.allocate();
     records.copyLocation(id, version);
-    records.setLink(version, OLDER, records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0);
+    const older = records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0;
+    if (older !== 0) records.setLink(older, NEWER, version);
+    records.setLink(version, OLDER, older);
+    records.setLink(version, NEWER, id);
     records.setLink(version, OWNER, id);
     records.setLink(version, NEXT, 0);
     records.setState(id, HAS_HISTORY);
@@ -151,12 +156,7 @@ export class VersionHistory {
     const records = this.#records;
     const version = this.#front;
     const owner = records.link(version, OWNER);
-    let replacedBy = owner;
-    let at = this.#newestOf.get(owner);
-    while (at !== version) {
-      replacedBy = at;
-      at = records.link(at, OLDER);
-    }
+    const replacedBy = records.link(version, NEWER);
     if (oldestSnapshot >= 0 && records.sequenceOf(replacedBy) > oldestSnapshot) return false;
     this.#front = records.link(version, NEXT);
     if (this.#front === 0) this.#back = 0;

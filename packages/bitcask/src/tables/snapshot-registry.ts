@@ -14,6 +14,8 @@ interface Entry {
   isOpen: boolean;
   usedAt: number;
   companion: Releasable | undefined;
+  older: Entry | undefined;
+  newer: Entry | undefined;
 }
 
 /**
@@ -26,7 +28,11 @@ export class SnapshotRegistry {
   newest = -1;
   /** Sequence of the oldest open snapshot, -1 when there is none. */
   oldest = -1;
-  readonly #entries: Entry[] = [];
+  size = 0;
+  #first: Entry | undefined;
+  #last: Entry | undefined;
+  /** The scans as of some earlier time, the idlest last. Those unused since are still the idlest. */
+  #idle: { readonly entry: Entry; readonly usedAt: number }[] = [];
   readonly #leaked: FinalizationRegistry<Entry>;
   readonly #maxSnapshots: number;
   #ticks = 0;
@@ -36,21 +42,27 @@ export class SnapshotRegistry {
     this.#leaked = new FinalizationRegistry((entry) => this.#close(entry));
   }
 
-  get size(): number {
-    return this.#entries.length;
-  }
-
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` when no open scan can be ended instead */
   open(sequence: number): KeydirSnapshot {
-    if (this.#entries.length >= this.#maxSnapshots && !this.#giveUpIdlest()) {
+    if (this.size >= this.#maxSnapshots && !this.#giveUpIdlest()) {
       throw new BitcaskError({
         code: "BITCASK_TOO_MANY_SNAPSHOTS",
         message: `${this.#maxSnapshots} snapshots are open; release one first`,
       });
     }
-    const usedAt = ++this.#ticks;
-    const entry: Entry = { sequence, isOfScan: false, isOpen: true, usedAt, companion: undefined };
-    this.#entries.push(entry);
+    const entry: Entry = {
+      sequence,
+      isOfScan: false,
+      isOpen: true,
+      usedAt: ++this.#ticks,
+      companion: undefined,
+      older: this.#last,
+      newer: undefined,
+    };
+    if (this.#last === undefined) this.#first = entry;
+    else this.#last.newer = entry;
+    this.#last = entry;
+    this.size += 1;
     this.#refresh();
     const snapshot = new KeydirSnapshot(entry, this);
     this.#leaked.register(snapshot, entry, entry);
@@ -70,39 +82,59 @@ export class SnapshotRegistry {
 
   /** Closes the oldest snapshot against its owner's will. @returns false when none is open */
   giveUpOldest(): boolean {
-    const [entry] = this.#entries;
+    const entry = this.#first;
     if (entry !== undefined) this.#close(entry);
     return entry !== undefined;
   }
 
   /** As `giveUpOldest`, among those that hold memory, and never the last of them. */
   giveUpOldestInMemory(): boolean {
-    const [oldest, second] = this.#entries.filter(({ companion }) => !companion?.isSpilled);
+    const [oldest, second] = this.#entries().filter(({ companion }) => !companion?.isSpilled);
     if (oldest && second) this.#close(oldest);
     return second !== undefined;
   }
 
   #giveUpIdlest(): boolean {
-    let idlest: Entry | undefined;
-    for (const entry of this.#entries) {
-      if (entry.isOfScan && entry.usedAt < (idlest?.usedAt ?? Infinity)) idlest = entry;
+    if (this.#giveUpListed()) return true;
+    const scans = this.#entries().filter(({ isOfScan }) => isOfScan);
+    this.#idle = scans.map((entry) => ({ entry, usedAt: entry.usedAt }));
+    this.#idle.sort((a, b) => b.usedAt - a.usedAt);
+    return this.#giveUpListed();
+  }
+
+  #giveUpListed(): boolean {
+    for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
+      if (!idle.entry.isOpen || idle.entry.usedAt !== idle.usedAt) continue;
+      this.#close(idle.entry);
+      return true;
     }
-    if (idlest !== undefined) this.#close(idlest);
-    return idlest !== undefined;
+    return false;
+  }
+
+  #entries(): Entry[] {
+    const entries: Entry[] = [];
+    for (let entry = this.#first; entry !== undefined; entry = entry.newer) entries.push(entry);
+    return entries;
   }
 
   #close(entry: Entry): void {
     if (!entry.isOpen) return;
     entry.isOpen = false;
-    const index = this.#entries.indexOf(entry);
-    if (index >= 0) this.#entries.splice(index, 1);
+    const { older, newer } = entry;
+    if (older === undefined) this.#first = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#last = older;
+    else newer.older = older;
+    entry.older = undefined;
+    entry.newer = undefined;
+    this.size -= 1;
     this.#refresh();
     entry.companion?.release();
   }
 
   #refresh(): void {
-    this.newest = this.#entries.at(-1)?.sequence ?? -1;
-    this.oldest = this.#entries[0]?.sequence ?? -1;
+    this.newest = this.#last?.sequence ?? -1;
+    this.oldest = this.#first?.sequence ?? -1;
   }
 }
 
