@@ -2,11 +2,13 @@
  * Compares compaction policies on random 16-byte keys, each looked up before it is written.
  * Arguments: flushes, entries per flush, then policies as `tieredLevels x tiersPerLevel`, e.g. 2x4.
  */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeFileSystem, SystemClock, SystemRandom } from "@titan/platform";
 import { KeyRing } from "../src/encryption/key-ring.js";
+import { Descriptors } from "../src/files/descriptors.js";
 import { createLocation } from "../src/keydir/key-index.js";
 import { BlockCache } from "../src/runs/block-cache.js";
 import { RunFiles } from "../src/runs/run-files.js";
@@ -41,7 +43,11 @@ for (const policy of process.argv.slice(4)) {
   const random = new SystemRandom();
   const ports = { fileSystem: new NodeFileSystem(), clock: new SystemClock(), random };
   const sizes = { ...runSizes(entries), tieredLevels, tiersPerLevel };
-  const limits = { sizes, cache: new BlockCache(2 * total), maxOpenFiles: 256 };
+  const limits = {
+    sizes,
+    cache: new BlockCache(2 * total),
+    descriptors: new Descriptors(new NodeFileSystem(), 256),
+  };
   const keys = await KeyRing.open(undefined, random);
   const files = await RunFiles.open({ ...ports, ...limits, directory, keys, storeId: "" }, []);
   const tree = new RunTree(files, [], {

@@ -79,7 +79,8 @@ export interface BitcaskOptions {
   readonly maxWaitingBytes?: number | undefined;
   /** Most unanswered writes; more are refused with `BITCASK_OVERLOADED`. @default 1_000_000 */
   readonly maxQueuedWrites?: number | undefined;
-  /** Descriptors of data files held open; the least recently read is closed. @default 256 */
+  /** Most descriptors of a writable store; the file read least recently is closed. A limit below 16
+   *  may be exceeded by the files being written. @default 256 */
   readonly maxOpenFiles?: number | undefined;
   /**
    * `"memory"` is fastest and takes about 64 bytes per key. `"disk"` holds any number of keys within

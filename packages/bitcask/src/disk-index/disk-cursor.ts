@@ -11,9 +11,9 @@ import { type RangeEnd, toKeyRange } from "../tables/key-range.js";
 import type { KeyWords } from "../tables/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { DiskSnapshot } from "./disk-snapshot.js";
-import { type LayerCursor, LayerMerge } from "./layer-merge.js";
+import type { LayerEntry } from "./layer-merge.js";
 import { copyLocation } from "./memtable-cursor.js";
-import type { Layers } from "./pinned-layers.js";
+import { ScanMerge } from "./scan-merge.js";
 
 /** Passing this many tombstones costs about as much as a seek. */
 const TOMBSTONES_PER_SEEK = 32;
@@ -29,11 +29,9 @@ export class DiskCursor implements IndexCursor {
   readonly #reverse: boolean;
   readonly #time: CursorOptions["time"];
   readonly #location = createLocation();
-  /** Weak, so that an idle cursor keeps no memtables that its snapshot has dropped. */
-  readonly #merges = new WeakMap<Layers, LayerMerge>();
+  /** At the key that was visited last, live or not. */
+  #merge: ScanMerge | undefined;
   #remaining: number;
-  /** The key that was visited last, live or not. */
-  #key: KeyWords | undefined;
   /** Whether that is a live key which `next` has yet to report. */
   #isAhead = false;
   /** The number of adjacent tombstones up to that key, and an early one of them. */
@@ -64,22 +62,23 @@ export class DiskCursor implements IndexCursor {
   }
 
   skip(): boolean {
-    if (this.#isDone || this.#isAhead) return false;
-    const layers = this.#snapshot.layers();
+    if (this.#isDone) return false;
+    const { changes } = this.#snapshot.layers();
+    if (this.#isAhead) return false;
     this.#snapshot.touch();
     try {
-      this.#key = this.#remaining >= 1 ? this.#advance(layers)?.key : undefined;
+      if (this.#remaining < 1 || this.#advance(changes) === undefined) this.close();
     } catch (error) {
       this.close();
       throw this.#index.noteFailure(error);
     }
-    if (this.#key === undefined) this.close();
     return !this.#isDone && !this.#isAhead;
   }
 
   key(): Uint8Array {
-    if (this.#key === undefined) throw new RangeError("the cursor is not positioned on a key");
-    const { words, length } = this.#key;
+    const entry = this.#merge?.current;
+    if (entry === undefined) throw new RangeError("the cursor is not positioned on a key");
+    const { words, length } = entry.key;
     const bytes = new Uint8Array(length);
     for (let at = 0; at < length; at++)
       bytes[at] = (words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
@@ -94,31 +93,31 @@ export class DiskCursor implements IndexCursor {
 
   close(): void {
     this.#isDone = true;
-    this.#key = undefined;
-    if (this.#snapshot.isOpen) this.#merges.get(this.#snapshot.layers())?.close();
+    this.#merge?.close();
     if (this.#ownsSnapshot) this.#snapshot.release();
   }
 
   /** Goes to the next live key, or stops at a hidden one after a step's work. */
-  #advance(layers: Layers): LayerCursor | undefined {
-    let merge = this.#merges.get(layers);
-    let layer = merge?.next();
-    if (merge === undefined) {
-      merge = new LayerMerge(layers, this.#reverse, this.#last);
-      this.#merges.set(layers, merge);
-      layer = merge.seek(this.#key ? { key: this.#key, inclusive: false } : this.#first);
-    }
+  #advance(changes: number): LayerEntry | undefined {
+    this.#merge ??= new ScanMerge(
+      this.#snapshot.view(),
+      this.#index.pool,
+      this.#reverse,
+      this.#last,
+    );
+    const merge = this.#merge;
+    let layer = merge.current === undefined ? merge.seek(this.#first) : merge.next();
     while (layer !== undefined) {
       if (!layer.isTombstone) this.#tombstones = 0;
       this.#isAhead = !layer.isTombstone && !this.#hasExpired(layer);
       if (this.#isAhead || ++this.hiddenKeys % HIDDEN_PER_STEP === 0) break;
-      const end = layer.isTombstone ? this.#noteTombstone(layer.key, layers.changes) : undefined;
+      const end = layer.isTombstone ? this.#noteTombstone(layer.key, changes) : undefined;
       layer = end === undefined ? merge.next() : merge.seek({ key: end, inclusive: true });
     }
     return layer;
   }
 
-  #hasExpired(layer: LayerCursor): boolean {
+  #hasExpired(layer: LayerEntry): boolean {
     layer.location(this.#location);
     if (this.#location.expiresAt === 0 || this.#time === undefined) return false;
     // Reading the time may correct the expiry, so it comes first.
@@ -138,7 +137,7 @@ export class DiskCursor implements IndexCursor {
     const end = emptySpans.endOf(key, this.#reverse, changes);
     // An older snapshot does not see the keys written since.
     if (changes === this.#index.changes) {
-      emptySpans.add(this.#spanStart as RunKey, end ?? new RunKey().copy(key), changes);
+      emptySpans.add(this.#spanStart as RunKey, end ?? key, changes);
     }
     return end;
   }

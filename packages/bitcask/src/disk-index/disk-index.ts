@@ -19,7 +19,7 @@ import {
   unordered,
 } from "../keydir/key-index.js";
 import type { ResolvedOptions } from "../options.js";
-import { FOUND, UNCACHED } from "../runs/run.js";
+import { ABSENT, DELETED, FOUND, type Lookup, UNCACHED } from "../runs/run.js";
 import type { RunFiles } from "../runs/run-files.js";
 import { type RunLayout, runFileName } from "../runs/run-format.js";
 import { RunKey } from "../runs/run-key.js";
@@ -36,12 +36,10 @@ import { DiskSnapshot } from "./disk-snapshot.js";
 import { EmptySpans } from "./empty-spans.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
-import { PinnedLayers } from "./pinned-layers.js";
+import { PinnedLayers, type Table } from "./pinned-layers.js";
 import type { ReplayCounts } from "./replay-counts.js";
 
 const MAX_SNAPSHOTS = 4096;
-/** The oldest snapshots are ended when flushed memtables take more than this and half the budget. */
-const MAX_PINNED_BYTES = 64 * 1024 * 1024;
 
 /** What a writable store does for its index. */
 export interface IndexListener {
@@ -55,7 +53,7 @@ export interface IndexListener {
 export class DiskIndex implements KeyIndex, PoolMember {
   readonly probe: KeyProbe;
   readonly expiries: DiskExpiries;
-  readonly emptySpans = new EmptySpans();
+  readonly emptySpans: EmptySpans;
   readonly runFiles: RunFiles;
   readonly tree: RunTree;
   readonly pool: MemoryPool;
@@ -98,6 +96,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
       onProgress: () => this.listener?.onCompacted(),
     });
     this.pool = MemoryPool.of(options.indexMemory);
+    this.emptySpans = new EmptySpans(this.pool);
     this.pool.join(this);
   }
 
@@ -135,8 +134,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
       out.isNewest = true;
     } else {
       const { active, epoch, frozen, runs, changes } = (snapshot as DiskSnapshot).layers();
-      const at = active.versionAt(active.find(this.probe), epoch);
-      isFound = at === 0 ? this.#findBelow(frozen, runs, out) : active.read(at, out);
+      const result = this.#findIn(active, epoch, out);
+      isFound = result === ABSENT ? this.#findBelow(frozen, runs, out) : result === FOUND;
       out.isNewest = changes === this.changes;
     }
     if (isFound) out.expiresAt = this.expiries.of(out);
@@ -261,6 +260,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     this.frozen = this.active;
     this.active = new Memtable();
     this.pool.report(this, 0);
+    this.pool.addFrozen(this.frozen.bytes);
   }
 
   /** Drops the frozen memtable, whose entries are now in the runs. */
@@ -269,10 +269,13 @@ export class DiskIndex implements KeyIndex, PoolMember {
     const { pins, bytes } = this.frozen as Memtable;
     this.frozen = undefined;
     this.#flushes += 1;
+    this.pool.addFrozen(-bytes);
     if (pins > 0) this.#addPinned(bytes);
-    // One snapshot always fits, even if a large batch has enlarged its memtables.
-    const limit = Math.max(MAX_PINNED_BYTES, this.#options.indexMemory.maxBytes / 2);
-    while (this.#pinnedBytes > limit && this.#snapshots.giveUpOldestInMemory());
+  }
+
+  /** For when memtables cannot be spilled. One snapshot stays: it may serve to free the disk. */
+  endSnapshotsBeyondBudget(): void {
+    while (this.#pinnedBytes > 0 && !this.pool.mayPin(0) && this.#snapshots.giveUpOldestInMemory());
   }
 
   /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
@@ -301,7 +304,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     const tree = this.tree.stats();
     return {
       memoryLimitBytes: this.#options.indexMemory.maxBytes,
-      cacheBytes: this.pool.cache.allocatedBytes,
+      cacheBytes: this.pool.cachedBytes,
       memtableBytes: this.usedBytes,
       diskBytes: tree.bytes,
       levels: tree.levels.map(({ runs, bytes, entries }) => ({ runs, bytes, entries })),
@@ -326,6 +329,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
   close(): Promise<void> {
     this.endSnapshots();
     this.replayCounts = undefined;
+    this.emptySpans.clear();
+    if (this.#closing === undefined) this.pool.addFrozen(-(this.frozen?.bytes ?? 0));
     this.pool.leave(this);
     this.#closing ??= this.tree.close();
     return this.#closing;
@@ -347,11 +352,21 @@ export class DiskIndex implements KeyIndex, PoolMember {
     return this.active.insert(this.probe, exists ? this.#found : undefined);
   }
 
-  #findBelow(frozen: Memtable | undefined, runs: RunSet, out: Location): boolean {
-    if (frozen !== undefined) {
-      const at = frozen.find(this.probe);
-      if (at !== 0) return frozen.read(at, out);
+  #findIn(table: Table, epoch: number, out: Location): Lookup {
+    if (table instanceof Memtable) {
+      const at = table.versionAt(table.find(this.probe), epoch);
+      return at === 0 ? ABSENT : table.read(at, out) ? FOUND : DELETED;
     }
+    try {
+      return table.get(this.probe, epoch, out);
+    } catch (error) {
+      throw this.noteFailure(error);
+    }
+  }
+
+  #findBelow(frozen: Table | undefined, runs: RunSet, out: Location): boolean {
+    const result = frozen === undefined ? ABSENT : this.#findIn(frozen, Infinity, out);
+    if (result !== ABSENT) return result === FOUND;
     try {
       return runs.get(this.probe, out) === FOUND;
     } catch (error) {

@@ -1,5 +1,6 @@
 import type { IndexSnapshot } from "../keydir/key-index.js";
 import { snapshotGone } from "../tables/snapshot-registry.js";
+import { Memtable } from "./memtable.js";
 import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 
 /** What a snapshot holds. It must not refer to the snapshot, or that would never be collected. */
@@ -14,7 +15,8 @@ class Pins {
   }
 
   get isSpilled(): boolean {
-    return this.view?.isSpilled === true;
+    const layers = this.view?.layers;
+    return !(layers?.active instanceof Memtable || layers?.frozen instanceof Memtable);
   }
 
   release(): void {
@@ -35,10 +37,15 @@ export class DiskSnapshot implements IndexSnapshot {
   }
 
   /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
+  view(): View {
+    const { view } = this.#pins;
+    if (view === undefined) throw snapshotGone();
+    return view;
+  }
+
+  /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
   layers(): Layers {
-    const layers = this.#pins.view?.layers;
-    if (layers === undefined) throw snapshotGone();
-    return layers;
+    return this.view().layers as Layers;
   }
 
   get sequence(): number {

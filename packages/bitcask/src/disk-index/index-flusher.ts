@@ -50,6 +50,7 @@ export class IndexFlusher implements IndexListener {
   /** Whether a flush goes ahead although compaction is behind. */
   #isUrgent = false;
   #isSpending = false;
+  #hasSpillFailed = false;
   /** Bytes appended since the last freeze. */
   coveredBytes = 0;
 
@@ -77,7 +78,16 @@ export class IndexFlusher implements IndexListener {
   isFull(): boolean {
     const index = this.#index;
     index.pool.report(index, index.active.bytes);
-    return this.#fill >= 1 || index.pool.mustFlush(index);
+    if (this.#fill >= 1 || index.pool.mustFlush(index)) return true;
+    return this.#writing !== undefined && index.pool.isOversized(index.frozen?.bytes ?? 0);
+  }
+
+  /** Flushes after the group at hand if that has overfilled the memtable: no other may follow. */
+  flushIfOversized(): void {
+    const index = this.#index;
+    if (!index.pool.isOversized(index.active.bytes)) return;
+    index.pool.report(index, index.active.bytes);
+    index.onFlushWanted?.();
   }
 
   /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
@@ -88,7 +98,11 @@ export class IndexFlusher implements IndexListener {
     const index = this.#index;
     health.assertSound();
     this.#changesAtFreeze = index.changes;
-    if (index.active.count === 0 && this.coveredBytes === 0) return;
+    if (index.active.count === 0 && this.coveredBytes === 0) {
+      // A budget that has shrunk may have no room for the memtables of snapshots.
+      if (!index.pool.mayPin(0)) await this.#spillSnapshots([index.active]);
+      return;
+    }
     const state = {
       replayFileId: log.file.id,
       replayPosition: log.file.size,
@@ -199,7 +213,12 @@ export class IndexFlusher implements IndexListener {
     const clear = (): void => {
       this.#requested = undefined;
     };
-    this.#requested ??= this.#flushInTurn().then(clear, clear);
+    // A large batch may have come while this flush was under way.
+    const recheck = (): void => {
+      clear();
+      this.flushIfOversized();
+    };
+    this.#requested ??= this.#flushInTurn().then(recheck, clear);
   }
 
   async #flushInTurn(): Promise<void> {
@@ -246,12 +265,16 @@ export class IndexFlusher implements IndexListener {
     try {
       await this.#awaitCompaction();
       this.#parts.health.assertSound();
-      if (!this.#isUrgent) await this.#spillSnapshots();
-      const tier = await this.#writeRuns(index.frozen as Memtable);
+      const frozen = index.frozen as Memtable;
+      if (!this.#isUrgent) await this.#spillSnapshots([index.active, frozen]);
+      const tier = await this.#writeRuns(frozen);
       await synced;
       await index.tree.add(tier, (layout) => this.#publish({ ...state, layout }));
+      const fits = frozen.pins === 0 || index.pool.mayPin(frozen.bytes);
+      if (!fits && !this.#isUrgent) await this.#spillSnapshots([index.active]);
       this.#capture = undefined;
       index.dropFrozen(this.#changesAtFreeze);
+      if (this.#isUrgent || this.#hasSpillFailed) index.endSnapshotsBeyondBudget();
     } catch (error) {
       await synced;
       throw this.#failure(error);
@@ -261,11 +284,14 @@ export class IndexFlusher implements IndexListener {
   }
 
   /** Without space or descriptors, the snapshots stay in memory. */
-  async #spillSnapshots(): Promise<void> {
-    const { pinned, active, frozen } = this.#index;
-    await pinned
-      .spill([active, frozen], (table, epoch) => this.#writeRuns(table, epoch))
-      .catch((error: unknown) => this.#failure(error));
+  async #spillSnapshots(inUse: readonly Memtable[]): Promise<void> {
+    try {
+      await this.#index.pinned.spill(inUse);
+      this.#hasSpillFailed = false;
+    } catch (error) {
+      this.#hasSpillFailed = true;
+      this.#failure(error);
+    }
     this.#parts.health.assertSound();
   }
 
@@ -281,10 +307,10 @@ export class IndexFlusher implements IndexListener {
     }
   }
 
-  async #writeRuns(table: Memtable, epoch?: number): Promise<RunInfo[]> {
+  async #writeRuns(table: Memtable): Promise<RunInfo[]> {
     const writer = new RunWriter(this.#index.runFiles);
     const slices = new WorkSlices(this.#parts.options.clock);
-    const cursor = new MemtableCursor(table, epoch);
+    const cursor = new MemtableCursor(table);
     const { key, entry } = cursor;
     let skipped = 0;
     try {

@@ -65,6 +65,7 @@ export class IndexGate implements WriteGate {
       }
       this.#preloadKeys(count);
     }
+    this.#flusher.flushIfOversized();
     return undefined;
   }
 

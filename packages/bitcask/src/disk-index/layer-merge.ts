@@ -1,22 +1,32 @@
 /** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
 
 import type { Location } from "../keydir/key-index.js";
+import { PAGE_BYTES } from "../runs/run-format.js";
 import type { RangeEnd } from "../tables/key-range.js";
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
 import { MemtableCursor } from "./memtable-cursor.js";
-import type { Layers } from "./pinned-layers.js";
+import type { Layers, Table } from "./pinned-layers.js";
+import { SpilledCursor, SpilledTable } from "./spilled-table.js";
 
-export interface LayerCursor {
+export interface LayerEntry {
   readonly key: KeyWords;
   readonly isTombstone: boolean;
+  location(out: Location): void;
+}
+
+interface LayerCursor extends LayerEntry {
   seek(key: KeyWords | undefined, inclusive?: boolean): boolean;
   next(): boolean;
-  location(out: Location): void;
   close?(): void;
 }
 
+/** An index block, a data block, and the objects that read them. */
+const TIER_BYTES = 2 * PAGE_BYTES + 2048;
+
 /** Each move returns the layer that has the entry, or `undefined` after `last`. */
 export class LayerMerge {
+  /** About how much memory it holds. */
+  readonly bytes: number;
   readonly #layers: LayerCursor[] = [];
   readonly #last: RangeEnd | undefined;
   readonly #step: 1 | -1;
@@ -25,8 +35,10 @@ export class LayerMerge {
   #current: LayerCursor | undefined;
 
   constructor({ active, epoch, frozen, runs }: Layers, reverse: boolean, last?: RangeEnd) {
-    if (active.count > 0) this.#layers.push(new MemtableCursor(active, epoch, reverse));
-    if (frozen !== undefined) this.#layers.push(new MemtableCursor(frozen, undefined, reverse));
+    this.#layers.push(cursorOf(active, epoch, reverse));
+    if (frozen !== undefined) this.#layers.push(cursorOf(frozen, Infinity, reverse));
+    const spilled = this.#layers.filter((layer) => layer instanceof SpilledCursor);
+    this.bytes = (1 + runs.tiers.length + 2 * spilled.length) * TIER_BYTES;
     this.#layers.push(runs.cursor({ reverse }));
     this.#last = last;
     this.#step = reverse ? -1 : 1;
@@ -63,4 +75,10 @@ export class LayerMerge {
     const order = compareKeyWords(best.key, last.key) * this.#step;
     return order < 0 || (order === 0 && last.inclusive) ? best : undefined;
   }
+}
+
+function cursorOf(table: Table, epoch: number, reverse: boolean): LayerCursor {
+  return table instanceof SpilledTable
+    ? new SpilledCursor(table, epoch, reverse)
+    : new MemtableCursor(table, epoch, reverse);
 }

@@ -17,6 +17,8 @@ export class MemtableCursor {
   readonly entry: Location = createLocation();
   isTombstone = false;
   needsFlush = false;
+  /** The address of the version that the cursor shows. */
+  address = 0;
   readonly #table: Memtable;
   readonly #epoch: number;
   readonly #step: 1 | -1;
@@ -51,6 +53,7 @@ export class MemtableCursor {
       const at = this.#pop();
       const version = table.versionAt(at, this.#epoch);
       if (version === 0) continue;
+      this.address = version;
       this.isTombstone = !table.read(version, this.entry);
       this.needsFlush = table.needsFlush(version);
       this.#loadKey(at);

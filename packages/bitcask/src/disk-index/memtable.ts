@@ -130,6 +130,11 @@ export class Memtable {
     return at;
   }
 
+  /** The epoch in which a version was written. */
+  epochOf(version: number): number {
+    return this.words[version + EPOCH] as number;
+  }
+
   /** The addresses of all present entries, in sorted segments that never change. */
   segments(): Int32Array[] {
     return this.#order.segments(this.words);

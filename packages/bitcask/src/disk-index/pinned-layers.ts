@@ -1,25 +1,21 @@
 /**
- * The layers that snapshots read. A flushed memtable stays in memory for its snapshots until the
- * next flush, which spills what they see of it to temporary runs.
+ * The layers that snapshots read. A flushed memtable stays in memory for its snapshots until it is
+ * spilled to temporary runs.
  */
-import { Run, sumOf } from "../runs/run.js";
+import { sumOf } from "../runs/run.js";
 import type { RunFiles } from "../runs/run-files.js";
-import type { RunInfo } from "../runs/run-format.js";
-import { RunSet } from "../runs/run-set.js";
+import type { RunSet } from "../runs/run-set.js";
 import { Memtable } from "./memtable.js";
+import { SpilledTable } from "./spilled-table.js";
 
-/** A memtable with more views stays in memory, because each one costs as much as a flush. */
-const MAX_SPILLS_PER_TABLE = 4;
-
-/** Writes a memtable as of an epoch, or as it is. */
-type TableWriter = (table: Memtable, epoch?: number) => Promise<RunInfo[]>;
+export type Table = Memtable | SpilledTable;
 
 /** The layers of a disk index at one moment, newest first. */
 export interface Layers {
-  readonly active: Memtable;
+  readonly active: Table;
   /** The last visible epoch of `active`. */
   readonly epoch: number;
-  readonly frozen: Memtable | undefined;
+  readonly frozen: Table | undefined;
   readonly runs: RunSet;
   /** The index's count of changes at that moment. */
   readonly changes: number;
@@ -29,7 +25,8 @@ export interface Layers {
 export interface View {
   layers: Layers | undefined;
   users: number;
-  isSpilled: boolean;
+  /** The scans that hold cursors of these layers. */
+  readonly scans: Set<{ park(): void; close(): void }>;
 }
 
 export class PinnedLayers {
@@ -46,7 +43,7 @@ export class PinnedLayers {
   retain(layers: Layers): View {
     let view = this.#newest;
     if (view?.layers?.changes !== layers.changes || view.layers.runs !== layers.runs) {
-      view = { layers, users: 0, isSpilled: false };
+      view = { layers, users: 0, scans: new Set() };
       layers.runs.retain();
       for (const table of [layers.active, layers.frozen]) if (table) table.pins += 1;
       this.#views.add(view);
@@ -58,58 +55,56 @@ export class PinnedLayers {
 
   release(view: View): void {
     if (--view.users > 0) return;
-    this.#replace(view, undefined);
+    const { active, frozen, runs } = view.layers as Layers;
+    for (const scan of view.scans) scan.close();
+    view.layers = undefined;
     this.#views.delete(view);
+    runs.release();
+    for (const table of [active, frozen]) if (table) this.#unpin(table);
   }
 
   /** The size of the runs that only snapshots keep on disk. */
   get obsoleteBytes(): number {
     const sets = new Set([...this.#views].map(({ layers }) => (layers as Layers).runs));
+    for (const table of this.#tables()) {
+      if (table instanceof SpilledTable) sets.add(table.keys).add(table.versions);
+    }
     const runs = [...sets].flatMap((set) => set.runs.filter((run) => run.isObsolete));
     return sumOf([...new Set(runs)], "bytes");
   }
 
-  /** Spills the views of all memtables except those `inUse`. */
-  async spill(inUse: readonly (Memtable | undefined)[], write: TableWriter): Promise<void> {
-    const byTable = new Map<Memtable, View[]>();
+  /** Spills all memtables that views read, except those `inUse`. */
+  async spill(inUse: readonly (Memtable | undefined)[]): Promise<void> {
+    for (const table of this.#tables()) {
+      if (table instanceof SpilledTable || inUse.includes(table) || table.pins === 0) continue;
+      this.#replace(table, await SpilledTable.write(table, this.#files));
+    }
+  }
+
+  #tables(): Set<Table> {
+    const tables = new Set<Table>();
+    for (const { layers } of this.#views) {
+      const { active, frozen } = layers as Layers;
+      tables.add(active).add(frozen ?? active);
+    }
+    return tables;
+  }
+
+  #replace(table: Memtable, spilled: SpilledTable): void {
     for (const view of this.#views) {
-      if (view.isSpilled) continue;
-      const { active } = view.layers as Layers;
-      if (!byTable.has(active)) byTable.set(active, []);
-      byTable.get(active)?.push(view);
+      const layers = view.layers as Layers;
+      if (layers.active !== table && layers.frozen !== table) continue;
+      for (const scan of view.scans) scan.park();
+      view.layers = { ...layers, [layers.active === table ? "active" : "frozen"]: spilled };
+      spilled.pins += 1;
+      this.#unpin(table);
     }
-    for (const [table, views] of byTable) {
-      if (inUse.includes(table) || views.length > MAX_SPILLS_PER_TABLE) continue;
-      for (const view of views) await this.#spill(view, write);
-    }
+    if (spilled.pins === 0) spilled.release();
   }
 
-  async #spill(view: View, write: TableWriter): Promise<void> {
-    if (view.layers === undefined) return;
-    const { active, epoch, frozen, runs, changes } = view.layers;
-    const written: RunInfo[][] = [];
-    try {
-      written.push(await write(active, epoch));
-      if (frozen !== undefined) written.push(await write(frozen));
-      if (view.users === 0) return;
-      const tiers = written
-        .splice(0)
-        .filter((tier) => tier.length > 0)
-        .map((tier) => tier.map((info) => new Run(this.#files, info)));
-      for (const run of tiers.flat()) run.isObsolete = true;
-      const all = new RunSet(this.#files, [tiers, ...runs.levels]);
-      this.#replace(view, { active: new Memtable(), epoch, frozen: undefined, runs: all, changes });
-      view.isSpilled = true;
-    } finally {
-      await this.#files.remove(written.flat());
-    }
-  }
-
-  #replace(view: View, layers: Layers | undefined): void {
-    const { active, frozen, runs } = view.layers as Layers;
-    view.layers = layers;
-    runs.release();
-    if (view.isSpilled) return;
-    for (const table of [active, frozen]) if (table && --table.pins === 0) this.#onUnpinned(table);
+  #unpin(table: Table): void {
+    if (--table.pins > 0) return;
+    if (table instanceof Memtable) this.#onUnpinned(table);
+    else table.release();
   }
 }

@@ -63,7 +63,7 @@ export function rebuildIndex(
 
 function sortLimits({ options }: RunFiles, memoryBytes: number): SortLimits {
   const bufferBytes = Math.min(MAX_BUFFER_BYTES, memoryBytes / 3, 64 * options.sizes.runEntries);
-  const fanIn = Math.floor(Math.min(bufferBytes / INPUT_BYTES, options.maxOpenFiles));
+  const fanIn = Math.floor(Math.min(bufferBytes / INPUT_BYTES, options.descriptors.maxOpenFiles));
   return { bufferBytes, fanIn: Math.max(4, fanIn) };
 }
 
@@ -136,7 +136,9 @@ class Rebuild {
     const reason = await this.#readHint(file, path).catch(readFault);
     if (reason !== undefined) this.#totals.ignoredHints.push({ file: path, reason });
     const range = { from: file.hintedBytes, to: file.size };
-    const scan = await loadRecords(this, file, files.handleOf(file), range, this.#slices);
+    const scan = await files.withHandle(file, (handle) =>
+      loadRecords(this, file, handle, range, this.#slices),
+    );
     this.#totals.recordsScanned += scan.recordCount;
     this.#readBytes += file.size;
     if (file.isSealed) files.closeIdle(file);

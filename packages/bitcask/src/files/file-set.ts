@@ -1,15 +1,16 @@
 /**
- * The data files of a store and their descriptors. At most `maxOpenFiles` descriptors are open; the
- * least recently used one without a read under way is closed to make room. A file that a merge has
+ * The data files of a store and their descriptors. Sealed files without a read under way may be
+ * closed at any time, to keep within `maxOpenFiles`. A file that a merge has
  * replaced is unlinked once no reader pins it, unless the set is closed by then: another process
  * may own the directory, and the next opening removes such files.
  */
 
-import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
+import { type FileHandle, posixCode } from "@titan/platform";
 import { storeClosed } from "../errors.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import { isOutOfDescriptors, toBitcaskError } from "../system/io-errors.js";
+import { toBitcaskError } from "../system/io-errors.js";
 import type { DataFile } from "./data-file.js";
+import type { Descriptors, Reopenable } from "./descriptors.js";
 import {
   type RecordVisitor,
   type ScanEnd,
@@ -18,14 +19,13 @@ import {
 } from "./record-scanner.js";
 
 export class FileSet {
-  readonly #fileSystem: FileSystem;
-  readonly #maxOpenFiles: number;
+  readonly descriptors: Descriptors;
+  readonly #keepsAllOpen: boolean;
   readonly #files = new Map<number, DataFile>();
   /** Replaced files that readers still pin, or whose unlink has not happened yet. */
   readonly #retired = new Set<DataFile>();
   readonly #views = new Set<FileView>();
-  #openCount = 0;
-  #tick = 0;
+  readonly #open = new Map<DataFile, Reopenable>();
   #readCount = 0;
   #onReadsDone: (() => void) | undefined;
   readonly #others: { close(): Promise<void> }[] = [];
@@ -34,16 +34,17 @@ export class FileSet {
   /** Called when a retired file may be unlinked. */
   onUnpinned: ((file: DataFile) => void) | undefined;
 
-  constructor(fileSystem: FileSystem, maxOpenFiles: number) {
-    this.#fileSystem = fileSystem;
-    this.#maxOpenFiles = maxOpenFiles;
+  /** @param keepsAllOpen for a reader, whose files another process may remove */
+  constructor(descriptors: Descriptors, keepsAllOpen = false) {
+    this.descriptors = descriptors;
+    this.#keepsAllOpen = keepsAllOpen;
   }
 
   add(file: DataFile): void {
     this.#files.set(file.id, file);
     // A sealed file is a merge's output. Records that open views see move there, so they pin it.
     if (file.isSealed) for (const view of this.#views) view.take(file);
-    if (file.handle !== undefined) this.#openCount += 1;
+    if (file.handle !== undefined) this.#noteOpen(file);
   }
 
   /** The file with this id, which must be in use. */
@@ -80,23 +81,21 @@ export class FileSet {
   }
 
   /**
-   * An open descriptor of `file`; valid until the next call on this set unless a read is begun.
+   * An open descriptor of `file`; valid until the store opens another file, unless a read is begun.
    * @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_CORRUPT`, `BITCASK_READ_FAILED`, …
    */
   handleOf(file: DataFile): FileHandle {
-    file.lastUsed = ++this.#tick;
+    file.lastUsed = ++this.descriptors.tick;
     if (file.handle !== undefined) return file.handle;
     if (this.#isClosed) throw storeClosed();
-    // If all descriptors are in use, the limit is exceeded: reads under way are few.
-    while (this.#openCount >= this.#maxOpenFiles && this.#closeOldest());
     try {
-      file.handle = this.#openOrEvict(file.path);
+      file.handle = this.descriptors.fileSystem.openSync(file.path, "read");
     } catch (error) {
       const isGone = posixCode(error) === "ENOENT";
       const otherwise = isGone ? "BITCASK_CORRUPT" : "BITCASK_READ_FAILED";
       throw toBitcaskError(error, { action: "open", file: file.path, otherwise });
     }
-    this.#openCount += 1;
+    this.#noteOpen(file);
     return file.handle;
   }
 
@@ -105,20 +104,30 @@ export class FileSet {
     if (file.isSealed && file.readCount === 0) this.#closeHandle(file);
   }
 
-  /** Keeps `file` on disk, and its descriptor open, for a read that takes time. */
-  beginRead(file: DataFile): FileHandle {
+  /** Keeps `file` on disk, and its descriptor open, while `use` runs. For one job at a time. */
+  async withHandle<T>(file: DataFile, use: (handle: FileHandle) => Promise<T>): Promise<T> {
     const handle = this.handleOf(file);
     file.readCount += 1;
-    this.#readCount += 1;
-    this.pin(file);
-    return handle;
+    this.#beginRead(file);
+    try {
+      return await use(handle);
+    } finally {
+      file.readCount -= 1;
+      this.#endRead(file);
+    }
   }
 
-  endRead(file: DataFile): void {
-    file.readCount -= 1;
-    this.#readCount -= 1;
-    this.unpin(file);
-    if (this.#readCount === 0) this.#onReadsDone?.();
+  /** As `withHandle`, for a single read. It waits while too many others hold descriptors. */
+  async read<T>(file: DataFile, read: (handle: FileHandle) => Promise<T>): Promise<T> {
+    this.#beginRead(file);
+    const turn = this.descriptors.beginRead();
+    try {
+      if (turn !== undefined) await turn;
+      return await this.withHandle(file, read);
+    } finally {
+      this.descriptors.endRead();
+      this.#endRead(file);
+    }
   }
 
   /** Runs a read that does not know its file yet. All files stay, and closing waits for it. */
@@ -139,27 +148,15 @@ export class FileSet {
 
   /** A reader of a pinned file. Closing the store waits only for a read that is under way. */
   readerOf(file: DataFile): Pick<FileHandle, "read"> {
-    return {
-      read: async (into, position) => {
-        const handle = this.beginRead(file);
-        try {
-          return await handle.read(into, position);
-        } finally {
-          this.endRead(file);
-        }
-      },
-    };
+    return { read: (into, position) => this.read(file, (handle) => handle.read(into, position)) };
   }
 
   /** Visits all records of `file`, as one read. */
-  async scan(file: DataFile, visit: RecordVisitor, pauses?: ScanPauses): Promise<ScanEnd> {
+  scan(file: DataFile, visit: RecordVisitor, pauses?: ScanPauses): Promise<ScanEnd> {
     const { salt, cipher, path, size } = file;
-    const source = { handle: this.beginRead(file), salt, cipher, path };
-    try {
-      return await scanRecords(source, DATA_HEADER_BYTES, size, visit, pauses);
-    } finally {
-      this.endRead(file);
-    }
+    return this.withHandle(file, (handle) =>
+      scanRecords({ handle, salt, cipher, path }, DATA_HEADER_BYTES, size, visit, pauses),
+    );
   }
 
   pin(file: DataFile): void {
@@ -196,8 +193,9 @@ export class FileSet {
     if (this.#isClosed) throw new Error("assertion: unlink in a closed set of files");
     this.#retired.delete(file);
     this.#closeHandle(file);
-    await this.#fileSystem.unlink(file.path);
-    for (const path of extraPaths) await this.#fileSystem.unlink(path).catch(() => undefined);
+    const { fileSystem } = this.descriptors;
+    await fileSystem.unlink(file.path);
+    for (const path of extraPaths) await fileSystem.unlink(path).catch(() => undefined);
   }
 
   /** Waits for the reads in flight. One caller at a time. */
@@ -221,32 +219,32 @@ export class FileSet {
     this.#others.push(other);
   }
 
-  /** If the process has no descriptor left, the least recently used one is closed for this file. */
-  #openOrEvict(path: string): FileHandle {
-    try {
-      return this.#fileSystem.openSync(path, "read");
-    } catch (error) {
-      if (!isOutOfDescriptors(error) || !this.#closeOldest()) throw error;
-      return this.#fileSystem.openSync(path, "read");
-    }
+  #noteOpen(file: DataFile): void {
+    const open: Reopenable = {
+      lastUsed: () => (file.isSealed && file.readCount === 0 ? file.lastUsed : Infinity),
+      close: () => this.#closeHandle(file),
+    };
+    this.#open.set(file, open);
+    if (!this.#keepsAllOpen) this.descriptors.offer(open);
   }
 
-  #closeOldest(): boolean {
-    let oldest: DataFile | undefined;
-    for (const file of [...this.#files.values(), ...this.#retired]) {
-      const mayClose = file.handle !== undefined && file.isSealed && file.readCount === 0;
-      if (mayClose && (oldest === undefined || file.lastUsed < oldest.lastUsed)) oldest = file;
-    }
-    if (oldest === undefined) return false;
-    this.#closeHandle(oldest);
-    return true;
+  #beginRead(file: DataFile): void {
+    this.#readCount += 1;
+    this.pin(file);
+  }
+
+  #endRead(file: DataFile): void {
+    this.#readCount -= 1;
+    this.unpin(file);
+    if (this.#readCount === 0) this.#onReadsDone?.();
   }
 
   #closeHandle(file: DataFile): void {
     if (file.handle === undefined) return;
     file.handle.closeSync();
     file.handle = undefined;
-    this.#openCount -= 1;
+    this.descriptors.forget(this.#open.get(file) as Reopenable);
+    this.#open.delete(file);
   }
 }
 

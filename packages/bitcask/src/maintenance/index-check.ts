@@ -6,9 +6,11 @@
  *   expire. This finds a key that is missing from both the runs and the counters, unless a later
  *   deletion shares its bucket.
  */
+
 import { SortBuffer } from "../disk-index/sort-buffer.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { dataFileName } from "../files/data-file.js";
+import { Descriptors } from "../files/descriptors.js";
 import type { RecordVisitor } from "../files/record-scanner.js";
 import { type IndexState, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
@@ -82,7 +84,8 @@ export class IndexCheck {
     if (manifest?.indexState === undefined) return undefined;
     const { indexState, storeId } = manifest;
     const cache = new BlockCache(CACHE_BYTES);
-    const limits = { cache, sizes: runSizes(MAX_BUCKETS), maxOpenFiles: Number.POSITIVE_INFINITY };
+    const descriptors = new Descriptors(context.fileSystem, Number.POSITIVE_INFINITY);
+    const limits = { cache, sizes: runSizes(MAX_BUCKETS), descriptors };
     const files = await RunFiles.open({ ...context, ...limits, keys, storeId }, indexState.layout);
     const check = new IndexCheck(context, indexState, files);
     try {

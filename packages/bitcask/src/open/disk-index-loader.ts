@@ -62,11 +62,12 @@ export async function loadDiskIndex(target: Target, manifest: Manifest): Promise
 
 function openRunFiles(target: Target, { storeId }: Manifest, layout: RunLayout): Promise<RunFiles> {
   const { directory, keys, options } = target;
-  const { fileSystem, clock, random, maxOpenFiles } = options;
+  const { clock, random } = options;
+  const { descriptors } = target.files;
   const { cache, flushEntries } = MemoryPool.of(options.indexMemory);
   const sizes = runSizes(Math.min(options.memtableEntries, flushEntries), flushEntries);
-  const ports = { fileSystem, clock, random };
-  return RunFiles.open({ ...ports, directory, keys, storeId, cache, sizes, maxOpenFiles }, layout);
+  const ports = { descriptors, clock, random };
+  return RunFiles.open({ ...ports, directory, keys, storeId, cache, sizes }, layout);
 }
 
 async function rebuild(
@@ -118,7 +119,9 @@ async function replay(
     if (!file.isMerged && file.id >= state.replayFileId) {
       const from = file.id === state.replayFileId ? state.replayPosition : DATA_HEADER_BYTES;
       const range = { from, to: file.size };
-      const found = await loadRecords(sink, file, files.handleOf(file), range, slices);
+      const found = await files.withHandle(file, (handle) =>
+        loadRecords(sink, file, handle, range, slices),
+      );
       recordsScanned += found.recordCount;
       if (!file.isSealed) scan = found;
       else if (!options.readOnly) files.closeIdle(file);

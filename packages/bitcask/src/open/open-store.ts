@@ -5,6 +5,7 @@ import { reservedBytes } from "../disk-index/index-space.js";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
+import { Descriptors } from "../files/descriptors.js";
 import { FileSet } from "../files/file-set.js";
 import { ManifestStore, withFiles, withTime } from "../files/manifest-store.js";
 import { SpareSpace } from "../files/spare-space.js";
@@ -41,8 +42,8 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
     await createDirectory(options.fileSystem, directory, options.createIfMissing);
     const spare = new SpareSpace(options.fileSystem, directory);
     const lock = await spare.spend(() => lockStore(options, directory)).catch(adviseIfFull);
-    const { fileSystem } = lock;
-    const files = new FileSet(fileSystem, options.maxOpenFiles);
+    const files = new FileSet(new Descriptors(lock.fileSystem, options.maxOpenFiles));
+    const { fileSystem } = files.descriptors;
     try {
       return await openLocked(directory, { ...options, fileSystem }, lock, files);
     } catch (error) {
@@ -121,7 +122,7 @@ async function openLocked(
 async function openReadOnly(directory: string, options: ResolvedOptions): Promise<Store> {
   let found = await readExistingManifest(options.fileSystem, directory);
   for (let attempt = 1; ; attempt += 1) {
-    const files = new FileSet(options.fileSystem, Number.POSITIVE_INFINITY);
+    const files = new FileSet(new Descriptors(options.fileSystem, Number.POSITIVE_INFINITY), true);
     try {
       const keys = await KeyRing.open(options.encryption, options.random);
       const target = { directory, options, files, keys };
@@ -135,6 +136,7 @@ async function openReadOnly(directory: string, options: ResolvedOptions): Promis
       return store;
     } catch (error) {
       await files.closeAll();
+      adviseIfOutOfDescriptors(readFailure(error, "open the store in", directory), found);
       // A merge may have removed what the manifest named when it was read.
       const current = await readExistingManifest(options.fileSystem, directory);
       if (current.generation === found.generation || attempt === MAX_READ_ONLY_ATTEMPTS)
@@ -142,6 +144,16 @@ async function openReadOnly(directory: string, options: ResolvedOptions): Promis
       found = current;
     }
   }
+}
+
+/** The usual advice, to lower `maxOpenFiles`, does not help a reader. */
+function adviseIfOutOfDescriptors({ code, file, cause }: BitcaskError, found: Manifest): void {
+  if (code !== "BITCASK_TOO_MANY_FILES") return;
+  const count = found.files.length + (found.indexState?.layout.flat(2).length ?? 0);
+  const message =
+    `out of file descriptors: a read-only store keeps all of its ${count} files open; ` +
+    "raise `ulimit -n`, or open the store for writing";
+  throw new BitcaskError({ code, file, cause, message });
 }
 
 async function readExistingManifest(fileSystem: FileSystem, directory: string): Promise<Manifest> {

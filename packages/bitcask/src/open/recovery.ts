@@ -232,7 +232,9 @@ export class Recovery {
       if (isLong || file.isMerged) {
         range.from = Math.max(range.from, await this.#loadHintOf(tail, file));
       }
-      const found = await loadRecords(tail, file, this.#files.handleOf(file), range, this.#slices);
+      const found = await this.#files.withHandle(file, (handle) =>
+        loadRecords(tail, file, handle, range, this.#slices),
+      );
       await this.#slices.run(tail.applying());
       this.#recordsScanned += found.recordCount;
       if (!file.isSealed) scan = found;
@@ -263,9 +265,10 @@ export class Recovery {
     let loadedBytes = 0;
     let scan: FileScan | undefined;
     for (const file of files) {
-      const handle = this.#files.handleOf(file);
-      const from = await this.#loadHintOf(loader, file);
-      const found = await loadRecords(loader, file, handle, { from, to: file.size }, this.#slices);
+      const range = { from: await this.#loadHintOf(loader, file), to: file.size };
+      const found = await this.#files.withHandle(file, (handle) =>
+        loadRecords(loader, file, handle, range, this.#slices),
+      );
       this.#recordsScanned += found.recordCount;
       if (!file.isSealed) scan = found;
       else if (!this.#options.readOnly) this.#files.closeIdle(file);

@@ -316,20 +316,17 @@ export class RecordReader {
     return read;
   }
 
-  async #readRecord(key: Key, location: Readonly<Location>, file: DataFile): Promise<Uint8Array> {
+  #readRecord(key: Key, location: Readonly<Location>, file: DataFile): Promise<Uint8Array> {
     const kept = { ...location };
     // The caller's buffer may change while the read is under way.
     const sought = typeof key === "string" ? key : Uint8Array.from(key);
-    const source = ByteView.allocate(kept.size);
-    const handle = this.#files.beginRead(file);
-    try {
+    return this.#files.read(file, async (handle) => {
+      const source = ByteView.allocate(kept.size);
       const count = await handle.read(source.bytes, kept.position).catch((error: unknown) => {
         throw failedRead(error, sought, kept, file);
       });
       return this.#valueOf({ source, at: 0, count }, sought, kept, file);
-    } finally {
-      this.#files.endRead(file);
-    }
+    });
   }
 
   /** The location of the key in the probe unless it is absent; valid until the next call. */

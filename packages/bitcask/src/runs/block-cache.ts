@@ -17,6 +17,14 @@ const PAGE_COST = PAGE_BYTES + 80;
 const DATA_SHARE_SHIFT = 4;
 const KEPT_ONE_IN = 5;
 const MAX_SPARE_BUFFERS = 64;
+const MAX_CHARGED_SHARE = 0.75;
+/** Even the smallest cache keeps some runs loaded. */
+const MIN_CHARGED_BYTES = 256 * 1024;
+
+interface Holder {
+  /** Frees the memory that it was charged for, and calls `refund`. */
+  unload(): void;
+}
 
 /** Each page is in one circular list. */
 export const DATA = 0;
@@ -54,6 +62,7 @@ export class BlockCache {
   readonly #heads = new Int32Array(3);
   readonly #counts = new Int32Array(3);
   readonly #spareBuffers: ByteView[] = [];
+  readonly #charges = new Map<Holder, number>();
 
   constructor(maxBytes: number) {
     this.resize(maxBytes);
@@ -82,15 +91,34 @@ export class BlockCache {
   /** Sets the budget and releases the slabs beyond it. Four pages are always allowed. */
   resize(maxBytes: number): void {
     this.#maxBytes = maxBytes;
-    const pages = Math.max(MIN_PAGES, Math.floor((maxBytes - this.#chargedBytes) / PAGE_COST));
+    for (const holder of this.#charges.keys()) {
+      if (this.#chargedBytes <= Math.max(MIN_CHARGED_BYTES, maxBytes * MAX_CHARGED_SHARE)) break;
+      holder.unload();
+    }
+    this.#fitPages();
+  }
+
+  #fitPages(): void {
+    const free = this.#maxBytes - this.#chargedBytes;
+    const pages = Math.max(MIN_PAGES, Math.floor(free / PAGE_COST));
     this.#maxPages = pages - (pages % (pages < SLAB_PAGES ? MIN_PAGES : SLAB_PAGES));
     while (this.#pages > this.#maxPages) this.#dropSlab();
   }
 
-  /** Counts memory that runs hold outside the cache against the budget; negative to return it. */
-  charge(bytes: number): void {
+  /**
+   * Counts memory that a run holds outside the cache against the budget. The runs that were charged
+   * first are unloaded if too little would be left for pages.
+   */
+  charge(holder: Holder, bytes: number): void {
     this.#chargedBytes += bytes;
     this.resize(this.#maxBytes);
+    this.#charges.set(holder, bytes);
+  }
+
+  refund(holder: Holder): void {
+    this.#chargedBytes -= this.#charges.get(holder) ?? 0;
+    this.#charges.delete(holder);
+    this.#fitPages();
   }
 
   /** A number under which one run keeps its blocks. */

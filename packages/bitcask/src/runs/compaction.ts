@@ -28,7 +28,7 @@ export interface RunChange {
 export interface CompactionHost {
   readonly files: RunFiles;
   readonly slices: WorkSlices;
-  /** The current levels. Their runs are loaded. */
+  /** The current levels. Their runs are loaded, as far as they fit into the cache. */
   levels(): Levels;
   commit(change: RunChange): Promise<void>;
   /** @throws BitcaskError `BITCASK_CLOSED` */

@@ -1,4 +1,4 @@
-/** The run files of one store: their names, ciphers and a bounded set of descriptors. */
+/** The run files of one store: their names, ciphers and descriptors. */
 import {
   type Clock,
   type FileHandle,
@@ -10,13 +10,14 @@ import { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { WHOLE_STORE } from "../encryption/sealed-file.js";
 import { type BitcaskError, corruption, storeClosed } from "../errors.js";
-import { isOutOfDescriptors, readFailure, writeFailure } from "../system/io-errors.js";
+import type { Descriptors, Reopenable } from "../files/descriptors.js";
+import { readFailure, writeFailure } from "../system/io-errors.js";
 import type { BlockCache } from "./block-cache.js";
 import { type RunInfo, type RunLayout, runFileName, runIdOf } from "./run-format.js";
 import { type RunSizes, sizesFor } from "./run-sizes.js";
 
 export interface RunFilesOptions {
-  readonly fileSystem: FileSystem;
+  readonly descriptors: Descriptors;
   readonly directory: string;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly random: Random;
@@ -24,7 +25,6 @@ export interface RunFilesOptions {
   readonly storeId: string;
   readonly cache: BlockCache;
   readonly sizes: RunSizes;
-  readonly maxOpenFiles: number;
 }
 
 export interface LookupCounters {
@@ -37,11 +37,11 @@ export interface LookupCounters {
   cacheMisses: number;
 }
 
-interface Descriptor {
+interface Descriptor extends Reopenable {
   readonly handle: FileHandle;
   /** Reads in flight and permanent holds, which keep it open. */
   pins: number;
-  lastUse: number;
+  tick: number;
 }
 
 /** A read that takes longer did not come from the page cache. */
@@ -52,6 +52,7 @@ const READS_PER_SAMPLE = 64;
 
 export class RunFiles {
   readonly options: RunFilesOptions;
+  readonly fileSystem: FileSystem;
   readonly counters: LookupCounters = {
     filterProbes: 0,
     filterNegatives: 0,
@@ -70,6 +71,7 @@ export class RunFiles {
 
   private constructor(options: RunFilesOptions) {
     this.options = options;
+    this.fileSystem = options.descriptors.fileSystem;
   }
 
   /** Asks for the encryption keys of `layout`. Reads no file. */
@@ -91,7 +93,7 @@ export class RunFiles {
   }
 
   pathOf(id: number): string {
-    return this.options.fileSystem.join(this.options.directory, runFileName(id));
+    return this.fileSystem.join(this.options.directory, runFileName(id));
   }
 
   cipherOf(keyId: number): FileCipher | undefined {
@@ -115,9 +117,8 @@ export class RunFiles {
       const id = this.#nextId++;
       const path = this.pathOf(id);
       try {
-        return { id, handle: await this.options.fileSystem.open(path, "create-exclusive") };
+        return { id, handle: await this.fileSystem.open(path, "create-exclusive") };
       } catch (error) {
-        if (isOutOfDescriptors(error) && this.#closeIdlest()) continue;
         if (posixCode(error) !== "EEXIST") throw writeFailure(error, "create", path);
       }
     }
@@ -141,22 +142,12 @@ export class RunFiles {
   }
 
   async read(id: number, offset: number, into: Uint8Array): Promise<void> {
-    while (!this.#descriptors.has(id) && !this.#makeRoom() && this.#inFlight.size > 0) {
-      await Promise.allSettled(this.#inFlight);
-    }
-    const descriptor = this.#descriptorOf(id);
-    descriptor.pins++;
-    this.#readsSinceSample++;
-    let reading: Promise<number> | undefined;
+    const reading = this.#readInTurn(id, offset, into);
+    this.#inFlight.add(reading);
     try {
-      reading = descriptor.handle.read(into, offset);
-      this.#inFlight.add(reading);
-      if ((await reading) < into.length) throw this.#truncated(id, offset);
-    } catch (error) {
-      throw this.#failure(error, id);
+      await reading;
     } finally {
-      descriptor.pins--;
-      if (reading !== undefined) this.#inFlight.delete(reading);
+      this.#inFlight.delete(reading);
     }
   }
 
@@ -168,7 +159,7 @@ export class RunFiles {
   /** @throws BitcaskError `BITCASK_CORRUPT` if a run is missing or has the wrong size */
   async check(layout: RunLayout): Promise<void> {
     const checks = layout.flat(2).map(async ({ id, bytes }) => {
-      const stat = await this.options.fileSystem.stat(this.pathOf(id)).catch((error: unknown) => {
+      const stat = await this.fileSystem.stat(this.pathOf(id)).catch((error: unknown) => {
         throw this.#failure(error, id);
       });
       if (stat === undefined) throw this.damage(id, "it is missing");
@@ -179,7 +170,7 @@ export class RunFiles {
 
   async removeUnnamed(layout: RunLayout): Promise<void> {
     const named = new Set(layout.flat(2).map((run) => run.id));
-    for (const name of await this.options.fileSystem.list(this.options.directory)) {
+    for (const name of await this.fileSystem.list(this.options.directory)) {
       const id = runIdOf(name);
       if (id !== undefined && !named.has(id)) await this.remove([{ id }]);
     }
@@ -192,7 +183,7 @@ export class RunFiles {
     const removal = Promise.allSettled(
       runs.map(async ({ id }) => {
         this.#closeFile(id);
-        await this.options.fileSystem.unlink(this.pathOf(id));
+        await this.fileSystem.unlink(this.pathOf(id));
       }),
     );
     this.#inFlight.add(removal);
@@ -214,50 +205,56 @@ export class RunFiles {
   #descriptorOf(id: number): Descriptor {
     if (this.#isClosed) throw storeClosed();
     const descriptor = this.#descriptors.get(id) ?? this.#openFile(id);
-    descriptor.lastUse = ++this.#uses;
+    descriptor.tick = ++this.options.descriptors.tick;
+    this.#uses += 1;
     return descriptor;
   }
 
+  async #readInTurn(id: number, offset: number, into: Uint8Array): Promise<void> {
+    const turn = this.options.descriptors.beginRead();
+    let descriptor: Descriptor | undefined;
+    try {
+      if (turn !== undefined) await turn;
+      descriptor = this.#descriptorOf(id);
+      descriptor.pins++;
+      this.#readsSinceSample++;
+      const count = await descriptor.handle.read(into, offset);
+      if (count < into.length) throw this.#truncated(id, offset);
+    } catch (error) {
+      throw this.#failure(error, id);
+    } finally {
+      if (descriptor !== undefined) descriptor.pins--;
+      this.options.descriptors.endRead();
+    }
+  }
+
   #openFile(id: number): Descriptor {
-    this.#makeRoom();
-    for (;;) {
-      try {
-        const handle = this.options.fileSystem.openSync(this.pathOf(id), "read");
-        const descriptor = { handle, pins: 0, lastUse: 0 };
-        this.#descriptors.set(id, descriptor);
-        return descriptor;
-      } catch (error) {
-        if (!isOutOfDescriptors(error) || !this.#closeIdlest()) throw this.#failure(error, id);
-      }
+    try {
+      const descriptor: Descriptor = {
+        handle: this.fileSystem.openSync(this.pathOf(id), "read"),
+        pins: 0,
+        tick: 0,
+        lastUsed: () => (descriptor.pins === 0 ? descriptor.tick : Infinity),
+        close: () => this.#closeFile(id),
+      };
+      this.#descriptors.set(id, descriptor);
+      this.options.descriptors.offer(descriptor);
+      return descriptor;
+    } catch (error) {
+      throw this.#failure(error, id);
     }
-  }
-
-  #makeRoom(): boolean {
-    while (this.#descriptors.size >= this.options.maxOpenFiles) {
-      if (!this.#closeIdlest()) return false;
-    }
-    return true;
-  }
-
-  #closeIdlest(): boolean {
-    let idlest = -1;
-    let oldest = Infinity;
-    this.#descriptors.forEach(({ pins, lastUse }, id) => {
-      if (pins > 0 || lastUse >= oldest) return;
-      idlest = id;
-      oldest = lastUse;
-    });
-    this.#closeFile(idlest);
-    return idlest >= 0;
   }
 
   #closeFile(id: number): void {
+    const descriptor = this.#descriptors.get(id);
+    if (descriptor === undefined) return;
+    this.#descriptors.delete(id);
+    this.options.descriptors.forget(descriptor);
     try {
-      this.#descriptors.get(id)?.handle.closeSync();
+      descriptor.handle.closeSync();
     } catch {
       // Nothing was written through it, so nothing is lost.
     }
-    this.#descriptors.delete(id);
   }
 
   #truncated(id: number, offset: number): BitcaskError {

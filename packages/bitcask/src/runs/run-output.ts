@@ -83,7 +83,10 @@ export class RunOutput {
   }
 
   async syncDirectory(): Promise<void> {
-    const { fileSystem, directory } = this.#files.options;
+    const {
+      fileSystem,
+      options: { directory },
+    } = this.#files;
     try {
       await syncNames(fileSystem, directory);
     } catch (error) {

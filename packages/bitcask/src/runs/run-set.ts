@@ -153,6 +153,8 @@ export class RunSet {
       candidate.page = -1;
       if (candidate.index < 0) continue;
       const run = (this.tiers[age] as Tier)[candidate.index] as Run;
+      // Loading it again could invalidate the pages found so far.
+      if (!run.isLoaded) continue;
       candidate.page = run.cachedFilter(hash);
       candidate.line = pageStart(candidate.page) + lineOf(hash, run.tail.filterLines);
     }

@@ -1,4 +1,4 @@
-/** Reads one run. Nothing is read before its first use. */
+/** Reads one run. Nothing is read before its first use, and the cache may unload it again. */
 import { ByteView } from "../format/byte-view.js";
 import type { Location } from "../keydir/key-index.js";
 import { compareKeyWords, type KeyWords } from "../tables/key-words.js";
@@ -107,7 +107,7 @@ export class Run {
 
   release(): void {
     if (--this.#references > 0) return;
-    if (this.#tail !== undefined) this.#unload(this.#tail);
+    this.unload();
     if (this.isObsolete) void this.files.remove([this.info]);
   }
 
@@ -147,6 +147,8 @@ export class Run {
 
   /** A private copy of the block that `pointer` is at. @param blockClass none: do not cache it */
   copyBlock(pointer: BlockReader, blockClass: BlockClass | undefined): ByteView {
+    // Loading may resize the cache, so it must not happen while a page is being filled.
+    if (!this.isLoaded) this.#loadSync();
     const offset = pointerOffset(pointer.view, pointer.valueAt);
     const size = pointerSize(pointer.view, pointer.valueAt);
     const copy = this.#cache.borrowBuffer(size);
@@ -307,7 +309,7 @@ export class Run {
       SUMMARY.keys + first.length,
       field("lastLength"),
     );
-    this.#cache.charge(OBJECT_BYTES + tailBytes + first.length + last.length);
+    this.#cache.charge(this, OBJECT_BYTES + tailBytes + first.length + last.length);
     return {
       seal,
       first,
@@ -322,17 +324,17 @@ export class Run {
     };
   }
 
-  /** Frees filters and indexes, which data blocks could not displace. Data blocks age out. */
-  #unload(tail: RunTail): void {
+  /** Frees the tail, and the filters and indexes, which data blocks could not displace. */
+  unload(): void {
+    const tail = this.#tail;
+    if (tail === undefined) return;
     for (let page = 0; page < tail.filterPages; page++) {
       this.#cache.delete(this.#owner, tail.filterOffset + page * tail.filterPageBytes);
     }
     for (const reader = new BlockReader().open(tail.directory, 0); reader.next(); ) {
       this.#cache.delete(this.#owner, pointerOffset(reader.view, reader.valueAt));
     }
-    this.#cache.charge(
-      -(OBJECT_BYTES + this.info.tailBytes + tail.first.length + tail.last.length),
-    );
+    this.#cache.refund(this);
     this.#tail = undefined;
   }
 }

@@ -19,6 +19,8 @@ import { WritePace } from "./write-pace.js";
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
 /** With a disk index, a larger group would overfill the memtable and take too long to apply. */
 const MAX_GATED_RECORDS = 4096;
+/** A long key counts as one record for each so many bytes. */
+const KEY_BYTES_PER_RECORD = 64;
 
 /** What a disk index does before records are appended. A rejection refuses the group. */
 export interface WriteGate {
@@ -369,8 +371,9 @@ export class GroupCommitter {
 function gatedEnd({ cohorts, taken }: WriteSegment): number {
   let end = taken;
   for (let records = 0; end < cohorts.length && records < MAX_GATED_RECORDS; end++) {
-    const { keys, calls } = cohorts[end] as WriteCohort;
-    records += Math.max(keys, calls);
+    const { keys, calls, keyBytes, bytes } = cohorts[end] as WriteCohort;
+    // `keys` and `keyBytes` leave out deletions, whose records are little more than their keys.
+    records += Math.max(keys, calls, (keys === 0 ? bytes : keyBytes) / KEY_BYTES_PER_RECORD);
   }
   return end;
 }

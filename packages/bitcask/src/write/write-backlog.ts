@@ -14,6 +14,8 @@ const SEGMENT_BYTES = 4 * 1024 * 1024;
 const FIRST_BUFFER_BYTES = 16 * 1024;
 /** Most calls in a cohort, so that one promise does not wake too many at once. */
 const MAX_COHORT_CALLS = 256;
+/** A cohort is never divided, and its keys must fit into the memtable of a disk index. */
+const MAX_COHORT_KEY_BYTES = 64 * 1024;
 
 export class WriteBacklog {
   readonly #log: ActiveLog;
@@ -282,7 +284,7 @@ export class WriteCohort {
   /** Whether a call of this kind may be answered with those that are in already. */
   takes(kind: CohortKind, sync: SyncMode): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
-    return isShared && this.calls < MAX_COHORT_CALLS;
+    return isShared && this.calls < MAX_COHORT_CALLS && this.keyBytes < MAX_COHORT_KEY_BYTES;
   }
 
   /** Adds a call whose records end at `end`. */

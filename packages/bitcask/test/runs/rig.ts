@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ManualClock, MemoryFileSystem, SeededRandom, seedFrom } from "@titan/platform/testing";
 import { KeyRing } from "../../src/encryption/key-ring.js";
+import { Descriptors } from "../../src/files/descriptors.js";
 import { createLocation, type Location } from "../../src/keydir/key-index.js";
 import { BlockCache } from "../../src/runs/block-cache.js";
 import { FOUND } from "../../src/runs/run.js";
@@ -85,8 +86,12 @@ export class Rig {
     const { random, cache, keyId } = this;
     const encryption = { keyId, key: (id: number) => Buffer.alloc(32, id) };
     const keys = await KeyRing.open(keyId === 0 ? undefined : encryption, random);
-    const place = { fileSystem: this.disk, directory: "/", storeId: "ab".repeat(16) };
-    const limits = { cache, sizes: runSizes(this.memtableEntries), maxOpenFiles: 3 };
+    const place = {
+      descriptors: new Descriptors(this.disk, 5),
+      directory: "/",
+      storeId: "ab".repeat(16),
+    };
+    const limits = { cache, sizes: runSizes(this.memtableEntries) };
     this.files = await RunFiles.open(
       { ...place, ...limits, clock: new ManualClock(), random, keys },
       this.layout,
