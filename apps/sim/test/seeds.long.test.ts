@@ -27,14 +27,18 @@ test.each([
   ],
   ["the fixed seeds pass", "--seeds 1..15,77 --jobs 1"],
   ["quorum seeds pass, twice with the same trace", "--quorum --twice --seeds 1..3,84,912 --jobs 1"],
-  [
-    "transaction seeds pass, twice with the same trace",
-    "--transactions --twice --seeds 1..8 --jobs 1",
-  ],
   ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(words);
   expect(code, output).toBe(0);
+});
+
+test("transaction seeds pass, twice with the same trace, and check backups and watches", async () => {
+  const { code, output } = await sim("--transactions --twice --seeds 1..8 --jobs 1 --coverage");
+  expect(code, output).toBe(0);
+  const countOf = (name: string) => Number(new RegExp(`(\\d+)  ${name}$`, "m").exec(output)?.[1]);
+  expect(countOf("bank: backups checked"), output).toBeGreaterThanOrEqual(8);
+  expect(countOf("batches: shard orders checked"), output).toBeGreaterThan(0);
 });
 
 // Each bug needs its own bundle, so this takes minutes on a busy machine.

@@ -83,6 +83,16 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     suits: stalls("bank"),
   },
   {
+    name: "commit-responds-before-its-finish",
+    file: `${COORDINATOR}/finisher.ts`,
+    before: "if (isSmall(steps)) {",
+    after: "if (isSmall(steps)) return void this.#enqueue(part, verdict, true);\n{",
+    needs: ["batches"],
+    suits: ({ workloads, transactions }) =>
+      workloads.includes("batches") && (transactions?.stallRate ?? 0) > 0.1,
+    wasReal: true,
+  },
+  {
     name: "locks-are-never-recovered",
     file: `${COORDINATOR}/recovery.ts`,
     before: "this.#asking.add(home);",

@@ -14,6 +14,7 @@ import {
 } from "./workload.js";
 
 /** An account with this balance has no key, so that keys are often created and deleted. */
+const FINAL_BACKUPS = 10;
 const OPENING_BALANCE = 3;
 
 function balanceOf(value: Value): number {
@@ -37,6 +38,7 @@ export class Bank implements Workload {
   readonly #accounts: readonly string[];
   readonly #receipts = new Outcomes();
   #isBackingUp = false;
+  #hasAuditedBackup = false;
 
   constructor(env: Environment) {
     this.#env = env;
@@ -55,6 +57,12 @@ export class Bank implements Workload {
     const { prefix } = this.#env;
     const found = await caller.insist("read the bank", (db) => collect(db.entries({ prefix })));
     this.#audit(caller, "the final state", found, this.#receipts.acknowledged());
+    // Faults may have failed every backup so far.
+    for (let attempt = 0; !this.#hasAuditedBackup; attempt += 1) {
+      if (attempt === FINAL_BACKUPS) return caller.fail("backups", "none succeeds after healing");
+      await caller.sleep(attempt * 1_000);
+      await this.#backUp(caller);
+    }
   }
 
   async #transfer(caller: Caller): Promise<void> {
@@ -113,7 +121,9 @@ export class Bank implements Workload {
     const found = result.outcome === "ok" ? result.answer : undefined;
     this.#isBackingUp = false;
     this.#env.count(found === undefined ? "backups failed" : "backups checked");
-    if (found !== undefined) this.#audit(caller, "a backup", found, required);
+    if (found === undefined) return;
+    this.#hasAuditedBackup = true;
+    this.#audit(caller, "a backup", found, required);
   }
 
   #audit(caller: Caller, source: string, found: Map<string, string>, required: string[]): void {

@@ -1,6 +1,7 @@
 /**
- * Atomic batches overwrite keys on several shards, beside plain writes. A watch must deliver each
- * committed batch once on all its keys, in an order that is strictly serializable, and no other.
+ * Batches and transactions overwrite keys on several shards, beside plain writes. A watch must
+ * deliver each committed one once on all its keys, in an order that is strictly serializable, and no
+ * other. Within a shard, it must deliver a write before any that began after its acknowledgement.
  */
 import { checkListAppend } from "../list-append/check-list-append.js";
 import { type ListTransaction, renderAnomaly } from "../list-append/transaction.js";
@@ -27,6 +28,8 @@ export class WatchedBatches implements Workload {
   readonly #batches = new Map<string, ListTransaction>();
   /** The values delivered for each key, which the checker takes as a read of a list. */
   readonly #delivered = new Map<string, string[]>();
+  /** The values delivered for each shard's hash tag. */
+  readonly #byShard = new Map<string, string[]>();
   /** The keys whose end marker has been delivered. */
   readonly #complete = new Set<string>();
   #state: "starting" | "watching" | "ended" = "starting";
@@ -34,7 +37,8 @@ export class WatchedBatches implements Workload {
 
   constructor(env: Environment) {
     this.#env = env;
-    this.#keys = spreadKeys(env, "", env.tags.length + 1);
+    this.#keys = spreadKeys(env, "", 2 * env.tags.length);
+    for (const tag of env.tags) this.#byShard.set(tag, []);
     for (const key of this.#keys) this.#delivered.set(key, []);
     env.follow((db) => this.#watch(db).finally(() => (this.#state = "ended")));
   }
@@ -42,6 +46,14 @@ export class WatchedBatches implements Workload {
   async step(caller: Caller): Promise<void> {
     if (this.#state === "starting") return caller.sleep(50);
     const keys = sample(caller.dice, this.#keys, caller.dice.pick([1, 2, 2, 3]));
+    await this.#write(caller, keys);
+    // Another key of the same shard takes no turn behind the first write's locks.
+    const tag = this.#tagOf(caller.dice.pick(keys));
+    const next = this.#keys.find((key) => this.#tagOf(key) === tag && !keys.includes(key));
+    if (next !== undefined && keys.length > 1) await this.#write(caller, [next]);
+  }
+
+  async #write(caller: Caller, keys: readonly string[]): Promise<void> {
     const name = caller.unique();
     const batch = {
       name,
@@ -49,8 +61,11 @@ export class WatchedBatches implements Workload {
       invokedAt: this.#time++,
     };
     this.#batches.set(name, { ...batch, outcome: "unknown", returnedAt: Infinity });
-    const { outcome } = await caller.call(`put ${keys.join(" ")} = ${name}`, (db, options) =>
-      db.batch(puts(keys, name), options),
+    const how = keys.length > 1 ? caller.dice.pick(["batch", "transaction"]) : "batch";
+    const { outcome } = await caller.call(`${how} ${keys.join(" ")} = ${name}`, (db, options) =>
+      how === "batch"
+        ? db.batch(puts(keys, name), options)
+        : db.transaction(async (tx) => keys.forEach((key) => tx.put(key, name)), options),
     );
     this.#batches.set(name, { ...batch, outcome, returnedAt: this.#time++ });
     if (outcome === "ok") countCommit(this.#env, keys);
@@ -75,6 +90,23 @@ export class WatchedBatches implements Workload {
     for (const anomaly of checkListAppend([...this.#batches.values(), ...reads])) {
       caller.fail("watches atomic", renderAnomaly(anomaly));
     }
+    for (const [tag, names] of this.#byShard) this.#checkOrder(caller, tag, names);
+  }
+
+  #checkOrder(caller: Caller, tag: string, names: readonly string[]): void {
+    let latest: ListTransaction | undefined;
+    for (const write of names.flatMap((name) => this.#batches.get(name) ?? [])) {
+      if (latest !== undefined && write.outcome === "ok" && write.returnedAt < latest.invokedAt) {
+        const order = `${write.name} was acknowledged before ${latest.name} began`;
+        return caller.fail("watches in order", `${order}, but followed it on the shard of ${tag}`);
+      }
+      if (write.invokedAt > (latest?.invokedAt ?? -1)) latest = write;
+    }
+    this.#env.count("shard orders checked");
+  }
+
+  #tagOf(key: string): string {
+    return this.#env.tags.find((tag) => key.endsWith(tag))!;
   }
 
   async #watch(db: Database): Promise<void> {
@@ -82,8 +114,10 @@ export class WatchedBatches implements Workload {
       if (event.type === "progress") this.#state = "watching";
       if (event.type === "progress" || this.#complete.has(event.key)) continue;
       const value = event.type === "put" ? event.value : event.type;
-      if (value !== END) this.#delivered.get(event.key)!.push(value);
-      else if (this.#complete.add(event.key).size === this.#keys.length) return;
+      if (value !== END) {
+        this.#delivered.get(event.key)!.push(value);
+        this.#byShard.get(this.#tagOf(event.key))!.push(value);
+      } else if (this.#complete.add(event.key).size === this.#keys.length) return;
     }
   }
 }
