@@ -1,11 +1,12 @@
 /** Replicates a keyspace through the Raft groups of its shards, on this node or on peers. */
 
+import { KvError } from "../model/kv/kv-error.js";
 import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import type { WriteOperation } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
-import { type RoutingDeps, withUnknownOutcome } from "./attempts.js";
+import type { RoutingDeps } from "./attempts.js";
 import { Coordinator, settle, settleParts } from "./coordinator.js";
 import { RaftReads } from "./raft-reads.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
@@ -92,7 +93,12 @@ async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, ca
   );
   const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
   const [failure] = failures;
-  if (failure !== undefined) throw deleted > 0 ? withUnknownOutcome(failure) : failure;
+  if (failure !== undefined) {
+    if (deleted === 0) throw failure;
+    const { code, message } = failure;
+    const metadata = { ...failure.metadata, deleted: String(deleted) };
+    throw new KvError({ code, message, metadata, outcome: "unknown" }, { cause: failure });
+  }
   const [lowest] = answers
     .map(({ resumeAfter }) => resumeAfter)
     .filter((key) => key.length > 0)

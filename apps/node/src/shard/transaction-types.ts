@@ -114,12 +114,14 @@ export interface Resolve {
 export interface Finish {
   readonly type: "finish";
   readonly parts: readonly { readonly ticket: number; readonly verdict: Verdict }[];
+  /** The shard remembers the revision for a later finish of the same part. Needs feature level 7. */
+  readonly isRecorded?: boolean;
 }
 
 /** A write id never keeps a finish from running. It only repeats the first result with a commit. */
 export interface FinishResult {
   readonly type: "finish";
-  /** The number of parts that this command found and committed. */
+  /** The number of parts that this command committed, or 1 for a part with a recorded revision. */
   readonly applied: number;
   readonly revision: Revision;
 }

@@ -2,7 +2,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
-import { text } from "../support/routed-shard.js";
 import { put, TransactionRig } from "../support/transaction-rig.js";
 
 async function start(options: TestClusterOptions): Promise<TransactionRig> {
@@ -55,24 +54,40 @@ test("a coordinator that recovery has aborted starts again, and a late prepare i
   expect(rig.router.transactionStats.recoveredAborts).toBe(2);
 });
 
-test("a transaction whose finish fails has succeeded, and stale reads can wait for it", async () => {
+test("a transaction whose finish keeps failing is not acknowledged, and recovery applies it", async () => {
   const rig = await start({ nodes: 1 });
   const [a, b] = rig.keys();
   const refusal = new KvError({ code: "OVERLOADED", message: "refused" });
   const router = rig.coordinator((step, send) =>
     step === "finish 0" ? Promise.reject(refusal) : send(),
   );
-  const positions = await rig.write([a, b], "1", router);
-  const atLeast = new Map(positions.map(({ shard, revision }) => [shard, revision]));
-  const { keyspace, limits } = rig.call();
-  const { entry } = await rig.router.get(
-    keyspace,
-    a,
-    { consistency: "stale", maxStalenessMs: 0, atLeast },
-    limits,
-  );
-  expect(text(entry?.value)).toBe("1");
+  const operations = [put(a, "1"), put(b, "1")];
+  const committing = router.commit({ reads: [], ranges: [], operations }, rig.call(1_500));
+  await expect(committing).rejects.toMatchObject({
+    outcome: "unknown",
+    message: expect.stringContaining("has committed, but shard 0"),
+  });
+  expect(await rig.values([a, b])).toEqual(["1", "1"]);
 });
+
+test.each(["recovery", "a finish whose response is lost", "a retry after a crash"])(
+  "a batch reports the stored revision when it is applied by %s",
+  async (cause) => {
+    const rig = await start({ nodes: 1 });
+    const [a, b] = rig.keys();
+    const call = cause === "a retry after a crash" ? await rig.callWithId() : rig.call();
+    if (call.writeId) await rig.dieAfter(2, (dying) => rig.write([a, b], "1", dying, call));
+    let isDue = call.writeId === undefined;
+    const router = rig.coordinator(async (step, send) => {
+      if (step !== "finish 0" || !isDue) return send();
+      isDue = false;
+      await (cause === "recovery" ? rig.unlocked() : send());
+      throw new KvError({ code: "PEER_UNREACHABLE", message: "lost", outcome: "unknown" });
+    });
+    const [position] = await rig.write([a, b], "1", router, call);
+    expect(position).toEqual({ shard: 0, revision: (await rig.read(a)).revision });
+  },
+);
 
 test("a home without a majority blocks only its transaction's keys, until it returns", async () => {
   const rig = await start({ replicationFactor: 1 });

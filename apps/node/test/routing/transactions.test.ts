@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { Commit } from "../../src/model/kv/commit.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { Compare } from "../../src/model/kv/requests.js";
@@ -155,6 +155,50 @@ test.each([
     outcome: "not-applied",
   });
   expect(await rig.values(keys)).toEqual(keys.map(() => undefined));
+});
+
+test("a commit responds once its writes are applied, so that the next write follows them", async () => {
+  const [a, b] = rig.keys();
+  const [next] = rig.keys();
+  let refusals = 2;
+  const router = rig.coordinator(async (step, send) => {
+    if (step !== "finish 0") return send();
+    await rig.write([next], "meanwhile");
+    if (refusals-- > 0) throw new KvError({ code: "OVERLOADED", message: "busy" });
+    return send();
+  });
+  await router.commit({ ...NOTHING, operations: [put(a, "1"), put(b, "1")] }, rig.call());
+  await rig.write([next], "after");
+  const [first, second] = [await rig.read(a), await rig.read(next)];
+  expect([first.value, second.value]).toEqual(["1", "after"]);
+  expect(first.revision).toBeLessThan(second.revision);
+});
+
+test("a response holds values that exceed their shard's share of the limit", async () => {
+  const [a, b, c, d] = rig.keys();
+  const large = "x".repeat(1_500);
+  await rig.write([b], large);
+  expect(await rig.values([a, b, c])).toEqual([undefined, large, undefined]);
+  const txn = { compares: [], then: [put(a, "1"), get(b), get(c), put(d, "1")], otherwise: [] };
+  const { results } = await rig.router.txn(txn, rig.call());
+  expect(results.map((step) => step.type === "get" && text(step.entry?.value))).toEqual([
+    false,
+    large,
+    undefined,
+    false,
+  ]);
+});
+
+test("an oversized consistent read stops without reading every shard in full", async () => {
+  const keys = rig.keys();
+  await rig.write(keys, "x".repeat(1_500));
+  const spies = rig.replicas.map((replica) => vi.spyOn(replica, "inspect"));
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+  await expect(rig.values(keys)).rejects.toMatchObject({ code: "RESPONSE_TOO_LARGE" });
+  const votes = await Promise.all(
+    spies.flatMap(({ mock }) => mock.results.map((one) => one.value)),
+  );
+  expect(votes).toMatchObject(keys.map(() => ({ ifTrue: { results: [] } })));
 });
 
 test("limits apply to the whole transaction", async () => {

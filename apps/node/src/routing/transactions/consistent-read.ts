@@ -3,11 +3,21 @@
  * and unlocked, all of them were current at the instant between the passes.
  */
 
-import { KvError } from "../../model/kv/kv-error.js";
 import type { Deadline } from "../../model/request-scope.js";
+import { checkResponse } from "../../shard/commands/branch-run.js";
+import type { Part } from "../../shard/transaction-types.js";
+import type { Located } from "../replication.js";
 import type { Plan } from "./plan.js";
 import { type CommitDeps, TwoPhaseCommit } from "./two-phase-commit.js";
-import { partOutcome, type ShardVote, type TransactionOutcome, tally } from "./votes.js";
+import {
+  isCutOff,
+  partOutcome,
+  type ShardVote,
+  type TransactionOutcome,
+  tally,
+  withinLimit,
+  withShare,
+} from "./votes.js";
 
 /** After this many failed validations, shared locks keep writers from starving the read. */
 const OPTIMISTIC_ATTEMPTS = 2;
@@ -23,12 +33,7 @@ export async function readConsistently(
   const parts = [...plan.others, plan.home];
   stats.consistentReads += 1;
   for (let attempt = 0; attempt < OPTIMISTIC_ATTEMPTS; attempt += 1) {
-    const votes = await Promise.all(
-      parts.map(async (part) => {
-        const vote = await requests.inspect(part, deadline.limits());
-        return { shard: part.shard, part, vote };
-      }),
-    );
+    const votes = await inspectAll(requests, parts, deadline);
     const outcome = outcomeOf(votes, plan.home.responseBytes);
     if (isSecondPass || (plan.skipIfFalse && !outcome.succeeded)) return outcome;
     const unchanged = await Promise.all(
@@ -40,14 +45,40 @@ export async function readConsistently(
   return new TwoPhaseCommit(deps, plan, { deadline, writeId: undefined, needs: "results" }).run();
 }
 
-function outcomeOf(votes: readonly ShardVote[], responseBytes: number): TransactionOutcome {
-  const { hold, bytesIfTrue, bytesIfFalse } = tally(votes);
-  if ((hold ? bytesIfTrue : bytesIfFalse) > responseBytes) {
-    throw new KvError({
-      code: "RESPONSE_TOO_LARGE",
-      message: `the values read are more than ${responseBytes} bytes together`,
-      metadata: { limit: String(responseBytes) },
-    });
+/** Reads the parts in parallel, and then one by one those that exceed their share of the limit. */
+async function inspectAll(
+  requests: CommitDeps["requests"],
+  parts: readonly Located<Part>[],
+  deadline: Deadline,
+): Promise<(ShardVote & { readonly part: Located<Part> })[]> {
+  const votes = await Promise.all(
+    parts.map(async (part) => {
+      const vote = await requests.inspect(withShare(part, parts.length), deadline.limits());
+      return { shard: part.shard, part, vote };
+    }),
+  );
+  if (parts.length === 1) return votes;
+  const large = new Set(
+    votes.filter((one) => isCutOff(one.vote, withShare(one.part, parts.length))),
+  );
+  const held = votes.filter((one) => !large.has(one));
+  for (const one of large) {
+    const { part } = one;
+    checkSize(votes, part.responseBytes);
+    const vote = await requests.inspect(part, deadline.limits());
+    one.vote = withinLimit(vote, held, part.responseBytes);
+    held.push(one);
   }
+  return votes;
+}
+
+function checkSize(votes: readonly ShardVote[], responseBytes: number): void {
+  const { hold, bytesIfTrue, bytesIfFalse } = tally(votes);
+  checkResponse(hold ? bytesIfTrue : bytesIfFalse, responseBytes);
+}
+
+function outcomeOf(votes: readonly ShardVote[], responseBytes: number): TransactionOutcome {
+  checkSize(votes, responseBytes);
+  const { hold } = tally(votes);
   return { succeeded: hold, parts: votes.map((vote) => partOutcome(vote, hold)) };
 }

@@ -1,73 +1,92 @@
-/** Delivers verdicts to prepared parts. Recovery repeats any delivery that fails. */
+/** Delivers verdicts to prepared parts. Recovery repeats any delivery that fails or finds no room. */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { type Revision, type TxnOperation, toRevision } from "../../model/kv/requests.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import type { Deadline, RequestScope } from "../../model/request-scope.js";
+import { type Timers, waitFor } from "../../model/waiting.js";
 import type { WriteId } from "../../shard/commands/definition.js";
-import type { Branch, Finish, PartName, Verdict } from "../../shard/transaction-types.js";
+import type {
+  Branch,
+  Finish,
+  FinishResult,
+  PartName,
+  Verdict,
+} from "../../shard/transaction-types.js";
+import type { FeatureGate } from "../feature-gate.js";
 import type { ShardRequests } from "../shard-requests.js";
+import { FinishQueue } from "./finish-queue.js";
 
 export const BACKGROUND: RequestScope = { timeoutMs: 5_000 };
-/** Merged parts become one revision, which must fit in the watch history. */
-const MERGED = { parts: 64, stepsEach: 16, bytesEach: 16 * 1024 };
+/** Only parts up to this size share a command. */
+const SMALL = { steps: 16, bytes: 16 * 1024 };
+const MAX_BACKGROUND_RESOLVES = 256;
+const RETRY_MS = 50;
 
 export class Finisher {
   readonly #requests: ShardRequests;
-  /** The verdicts of this turn, by shard. */
-  readonly #queued = new Map<number, Finish["parts"][number][]>();
+  readonly #features: FeatureGate | undefined;
+  /** By shard, so that one without a majority takes no room from the others. */
+  readonly #queues = new Map<number, FinishQueue>();
   readonly #running = new Set<Promise<unknown>>();
+  #resolving = 0;
 
-  constructor(requests: ShardRequests) {
+  constructor(requests: ShardRequests, features?: FeatureGate) {
     this.#requests = requests;
+    this.#features = features;
   }
 
-  /**
-   * Finishes a part in the background. A shard's small parts of one turn share a command.
-   * @param steps what it applies, if that is known
-   */
-  finishLater(
-    { shard, ticket }: PartName,
-    verdict: Verdict,
-    steps?: readonly TxnOperation[],
-  ): void {
-    if (ticket === 0) return;
-    const mayMerge = verdict === "abort" || (steps !== undefined && isSmall(steps));
-    const queued = mayMerge ? this.#queued.get(shard) : undefined;
-    if (queued !== undefined && queued.length < MERGED.parts) {
-      queued.push({ ticket, verdict });
-      return;
-    }
-    const parts = [{ ticket, verdict }];
-    if (mayMerge) this.#queued.set(shard, parts);
-    this.#track(this.#send(shard, parts));
+  /** Unlocks a part whose branch writes nothing, in the background. */
+  release(part: PartName, branch: Branch): void {
+    void this.#enqueue(part, branch, true);
   }
 
   /** Only for parts that no decision can commit any more. */
   abort(parts: readonly PartName[]): void {
-    for (const part of parts) this.finishLater(part, "abort");
+    for (const part of parts) void this.#enqueue(part, "abort", true);
   }
 
   /**
-   * Applies a committed part. A failure does not fail the transaction, which is already durable.
-   * @returns the revision of its writes, or else its ticket, which lies between that revision and
-   *   the keys' previous ones
+   * Applies a committed part. Small ones share a command, and so a revision.
+   * @throws KvError with an unknown outcome, if the shard does not confirm it by the deadline
    */
-  async finish(
+  async apply(
+    part: PartName,
+    verdict: Branch,
+    steps: readonly TxnOperation[],
+    deadline: Deadline,
+    clock: Timers,
+  ): Promise<void> {
+    let isApplied = false;
+    if (isSmall(steps)) {
+      const delivered = this.#enqueue(part, verdict, true).then((is) => (isApplied = is));
+      const { timeoutMs, signal } = deadline.limits();
+      await waitFor(clock, timeoutMs, signal, (wake) => void delivered.then(wake));
+    }
+    if (isApplied) return;
+    await this.#deliver(part, verdict, { isRecorded: false, writeId: undefined, deadline });
+  }
+
+  /**
+   * Applies a committed part in a command of its own.
+   * @returns the revision of its writes. Below feature level 7, if another command has applied it,
+   *   this is its ticket, which lies between that revision and the keys' previous ones.
+   * @throws KvError with an unknown outcome
+   */
+  async applyAlone(
     part: PartName,
     verdict: Branch,
     writeId: WriteId | undefined,
-    limits: RequestScope,
+    deadline: Deadline,
   ): Promise<Revision> {
-    const { shard, ticket } = part;
-    try {
-      const body: Finish = { type: "finish", parts: [{ ticket, verdict }] };
-      const { applied, revision } = await this.#requests.write(shard, body, writeId, limits);
-      if (applied > 0) return revision;
-    } catch (error) {
-      this.finishLater(part, verdict);
-      if (!(error instanceof KvError)) throw error;
-    }
-    return toRevision(ticket);
+    const isExact = this.#mayRecord;
+    // With a write id, the session has the result for a repetition.
+    const isRecorded = isExact && writeId === undefined;
+    const result = await this.#deliver(part, verdict, { isRecorded, writeId, deadline });
+    if (result.applied > 0) return result.revision;
+    if (!isExact) return toRevision(part.ticket);
+    const message = "the transaction was applied earlier; its revisions are no longer known";
+    throw new KvError({ code: "ALREADY_ANSWERED", message, outcome: "unknown" });
   }
 
   /** Makes the home abort the parts that it has not committed, and delivers its verdicts. */
@@ -80,13 +99,15 @@ export class Finisher {
     const { verdicts } = await this.#requests.write(home, body, undefined, limits);
     for (const [at, verdict] of verdicts.entries()) {
       const part = parts[at];
-      if (part !== undefined) this.finishLater(part, verdict);
+      if (part !== undefined) void this.#enqueue(part, verdict, verdict === "abort");
     }
     return verdicts;
   }
 
   resolveLater(home: number, parts: readonly PartName[]): void {
-    this.#track(this.resolve(home, parts, BACKGROUND));
+    if (this.#resolving >= MAX_BACKGROUND_RESOLVES) return;
+    this.#resolving += 1;
+    this.#track(this.resolve(home, parts, BACKGROUND).finally(() => (this.#resolving -= 1)));
   }
 
   /** Resolves when no background work is left. */
@@ -94,23 +115,70 @@ export class Finisher {
     while (this.#running.size > 0) await Promise.allSettled(this.#running);
   }
 
-  async #send(shard: number, parts: Finish["parts"]): Promise<void> {
-    await new Promise((resolve) => process.nextTick(resolve));
-    if (this.#queued.get(shard) === parts) this.#queued.delete(shard);
-    await this.#requests.write(shard, { type: "finish", parts }, undefined, BACKGROUND);
+  get #mayRecord(): boolean {
+    return this.#features?.has(FEATURE_LEVELS.corrections) === true;
+  }
+
+  /** Repeats a finish until the deadline. After that it is left to the background. */
+  async #deliver(
+    part: PartName,
+    verdict: Branch,
+    call: { isRecorded: boolean; writeId: WriteId | undefined; deadline: Deadline },
+  ): Promise<FinishResult> {
+    const { isRecorded, writeId, deadline } = call;
+    const body: Finish = { type: "finish", parts: [{ ticket: part.ticket, verdict }], isRecorded };
+    try {
+      for (;;) {
+        try {
+          return await this.#requests.write(part.shard, body, writeId, deadline.limits());
+        } catch (error) {
+          if (!(error instanceof KvError)) throw error;
+          if (!(await deadline.pause(RETRY_MS))) throw unconfirmed(part.shard, error);
+        }
+      }
+    } catch (error) {
+      void this.#enqueue(part, verdict, false);
+      throw error;
+    }
+  }
+
+  #enqueue({ shard, ticket }: PartName, verdict: Verdict, mayMerge: boolean): Promise<boolean> {
+    if (ticket === 0) return Promise.resolve(true);
+    const queue = this.#queues.get(shard) ?? this.#addQueue(shard);
+    const delivered = queue.add({ ticket, verdict }, mayMerge);
+    this.#track(delivered);
+    return delivered;
+  }
+
+  #addQueue(shard: number): FinishQueue {
+    const queue = new FinishQueue(async (parts, isMerged) => {
+      // The coordinator of a part that is finished in its place may yet ask for the revision.
+      const body: Finish = { type: "finish", parts, isRecorded: !isMerged && this.#mayRecord };
+      await this.#requests.write(shard, body, undefined, BACKGROUND);
+    });
+    this.#queues.set(shard, queue);
+    return queue;
   }
 
   #track(work: Promise<unknown>): void {
+    if (this.#running.has(work)) return;
     const end = (): boolean => this.#running.delete(work);
     this.#running.add(work);
     work.then(end, end);
   }
 }
 
+function unconfirmed(shard: number, cause: KvError): KvError {
+  const message =
+    `the transaction has committed, but shard ${shard} did not confirm its part before the ` +
+    `deadline (${cause.message}); it will be applied, so do not repeat it`;
+  return new KvError({ code: "TIMED_OUT", message, outcome: "unknown" }, { cause });
+}
+
 function isSmall(steps: readonly TxnOperation[]): boolean {
-  if (steps.length > MERGED.stepsEach) return false;
+  if (steps.length > SMALL.steps) return false;
   let bytes = 0;
   for (const step of steps)
     bytes += step.key.length + (step.type === "put" ? step.value.length : 0);
-  return bytes <= MERGED.bytesEach;
+  return bytes <= SMALL.bytes;
 }

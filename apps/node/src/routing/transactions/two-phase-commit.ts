@@ -25,6 +25,7 @@ import type { TransactionStats } from "./transaction-stats.js";
 import {
   decodeMemo,
   encodeMemo,
+  isCutOff,
   isFalse,
   NO_MEMO,
   type PartOutcome,
@@ -32,6 +33,8 @@ import {
   partOutcome,
   type TransactionOutcome,
   tally,
+  withinLimit,
+  withShare,
 } from "./votes.js";
 
 export interface CommitDeps extends Pick<RoutingDeps, "view" | "routes" | "clock" | "random"> {
@@ -43,13 +46,14 @@ export interface CommitDeps extends Pick<RoutingDeps, "view" | "routes" | "clock
 export interface CommitCall {
   readonly deadline: Deadline;
   readonly writeId: WriteId | undefined;
-  /** What the response contains. Each includes those before it, and a decision needs no finish. */
+  /** What the response contains. Each includes those before it. */
   readonly needs: "decision" | "revisions" | "results";
 }
 
 /** Why an attempt ended without a decision. */
 const RETRY_REASONS = {
   locked: "another transaction holds a lock on its keys",
+  large: "a shard read more than its share of the response",
   gated: "a backup is pausing transactions",
   aborted: "a shard responded too slowly",
 } as const;
@@ -92,9 +96,9 @@ export class TwoPhaseCommit {
     for (let round = 0; ; round += 1) {
       const end = await this.#attemptWithinQuota();
       if (typeof end !== "string") return end;
-      if (end !== "gated") stats.lockRetries += 1;
+      if (end === "locked" || end === "aborted") stats.lockRetries += 1;
       if (end === "aborted") this.#patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#patienceMs);
-      if (end === "locked" && !this.#isOrdered) this.#isOrdered = true;
+      if ((end === "locked" || end === "large") && !this.#isOrdered) this.#isOrdered = true;
       else if (!(await deadline.pause(backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS)))) {
         throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
       }
@@ -173,16 +177,26 @@ export class TwoPhaseCommit {
       mayWait: this.#isOrdered,
       skipIfFalse: this.#plan.skipIfFalse,
       patienceMs: Math.max(this.#patienceMs, view.electionMs ?? 0),
-      ...part,
+      ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
     const result = await requests
       .write(shard, body, undefined, this.#call.deadline.limits())
       .catch((error: unknown) => ({ status: "failed" as const, error }));
     const aborted = this.#isOver(attempt) ? attempt.votes.length : 0;
-    if (result.status === "voted") attempt.votes.push(result);
+    if (result.status === "voted") this.#count(attempt, result, body);
     else if (result.status === "failed") attempt.failure ??= result;
     else attempt.refusal ??= result.status;
     if (this.#isOver(attempt)) finisher.abort(attempt.votes.slice(aborted));
+  }
+
+  #count(attempt: Attempt, voted: PreparedVote & Participant, body: Prepare): void {
+    const { votes } = attempt;
+    if (this.#isOrdered) {
+      votes.push({ ...voted, vote: withinLimit(voted.vote, votes, body.responseBytes) });
+      return;
+    }
+    votes.push(voted);
+    if (isCutOff(voted.vote, body)) attempt.refusal ??= "large";
   }
 
   async #decide(
@@ -232,20 +246,19 @@ export class TwoPhaseCommit {
     return false;
   }
 
+  /** Waits for all writes, so that the caller's next write to any of their shards follows them. */
   async #finish(decision: Decision, votes: readonly PreparedVote[]): Promise<TransactionOutcome> {
-    const { finisher } = this.#deps;
+    const { finisher, clock } = this.#deps;
     const { writeId, deadline, needs } = this.#call;
     const { succeeded } = decision;
     const branch = succeeded ? "then" : "otherwise";
     const parts = votes.map(async (vote): Promise<PartOutcome> => {
       const steps = this.#plan.others.find(({ shard }) => shard === vote.shard)?.[branch] ?? [];
-      if (needs !== "decision" && hasWrites(steps)) {
-        const revision = await finisher.finish(vote, branch, writeId, deadline.limits());
-        return partOutcome(vote, succeeded, revision);
-      }
-      // Readers wait for the part's locks, so the response need not.
-      finisher.finishLater(vote, branch, steps);
-      return partOutcome(vote, succeeded, toRevision(vote.ticket || vote.vote.revision));
+      let revision = toRevision(vote.ticket || vote.vote.revision);
+      if (!hasWrites(steps)) finisher.release(vote, branch);
+      else if (needs === "decision") await finisher.apply(vote, branch, steps, deadline, clock);
+      else revision = await finisher.applyAlone(vote, branch, writeId, deadline);
+      return partOutcome(vote, succeeded, revision);
     });
     return { succeeded, parts: [...(await Promise.all(parts)), decision] };
   }

@@ -5,7 +5,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, Revision } from "../../model/kv/requests.js";
 import { readList } from "../../shard/commands/fields.js";
 import { readVote, writeVote } from "../../shard/commands/part-fields.js";
-import type { BranchResults, Decide, PartName, Vote } from "../../shard/transaction-types.js";
+import type { BranchResults, Decide, Part, PartName, Vote } from "../../shard/transaction-types.js";
 
 export interface ShardVote {
   readonly shard: number;
@@ -46,6 +46,27 @@ export function tally(votes: readonly ShardVote[]): Decide["others"] {
     bytesIfFalse += vote.ifFalse.bytes;
   }
   return { hold: !votes.some(isFalse), bytesIfTrue, bytesIfFalse };
+}
+
+/** A part's share of the limit, so that parallel parts together read no more than all of it. */
+export function withShare<Shared extends Part>(part: Shared, parts: number): Shared {
+  return { ...part, responseBytes: Math.floor(part.responseBytes / parts) };
+}
+
+/** Whether a branch has read more than the part allows, so that its results are missing. */
+export function isCutOff({ ifTrue, ifFalse }: Vote, { responseBytes }: Part): boolean {
+  return Math.max(ifTrue.bytes, ifFalse.bytes) > responseBytes;
+}
+
+/** Drops the results of a branch that is too large, with the other votes, to be returned. */
+export function withinLimit(vote: Vote, others: readonly ShardVote[], limit: number): Vote {
+  const { bytesIfTrue, bytesIfFalse } = tally(others);
+  const fit = ({ bytes, results }: BranchResults, held: number): BranchResults => ({
+    bytes,
+    results: held + bytes > limit ? [] : results,
+  });
+  const ifFalse = fit(vote.ifFalse, bytesIfFalse);
+  return { ...vote, ifTrue: fit(vote.ifTrue, bytesIfTrue), ifFalse };
 }
 
 export function partOutcome(

@@ -172,6 +172,13 @@ export function readTtl(reader: ByteReader): Ttl {
   return { ttlMs, keepTtl: true };
 }
 
+/** Reads a byte of 1 that is left out when it is false, so that older nodes can read the rest. */
+export function readLastFlag(reader: ByteReader): boolean {
+  if (reader.remaining === 0) return false;
+  if (!reader.flag()) throw new MalformedBytes("a byte of 0 at the end");
+  return true;
+}
+
 export function writeStepResult(writer: ByteWriter, step: TxnStepResult<Entry>): void {
   writer.u8({ put: PUT_STEP, delete: DELETE_STEP, get: GET_STEP }[step.type]);
   if (step.type === "delete") writer.flag(step.existed);

@@ -15,7 +15,7 @@ import type {
   Verdict,
 } from "../transaction-types.js";
 import type { StoreCommand } from "./definition.js";
-import { readList, readRevision, readStepResult, writeStepResult } from "./fields.js";
+import { readLastFlag, readList, readRevision, readStepResult, writeStepResult } from "./fields.js";
 import {
   readId,
   readKeys,
@@ -137,14 +137,17 @@ const DECIDE: StoreCommand<Decide, DecideResult> = {
 const FINISH: StoreCommand<Finish, FinishResult> = {
   kind: 12,
   ...ALWAYS_ADMITTED,
-  writeBody: (writer, { parts }) =>
+  writeBody(writer, { parts, isRecorded }) {
     writeList(writer, parts, (_, { ticket, verdict }) => {
       writer.varint(ticket);
       writeVerdict(writer, verdict);
-    }),
+    });
+    if (isRecorded === true) writer.flag(true);
+  },
   readBody: (reader) => ({
     type: "finish",
     parts: readList(reader, 2, () => ({ ticket: reader.varint(), verdict: readVerdict(reader) })),
+    ...(readLastFlag(reader) && { isRecorded: true }),
   }),
   apply: finish,
   writeResult(writer, { applied, revision }) {

@@ -96,7 +96,7 @@ export function resolve({ state }: ShardParts, part: PartName): Verdict {
   return verdict ?? "abort";
 }
 
-export function finish(shard: ShardParts, { parts }: Finish): FinishResult {
+export function finish(shard: ShardParts, { parts, isRecorded }: Finish): FinishResult {
   const { state } = shard;
   const changes: Change[] = [];
   let applied = 0;
@@ -104,6 +104,7 @@ export function finish(shard: ShardParts, { parts }: Finish): FinishResult {
     const part = state.prepared.remove(ticket);
     if (part === undefined || (verdict !== "then" && verdict !== "otherwise")) continue;
     applied += 1;
+    if (isRecorded === true) state.transactions.noteFinish(ticket, state.revision);
     for (const change of changesOf(part, verdict === "then")) changes.push(change);
   }
   state.resumeExpiry();
@@ -111,6 +112,10 @@ export function finish(shard: ShardParts, { parts }: Finish): FinishResult {
     write(shard, changes);
     state.transactions.noteCommit(state.revision);
   }
+  const repeated = applied === 0 && parts.length === 1 ? parts[0] : undefined;
+  const isCommit = repeated?.verdict === "then" || repeated?.verdict === "otherwise";
+  const earlier = isCommit ? state.transactions.finishOf(repeated.ticket) : undefined;
+  if (earlier !== undefined) return { type: "finish", applied: 1, revision: toRevision(earlier) };
   return { type: "finish", applied, revision: state.revision };
 }
 

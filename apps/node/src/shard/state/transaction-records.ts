@@ -15,6 +15,8 @@ const VERSION = 1;
 const LAST_COMMIT = 0;
 const GATES = 1;
 const CUTS = 2;
+const FINISH_COUNT = 3;
+const FIRST_FINISHES = 128;
 const FIRST_EFFECTS = 256;
 const FIRST_VERDICTS = 512;
 
@@ -22,6 +24,8 @@ const FIRST_VERDICTS = 512;
 const MAX_VERDICTS = 4096;
 const MAX_GATES = 16;
 const MAX_CUTS = 32;
+const FINISHES_PER_PAGE = 32;
+const FINISH_PAGES = 128;
 
 /** What a command did, where a replay of the log could not tell. */
 const EFFECTS = [undefined, "locked", "then", "otherwise"] as const;
@@ -57,6 +61,24 @@ export class TransactionRecords {
 
   noteCommit(revision: number): void {
     this.#set(LAST_COMMIT, [revision]);
+  }
+
+  /** Records the revision at which a part was applied, in place of the oldest such record. */
+  noteFinish(ticket: number, revision: number): void {
+    const [count = 0] = this.#get(FINISH_COUNT);
+    const number = FIRST_FINISHES + (Math.floor(count / FINISHES_PER_PAGE) % FINISH_PAGES);
+    const kept = count % FINISHES_PER_PAGE === 0 ? [] : this.#get(number);
+    this.#set(number, [...kept, ticket, revision]);
+    this.#set(FINISH_COUNT, [count + 1]);
+  }
+
+  /** The revision at which a part was applied, if that is recorded. */
+  finishOf(ticket: number): number | undefined {
+    for (let page = 0; page < FINISH_PAGES; page += 1) {
+      const pairs = this.#get(FIRST_FINISHES + page);
+      for (let at = 0; at < pairs.length; at += 2) if (pairs[at] === ticket) return pairs[at + 1];
+    }
+    return undefined;
   }
 
   /** @returns undefined if the part may still commit */
