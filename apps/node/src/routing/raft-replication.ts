@@ -32,7 +32,7 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
     getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
     get: (keyspace, key, level, limits) => reads.get(keyspace, key, level, limits),
     scan: (request, level, limits) => reads.scan(request, level, limits),
-    watch: (request, signal) => new ShardWatch(watches, request, table.count).events(signal),
+    watch: (request, signal) => new ShardWatch(watches, request, table).events(signal),
     write: (body, call) => requests.write(table.shardOf(body.key), body, call.writeId, call.limits),
 
     async txn(body, call) {

@@ -371,3 +371,23 @@ test("progress soon reaches the revision at which a watch began, also from a lag
   expect(reader.position).toEqual(new Map([[0, 1]]));
   await reader.stop();
 });
+
+test.each(["silent", "compacted"])("a watch of a hash tag ignores a %s shard", async (trouble) => {
+  const cluster = new FakeCluster({ shards: 2 });
+  const [own, other] = [0, 1].map((shard) =>
+    ["{a}", "{b}", "{c}", "{d}", "{e}", "{f}"].find(
+      (tag) => cluster.router(1).shardOf(Buffer.from(tag)) === shard,
+    ),
+  ) as [string, string];
+  apply(cluster, other, "1");
+  const down = new KvError({ code: "NO_LEADER", message: "not now" });
+  if (trouble === "compacted") cluster.shard(1).floor = 1;
+  else for (const node of [1, 2, 3]) cluster.replica(1, node).readFailure = down;
+  const from = new Map(trouble === "compacted" ? [[1, 0]] : []);
+  const reader = new Reader(cluster, 1, { prefix: Buffer.from(own), from });
+  await until(cluster, () => reader.events.length > 0);
+  expect(reader.position.get(1)).toBe(trouble === "compacted" ? 1 : 0);
+  apply(cluster, `${own}k`, "1");
+  await until(cluster, () => reader.changes.length === 1);
+  await reader.stop();
+});

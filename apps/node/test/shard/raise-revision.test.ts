@@ -46,3 +46,17 @@ test.each(["close", "sync", "snapshot"] as const)(
     });
   },
 );
+
+test.each(["running", "close", "sync"] as const)(
+  "a position among the skipped revisions is refused: %s",
+  async (step) => {
+    let bench = await raised();
+    const page = { changes: 10, bytes: 1000 };
+    expect(bench.machine.changes(1, page)).toMatchObject({ changes: [{ revision: FLOOR + 1 }] });
+    if (step !== "running") {
+      await bench.machine[step]();
+      bench = await bench.reopen();
+    }
+    expect(bench.machine.changes(5_000, page)).toMatchObject({ type: "compacted" });
+  },
+);

@@ -3,10 +3,10 @@
  * becomes a member and is told only of its own keys, so other changes cost it nothing.
  */
 
-import type { KeySpan } from "@titan/platform";
+import { SpanTree, type TextSpan } from "@titan/platform";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
+import { lockName } from "../../shard/state/lock-index.js";
 import type { HistoryReader } from "./history-reader.js";
-import { SpanIndex } from "./span-index.js";
 
 /** What one watch reads of one shard. */
 export interface FeedMember {
@@ -21,8 +21,8 @@ export interface FeedMember {
 
 /** The keys of a watch, and its members by shard. */
 export interface FeedSubscription {
-  readonly keyspace: number;
-  readonly span: KeySpan | undefined;
+  /** Its store keys; undefined if it has none. */
+  readonly span: TextSpan | undefined;
   readonly members: readonly FeedMember[];
 }
 
@@ -33,24 +33,19 @@ export class HistoryFeeds {
   readonly #reader: HistoryReader;
   /** The feeds that have members, by shard. */
   readonly #feeds = new Map<number, HistoryFeed>();
-  readonly #subscriptions = new Map<number, SpanIndex<readonly FeedMember[]>>();
+  readonly #subscriptions = new SpanTree<readonly FeedMember[]>();
 
   constructor(reader: HistoryReader) {
     this.#reader = reader;
   }
 
   /** It must be called before a member joins. */
-  subscribe({ keyspace, span, members }: FeedSubscription): void {
-    if (span === undefined) return;
-    const index = this.#subscriptions.get(keyspace) ?? new SpanIndex();
-    this.#subscriptions.set(keyspace, index);
-    index.add(span, members);
+  subscribe({ span, members }: FeedSubscription): void {
+    if (span !== undefined) this.#subscriptions.add(span, members);
   }
 
-  unsubscribe({ keyspace, span, members }: FeedSubscription): void {
-    const index = this.#subscriptions.get(keyspace);
-    if (span !== undefined) index?.delete(span, members);
-    if (index?.isEmpty === true) this.#subscriptions.delete(keyspace);
+  unsubscribe({ span, members }: FeedSubscription): void {
+    if (span !== undefined) this.#subscriptions.delete(span, members);
     for (const member of members) this.#feeds.get(member.shard)?.dismiss(member);
   }
 
@@ -70,8 +65,8 @@ export class HistoryFeeds {
   }
 
   #membersAt(shard: number, keyspace: number, key: Uint8Array): readonly FeedMember[] {
-    const found = this.#subscriptions.get(keyspace)?.find(key) ?? [];
-    return found.flatMap((members) => members[shard] ?? []);
+    const found = this.#subscriptions.find(lockName(keyspace, key));
+    return found.flatMap((watches) => [...watches].flatMap((members) => members[shard] ?? []));
   }
 }
 

@@ -1,6 +1,7 @@
 /** Reads a shard's history at whichever replica answers, until one does. */
 
 import { KvError } from "../../model/kv/kv-error.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { backoffMs, waitFor } from "../../model/waiting.js";
 import { isLockTimeout } from "../../shard/replica-errors.js";
@@ -14,6 +15,8 @@ const CALL_MS = 2_000;
 const FIRST_PAUSE_MS = 20;
 const MAX_PAUSE_MS = 500;
 
+export const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
+
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
 /** A shared question for a shard's current revision. */
@@ -26,9 +29,15 @@ interface Probe {
 export class HistoryReader {
   readonly #deps: RoutingDeps;
   readonly #probes = new Map<number, Probe>();
+  readonly #silentSinceMs = new Map<number, number>();
 
   constructor(deps: RoutingDeps) {
     this.#deps = deps;
+  }
+
+  /** Since when a shard has left the question for its revision unanswered, if it has. */
+  silentSinceMs(shard: number): number | undefined {
+    return this.#silentSinceMs.get(shard);
   }
 
   /**
@@ -38,8 +47,10 @@ export class HistoryReader {
   async now(shard: number, range: ShardRange, signal: AbortSignal): Promise<number | undefined> {
     for (let round = 0; !signal.aborted; round += 1) {
       const shared = await this.#probe(shard).revision;
-      // A blocked transaction must not hold up the watches of other keys.
-      const revision = shared === "locked" ? await this.#askNow({ shard, range }, signal) : shared;
+      // Only older releases acknowledge a transaction while its keys are locked.
+      const mayLag = featureLevelOf(this.#deps.view.map) < FEATURE_LEVELS.corrections;
+      const awaited = { shard, range: mayLag ? range : { ...range, ...NO_KEYS } };
+      const revision = shared === "locked" ? await this.#askNow(awaited, signal) : shared;
       if (typeof revision === "number") return revision;
       await this.#pause(round, signal);
     }
@@ -72,8 +83,12 @@ export class HistoryReader {
     const ask = async (): Probe["revision"] => {
       await newest?.revision.catch(() => undefined);
       probe.hasBegun = true;
+      const silent = this.#silentSinceMs;
+      if (!silent.has(shard)) silent.set(shard, this.#deps.clock.monotonicMs());
       try {
-        return await this.#askNow({ shard });
+        const revision = await this.#askNow({ shard });
+        if (revision !== undefined) silent.delete(shard);
+        return revision;
       } finally {
         if (this.#probes.get(shard) === probe) this.#probes.delete(shard);
       }

@@ -20,6 +20,8 @@ interface ShardFollowerDeps {
   /** Whether a change is of a key that the watch covers. */
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
+  /** The shard holds none of the watch's keys, and is followed only to keep its position current. */
+  readonly isBystander: boolean;
   /** Called when there is something to take, or the follower has begun. */
   readonly onNews: (follower: ShardFollower) => void;
 }
@@ -46,6 +48,10 @@ export class ShardFollower implements FeedMember {
     this.shard = shard;
     this.#at = from;
     this.#deps = deps;
+  }
+
+  get isBystander(): boolean {
+    return this.#deps.isBystander;
   }
 
   /** Whether every change after `progress` will be reported, or else reported as gone. */
@@ -80,6 +86,7 @@ export class ShardFollower implements FeedMember {
     const { reader } = this.#deps;
     const now = await reader.now(this.shard, this.#deps.range, signal);
     if (now === undefined) return;
+    if (this.isBystander) this.#at = now;
     this.#at ??= now;
     if (this.#at > now) {
       // The position is from another history, such as that of a cluster that was founded anew.
@@ -98,6 +105,10 @@ export class ShardFollower implements FeedMember {
       const read = await reader.read(this.shard, this.at, waitMs, signal);
       if (read === undefined) return;
       const answer = untilGone(read, (change) => this.#needsValue(change));
+      if (answer.type === "compacted" && this.isBystander) {
+        this.#at = answer.oldest;
+        continue;
+      }
       if (answer.type === "compacted") {
         this.#hold(answer);
         return;

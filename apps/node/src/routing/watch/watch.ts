@@ -7,9 +7,11 @@
 import { isWithin, type KeyBounds } from "@titan/platform";
 import { endOf, type Timers, waitFor } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
+import { spanOf } from "../../shard/state/lock-index.js";
 import { toKeySpan } from "../scan-range.js";
+import type { ShardTable } from "../shard-table.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
-import type { HistoryReader } from "./history-reader.js";
+import { type HistoryReader, NO_KEYS } from "./history-reader.js";
 import { ShardFollower } from "./shard-follower.js";
 
 export interface WatchRequest extends KeyBounds {
@@ -44,11 +46,12 @@ export interface WatchDeps {
   readonly clock: Timers;
 }
 
-const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 const DEFAULT_PROGRESS_MS = 10_000;
 const MIN_PROGRESS_MS = 100;
 /** After this time, a watch with known positions begins without the shards that are silent. */
 const MAX_BEGIN_MS = 2_000;
+/** A watch does not wait for a shard without any of its keys once that is silent for this long. */
+const BYSTANDER_MS = 1_000;
 
 export class ShardWatch {
   readonly #deps: WatchDeps;
@@ -61,15 +64,17 @@ export class ShardWatch {
   #wake: () => void = () => undefined;
 
   /** @throws KvError `FIELD_INVALID` */
-  constructor(deps: WatchDeps, request: WatchRequest, shards: number) {
+  constructor(deps: WatchDeps, request: WatchRequest, table: ShardTable) {
     const span = toKeySpan(request);
     const { from, keyspace, keysOnly = false, progressIntervalMs: asked } = request;
     this.#deps = deps;
     this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(MIN_PROGRESS_MS, asked);
+    const range = { keyspace, ...(span ?? NO_KEYS), afterFrom: false, reverse: false };
+    const own = new Set(table.shardsOf(request));
     const each = {
       reader: deps.reader,
       feeds: deps.feeds,
-      range: { keyspace, ...(span ?? NO_KEYS), afterFrom: false, reverse: false },
+      range,
       keysOnly,
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
@@ -79,10 +84,11 @@ export class ShardWatch {
       },
     };
     this.#followers = Array.from(
-      { length: shards },
-      (_, shard) => new ShardFollower(shard, from.get(shard), each),
+      { length: table.count },
+      (_, shard) =>
+        new ShardFollower(shard, from.get(shard), { ...each, isBystander: !own.has(shard) }),
     );
-    this.#subscription = { keyspace, span, members: this.#followers };
+    this.#subscription = { span: span && spanOf(range), members: this.#followers };
   }
 
   async *events(outer: AbortSignal): Watch {
@@ -106,7 +112,7 @@ export class ShardWatch {
 
   async *#merge(signal: AbortSignal): Watch {
     const { clock } = this.#deps;
-    const beginsBy = clock.monotonicMs() + MAX_BEGIN_MS;
+    const startedMs = clock.monotonicMs();
     // The first progress says that the watch has begun, and comes before any change.
     let progressAtMs: number | undefined;
     while (!signal.aborted) {
@@ -118,23 +124,27 @@ export class ShardWatch {
       }
       const nowMs = clock.monotonicMs();
       // Progress is due even while changes keep coming.
-      if (progressAtMs === undefined ? this.#begins(nowMs >= beginsBy) : progressAtMs <= nowMs) {
+      if (progressAtMs === undefined ? this.#begins(nowMs, startedMs) : progressAtMs <= nowMs) {
         progressAtMs = nowMs + this.#intervalMs;
         yield { type: "progress", progress: this.#progress() };
         continue;
       }
       const event = progressAtMs === undefined ? undefined : this.#next();
       if (event !== undefined) yield event;
-      else await this.#sleep((progressAtMs ?? nextBeginMs(nowMs, beginsBy)) - nowMs, signal);
+      else await this.#sleep((progressAtMs ?? nextBeginMs(nowMs, startedMs)) - nowMs, signal);
     }
   }
 
-  #begins(isLate: boolean): boolean {
-    return this.#followers.every(
-      ({ hasBegun, progress }) => hasBegun || (isLate && progress !== undefined),
-    );
+  #begins(nowMs: number, startedMs: number): boolean {
+    return this.#followers.every(({ shard, hasBegun, isBystander, progress }) => {
+      if (hasBegun) return true;
+      if (!isBystander) return nowMs - startedMs >= MAX_BEGIN_MS && progress !== undefined;
+      const silentSinceMs = this.#deps.reader.silentSinceMs(shard) ?? startedMs;
+      return nowMs - Math.min(startedMs, silentSinceMs) >= BYSTANDER_MS;
+    });
   }
 
+  /** A silent bystander is at 0, so that a watch of other keys from there misses nothing. */
   #progress(): ReadonlyMap<number, number> {
     return new Map(this.#followers.map(({ shard, progress = 0 }) => [shard, progress]));
   }
@@ -167,6 +177,7 @@ export class ShardWatch {
 }
 
 /** When to look again whether a watch begins: as long as it has not, its followers wake it. */
-function nextBeginMs(nowMs: number, beginsBy: number): number {
-  return nowMs < beginsBy ? beginsBy : nowMs + MAX_BEGIN_MS;
+function nextBeginMs(nowMs: number, startedMs: number): number {
+  const nextMs = [BYSTANDER_MS, MAX_BEGIN_MS].find((afterMs) => nowMs - startedMs < afterMs);
+  return nextMs === undefined ? nowMs + MAX_BEGIN_MS : startedMs + nextMs;
 }

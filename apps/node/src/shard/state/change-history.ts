@@ -65,6 +65,7 @@ const ENCODED_HEADER_BYTES = 9;
 const VERSION = 2;
 /** This version leaves out large values that the store has. It is never sent to other nodes. */
 const VERSION_WITH_REFERENCES = 3;
+const NO_GAP = { after: 0, before: 0 };
 const MARK_EVERY = 32;
 /** A full history has about this many segments. */
 const SEGMENTS = 16;
@@ -79,6 +80,8 @@ export class ChangeHistory {
   #changes = 0;
   #bytes = 0;
   #floor = 0;
+  /** The revisions between these two were skipped, so they are positions of another cluster. */
+  #gap = NO_GAP;
   /** Large values of the last revision that has any, by store key. */
   readonly #largeOfLast = new Map<string, LargeValue>();
 
@@ -127,10 +130,17 @@ export class ChangeHistory {
     this.#trim();
   }
 
+  /** Notes that `before` is the next revision. Only the last such gap is kept. */
+  skip(after: number, before: number): void {
+    this.#floor = Math.max(this.#floor, this.#gap.before);
+    this.#gap = { after, before };
+  }
+
   /** Forgets all changes, and goes on from `floor`. */
   reset(floor: number): void {
     while (this.#segments.length > 0) this.#dropOldest();
     this.#largeOfLast.clear();
+    this.#gap = NO_GAP;
     this.#floor = floor;
   }
 
@@ -146,6 +156,8 @@ export class ChangeHistory {
     lookup: Lookup,
   ): ShardHistory {
     if (from < this.#floor) return { type: "compacted", oldest: this.#floor };
+    const { after, before } = this.#gap;
+    if (from > after && from < before) return { type: "compacted", oldest: before };
     const changes: ShardChange[] = [];
     let bytes = 0;
     for (const segment of this.#segments) {
@@ -187,6 +199,8 @@ export class ChangeHistory {
       }
       records.push(record);
     }
+    // The encoding has no gaps.
+    floor = Math.max(floor, this.#gap.before);
     // A revision is known as a whole or not at all.
     while (records.length > 0 && revisionAt(records.at(-1) as Buffer, 0) <= floor) records.pop();
     const header = Buffer.alloc(ENCODED_HEADER_BYTES);
@@ -301,7 +315,7 @@ export class ChangeHistory {
     for (const value of oldest.large.values()) this.#recent.drop(value);
     this.#changes -= oldest.changes;
     this.#bytes -= oldest.length;
-    this.#floor = oldest.lastRevision;
+    this.#floor = Math.max(this.#floor, oldest.lastRevision);
   }
 }
 

@@ -62,7 +62,9 @@ export class ShardState {
 
   /** Gives the current command a revision of at least `floor`. Later ones count on from there. */
   raiseRevision(floor: number): void {
-    this.#revisionOffset = Math.max(this.#revisionOffset, floor - this.#index);
+    if (floor <= this.revision) return;
+    this.#history.skip(this.revision - 1, floor);
+    this.#revisionOffset = floor - this.#index;
   }
 
   /** The shard's clock: the latest time of any command. */
