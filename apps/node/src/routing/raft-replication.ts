@@ -73,6 +73,7 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
         holdMs: request.holdMs,
         phase: "whole",
         plan: [],
+        stopsAtLock: features.has(FEATURE_LEVELS.corrections),
       };
       const coordinator = new Coordinator(requests, clock, { ...call, limits });
       return runTake(coordinator, take, table.shardsOf(request));

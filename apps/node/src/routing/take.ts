@@ -16,6 +16,7 @@
 import { takenBytes } from "../model/kv/limits.js";
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
+import { lockTimeout } from "../shard/replica-errors.js";
 import type { ShardRange } from "../shard/shard-replica.js";
 import { withUnknownOutcome } from "./attempts.js";
 import { type Coordinator, settle } from "./coordinator.js";
@@ -30,6 +31,7 @@ interface Plan {
 
 /** The shares get this much of the time, so that a partial answer still reaches the caller. */
 const SHARE_OF_TIME = 0.8;
+const LOCK_POLL_MS = 100;
 
 export async function runTake(
   coordinator: Coordinator,
@@ -51,7 +53,12 @@ export async function runTake(
 }
 
 async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, shards: readonly number[]) {
-  const plan = await planTake(coordinator, take, shards);
+  let plan = await planTake(coordinator, take, shards);
+  while (plan === undefined) {
+    if (coordinator.deadline.leftMs < 3 * LOCK_POLL_MS) throw lockTimeout();
+    await coordinator.deadline.pause(LOCK_POLL_MS);
+    plan = await planTake(coordinator, take, shards);
+  }
   if (coordinator.writeId === undefined) return { plan, isRepeated: false };
   const recorder = coordinator.writeId.sequence % shards.length;
   return takeFrom(coordinator, recorder, { ...take, phase: "plan", limit: 0, plan });
@@ -103,13 +110,14 @@ const READ_AHEAD = 2;
 
 /**
  * Works out how many of the first free keys of a range each shard has. It only reads.
- * @returns every shard that has a free key, in the order of the keys that are left on them
+ * @returns every shard that has a free key, in the order of the keys that are left on them;
+ *   undefined if an overdue transaction has locked what comes first
  */
 async function planTake(
   coordinator: Coordinator,
   { range, limit, maxBytes }: ShardTake,
   shards: readonly number[],
-): Promise<readonly TakeShare[]> {
+): Promise<readonly TakeShare[] | undefined> {
   const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
   const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
   const fill = async (source: Source): Promise<Source> => {
@@ -135,6 +143,9 @@ async function planTake(
     const entry = source?.entries[0];
     // If the very first entry is too large, no shard gets a share, and its shard is asked first.
     if (source === undefined || entry === undefined || takenBytes(entry) > roomBytes) break;
+    // This entry stands for a lock, behind which nothing is known to come next.
+    if (entry.revision === 0 && count === 0) return undefined;
+    if (entry.revision === 0) break;
     source.entries.shift();
     source.limit += 1;
     source.bytes += takenBytes(entry);

@@ -14,6 +14,7 @@ import type { Timers } from "../model/waiting.js";
 import { bodyOf, type CommandBody, encodeResult, hasTrait } from "./commands/command-codec.js";
 import { footprintOf } from "./commands/footprints.js";
 import { isKeyWrite } from "./commands/key-writes.js";
+import { passesLocks } from "./commands/range-commands.js";
 import type { LockWaits } from "./lock-waits.js";
 import { lockTimeout } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
@@ -86,12 +87,22 @@ export class LockQueue {
     const { prepared, nowMs } = this.#deps.machine;
     const isPrepare = body.type === "prepare";
     if (isPrepare && prepared?.withId(body.id) !== undefined) return false;
-    if (prepared?.blocks(footprint, nowMs) === true) return true;
+    if (prepared?.blocks(footprint, nowMs) === true) return !this.#passesLocks(body);
     return this.#claims.some(footprint, (other, isWritten) => {
       if (!isWritten || other.isSent) return isWritten;
       if (other.arrival >= arrival) return false;
       return isPrepare ? !this.#isStuck(other) : isKeyWrite(other.body);
     });
+  }
+
+  #passesLocks(body: CommandBody): boolean {
+    try {
+      return (
+        body.type === "take" && passesLocks(this.#deps.machine.state, body, this.#deps.nowMs())
+      );
+    } catch {
+      return false; // The command reports an unreadable value.
+    }
   }
 
   /** Whether a command waits for an overdue part. It must not extend that outage to other keys. */
@@ -125,7 +136,7 @@ export class LockQueue {
       this.#send(claim, deadline.limits(), body.type === "prepare" && !isOutdated(machine, body));
     return new Promise((resolve, reject) => {
       const stop = waits.begin(command.length, limits, () => {
-        waiter.end(lockTimeout());
+        waiter.end(lockTimeout(machine.prepared?.awaitedHome(claim.footprint, machine.nowMs)));
         this.#releaseSoon();
       });
       const waiter: Waiter = {

@@ -8,12 +8,14 @@ import { AFTER_ALL_KEYS } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { toMapKey } from "../model/kv/keyspace.js";
 import { isStepFull } from "../model/kv/limits.js";
+import { toRevision } from "../model/kv/requests.js";
 import type { Deadline } from "../model/request-scope.js";
 import { rangeFootprint } from "./commands/footprints.js";
 import type { LockWaits } from "./lock-waits.js";
 import { lockTimeout } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness, ShardPage, ShardRange } from "./shard-replica.js";
+import { beforeOverdueLock } from "./state/lock-cut.js";
 import { covers, type Footprint, lockName } from "./state/lock-index.js";
 import { dueOf, EXPIRY_PREFIX } from "./state/system-keys.js";
 
@@ -83,6 +85,25 @@ export class LockedReads {
     }
   }
 
+  /**
+   * Reads the keys for a take's plan up to an overdue lock, which an entry with revision 0 stands for.
+   * @returns undefined if there is no such lock
+   */
+  untilOverdueLock(
+    range: ShardRange,
+    nowMs: number,
+    read: (range: ShardRange) => Promise<ShardPage>,
+  ): Promise<ShardPage> | undefined {
+    const { prepared } = this.#machine;
+    const cut = prepared && beforeOverdueLock(prepared, range, nowMs);
+    if (cut === undefined) return undefined;
+    const key = range.reverse ? cut.from : cut.to;
+    const lock = { key, value: new Uint8Array(0), revision: toRevision(0), expiresAtMs: undefined };
+    return read(cut).then((page) =>
+      page.isMore ? page : { ...page, entries: [...page.entries, lock] },
+    );
+  }
+
   /** Whether all of `footprint` is as it was at `revision`, with no write pending. */
   isUnchanged(footprint: Footprint, revision: number): boolean {
     const machine = this.#machine;
@@ -124,7 +145,8 @@ export class LockedReads {
     return new Promise((resolve, reject) => {
       const stop = this.#waits.begin(0, deadline.limits(), () => {
         end();
-        reject(lockTimeout());
+        const { prepared, nowMs } = this.#machine;
+        reject(lockTimeout(prepared?.awaitedHome(footprint, nowMs, through)));
       });
       const unsubscribe = this.#waits.onUnlock(() => {
         if (this.#isBlocked(footprint, through)) return;

@@ -15,13 +15,14 @@ import {
 import { sleep } from "../model/waiting.js";
 import { keysFootprint, partFootprint } from "./commands/footprints.js";
 import { evaluate } from "./commands/part-vote.js";
+import { LiveReads } from "./live-reads.js";
 import { LockWaits } from "./lock-waits.js";
 import { LockedReads } from "./locked-reads.js";
 import { ReadBarrier } from "./read-barrier.js";
 import { assertRunning, damageOf, isDamage, toShardError } from "./replica-errors.js";
 import type { ShardChecksum } from "./shard-checksums.js";
 import { ShardClock } from "./shard-clock.js";
-import { isOverdue, nextUpkeepMs, waitForExpiry } from "./shard-expiry.js";
+import { nextUpkeepMs } from "./shard-expiry.js";
 import { ShardMachine, type ShardMachineDeps } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
 import { type ProposerInit, ShardProposer } from "./shard-proposer.js";
@@ -110,6 +111,7 @@ export class OpenShardReplica implements ShardReplica {
   readonly #upkeep: ShardUpkeeper;
   readonly #waits: LockWaits;
   readonly #lockedReads: LockedReads;
+  readonly #liveReads: LiveReads;
   /** Damage detected by a read. */
   #damage: KvError | undefined;
   /** Counts the writes, keys read and scan pages that were requested of this replica. */
@@ -125,6 +127,7 @@ export class OpenShardReplica implements ShardReplica {
     this.#barrier = new ReadBarrier(group, machine, init.ports.clock);
     this.#waits = new LockWaits(machine, init.ports.clock);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);
+    this.#liveReads = new LiveReads(machine, this.#clock, () => this.#upkeep.poke());
     this.#proposer = new ShardProposer(init, group, machine, this.#clock, this.#waits);
     this.#upkeep = new ShardUpkeeper({
       clock: init.ports.clock,
@@ -193,14 +196,18 @@ export class OpenShardReplica implements ShardReplica {
     const loading = this.#machine.prefetch(keyspace, keys);
     if (loading !== undefined) await loading;
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
-    if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
-      await this.#waitForExpiry(limits);
     const step = limits.trace?.begin("store.read", this.shard);
     try {
       const read = (): ReadEntry[] => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs());
-      if (!this.#lockedReads.concerns(freshness)) return read();
-      const footprint = keysFootprint(keyspace, keys, false);
-      return await this.#lockedReads.whenFree(footprint, freshness, deadline, read);
+      const readUnlocked = (): ReadEntry[] | Promise<ReadEntry[]> => {
+        if (!this.#lockedReads.concerns(freshness)) return read();
+        const footprint = keysFootprint(keyspace, keys, false);
+        return this.#lockedReads.whenFree(footprint, freshness, deadline, read);
+      };
+      const first = readUnlocked();
+      const found = Array.isArray(first) ? first : await first;
+      const live = this.#liveReads.keys(found, freshness, deadline, readUnlocked);
+      return live === found ? found : await live;
     } catch (error) {
       throw this.#recordError(error);
     } finally {
@@ -218,17 +225,19 @@ export class OpenShardReplica implements ShardReplica {
     this.#assertState();
     const deadline = new Deadline(this.#init.ports.clock, limits);
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
-    if (freshness.type === "linearizable" && isOverdue(this.#machine, this.#clock))
-      await this.#waitForExpiry(limits);
     const { clock } = this.#init.ports;
     const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      const read = () => readPage(this.#machine, range, size, pause, this.#clock.nowMs());
-      const isFree = !this.#lockedReads.concerns(freshness);
-      const page = await (isFree
-        ? read()
-        : this.#lockedReads.page(range, freshness, deadline, read));
+      const read = (rest: ShardRange) =>
+        readPage(this.#machine, rest, size, pause, this.#clock.nowMs());
+      const page = await this.#liveReads.page(range, freshness, deadline, (rest) => {
+        const nowMs = this.#clock.nowMs();
+        const locked = this.#lockedReads;
+        if (!locked.concerns(freshness)) return read(rest);
+        const cut = size.freeOnly ? locked.untilOverdueLock(rest, nowMs, read) : undefined;
+        return cut ?? locked.page(rest, freshness, deadline, () => read(rest));
+      });
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };
     } catch (error) {
       throw this.#recordError(error);
@@ -243,9 +252,12 @@ export class OpenShardReplica implements ShardReplica {
     const keys = [...part.compares, ...part.then].map(({ key }) => key);
     await machine.prefetch(part.keyspace, keys);
     await this.#catchUp(limits);
-    const vote = await this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
-      this.#readStore(() => evaluate(machine.db, machine.state, part)),
-    );
+    const read = () =>
+      this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
+        this.#readStore(() => evaluate(machine.db, machine.state, part)),
+      );
+    const expiryOf = (found: { readonly expiresAtMs: number }) => found.expiresAtMs || Infinity;
+    const vote = await this.#liveReads.confirmed(await read(), expiryOf, deadline, read);
     return { ...vote, nowMs: Math.max(vote.nowMs, this.#clock.nowMs()) };
   }
 
@@ -380,13 +392,6 @@ export class OpenShardReplica implements ShardReplica {
     this.#assertState();
     const passing = this.#barrier.pass(LINEARIZABLE, limits);
     await traced(limits, "raft.read", this.shard, passing);
-    if (isOverdue(this.#machine, this.#clock)) await this.#waitForExpiry(limits);
-  }
-
-  #waitForExpiry(limits: RequestScope): Promise<void> {
-    // The upkeep timer does not run while the host is suspended.
-    this.#upkeep.poke();
-    return waitForExpiry(this.#machine, this.#clock, limits);
   }
 
   #readStore<Result>(read: () => Result): Result {

@@ -70,9 +70,12 @@ export function memoryFull(): KvError {
   return new KvError({ code: "INDEX_FULL", message });
 }
 
-export function lockTimeout(): KvError {
+/** @param home the shard that decides the transaction, if it is known */
+export function lockTimeout(home?: number): KvError {
+  const advice = home === undefined ? "" : `shard ${home}, which decides it, may lack a majority: `;
   const message =
-    "a transaction kept a key locked until the deadline; if this persists, run titan doctor";
+    "a transaction kept a key locked until the deadline; " +
+    `if this persists, ${advice}run titan doctor`;
   return new KvError({ code: "TIMED_OUT", message, metadata: { locked: "true" } });
 }
 

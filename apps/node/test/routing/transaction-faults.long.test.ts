@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
+import { keyOn, preparePuts } from "../support/half-done.js";
 import { put, TransactionRig } from "../support/transaction-rig.js";
 
 async function start(options: TestClusterOptions): Promise<TransactionRig> {
@@ -109,7 +110,12 @@ test("a home without a majority blocks only its transaction's keys, until it ret
     const call = rig.call(1_500);
     const get = (key: Uint8Array) => router.get(call.keyspace, key, LINEARIZABLE, call.limits);
     const locked = {
-      reason: { code: "TIMED_OUT", outcome: "not-applied", metadata: { locked: "true" } },
+      reason: {
+        code: "TIMED_OUT",
+        outcome: "not-applied",
+        message: expect.stringContaining("shard 3, which decides it"),
+        metadata: { locked: "true" },
+      },
     };
     const calls = [get(stuck[0]!), get(free[0]!), router.put(put(stuck[0]!, "2"), call)];
     expect(await Promise.allSettled(calls)).toMatchObject([
@@ -181,25 +187,28 @@ test("a node that stops right after a commit leaves nothing to recover", async (
   expect(rig.router.transactionStats.recoveredCommits).toBe(0);
 });
 
-test("a blocked transaction delays only the watches of its keys", async () => {
+test("a watch begins beside a blocked transaction, and reports it once it is applied", async () => {
   const rig = await start({ replicationFactor: 1 });
-  const [locked, , , home] = rig.keys("locked");
+  const [[locked], [, , , home]] = [rig.keys("locked"), rig.keys()];
   rig.setRecovery(false);
-  await rig.dieAfter(1, (router) => rig.write([locked, home], "1", router));
+  await rig.dieAfter(2, (router) => rig.write([locked, home], "1", router));
   const stop = new AbortController();
   const keyspace = rig.call().keyspace.number;
   const begin = (prefix: string, { router }: Pick<typeof rig, "router"> = rig) => {
     const bounds = { prefix: Buffer.from(prefix), start: Buffer.of(), end: Buffer.of() };
     const request = { ...bounds, keyspace, from: new Map(), progressIntervalMs: 0 };
-    return router.watch(request, stop.signal).next();
+    return router.watch(request, stop.signal);
   };
-  const waiting = begin("locked");
-  for (const id of rig.cluster.running) {
-    expect((await begin("free", rig.cluster.node(id))).value).toMatchObject({ type: "progress" });
-  }
-  expect(await Promise.race([waiting, Promise.resolve("waiting")])).toBe("waiting");
+  const watches = rig.cluster.running.map((id) => begin("locked", rig.cluster.node(id)));
+  for (const watch of watches) expect((await watch.next()).value?.type).toBe("progress");
   rig.setRecovery(true);
-  expect((await waiting).value).toMatchObject({ type: "progress" });
+  for (const watch of watches) {
+    for await (const event of watch) {
+      if (event.type !== "changes") continue;
+      expect(event.changes.map(({ key }) => Buffer.from(key))).toEqual([Buffer.from(locked)]);
+      break;
+    }
+  }
   stop.abort();
 });
 
@@ -213,4 +222,28 @@ test("a txn whose condition is false counts as no conflict", async () => {
   const reads = [{ key, revision: 1 }];
   await rig.router.commit({ operations: writes, reads, ranges: [] }, rig.call());
   expect(rig.router.transactionStats.conflicts).toBe(1);
+});
+
+test.each([
+  ["jobs/", false],
+  ["jobs/", true],
+  ["{jobs}/", false],
+])("a take of %s (reverse: %s) gets the keys before a blocked one", async (prefix, reverse) => {
+  const rig = await start({ nodes: 1 });
+  const client = rig.cluster.client();
+  const keys = Array.from({ length: 9 }, (_, at) => `${prefix}${reverse ? 9 - at : at}`);
+  const locked = keys[4]!;
+  for (const key of keys) if (key !== locked) await client.put(key, "job");
+  rig.setRecovery(false);
+  const shard = rig.cluster.shardOf(locked);
+  await preparePuts(rig.cluster, [locked, keyOn(rig.cluster, (shard + 1) % 4)], { patienceMs: 1 });
+  await rig.cluster.until("the part is overdue", () =>
+    rig.replicas.some((replica) => replica.preparedParts().some(({ ageMs }) => ageMs > 1)),
+  );
+  const take = (timeoutMs: number) => client.take({ prefix, reverse, limit: 100, timeoutMs });
+  expect((await take(20_000)).map(({ key }) => key)).toEqual(keys.slice(0, 4));
+  await expect(take(300)).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" });
+  const waiting = take(20_000);
+  rig.setRecovery(true);
+  expect((await waiting).map(({ key }) => key)).toEqual(keys.slice(5));
 });

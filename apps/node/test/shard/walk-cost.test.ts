@@ -36,3 +36,12 @@ test("a read that sees the end of a hold does not end it for an earlier command"
   const free = [5, 10, 9, 10].map((nowMs) => [...holds.freeKeys(ALL, nowMs)]);
   expect(free).toEqual([[], [keyOf(1)], [], [keyOf(1)]]);
 });
+
+test("many ranges give the same keys once the buffer is sorted, and after it changes", async () => {
+  await using shard = await buffered(40);
+  const { store } = shard;
+  const keysIn = (at: number) => [...store.keysSync({ gt: keyOf(at), lt: keyOf(at + 3) })];
+  for (let at = 0; at < 30; at++) expect(keysIn(at)).toEqual([keyOf(at + 1), keyOf(at + 2)]);
+  store.set(keyOf(41), NOTHING);
+  for (let round = 0; round < 30; round++) expect(keysIn(39)).toEqual([keyOf(41)]);
+});

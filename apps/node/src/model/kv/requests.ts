@@ -25,6 +25,8 @@ export interface PutOperation {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly ttlMs: number;
+  /** Only in a commit: `ttlMs` applies only if the key is absent. Needs feature level 7. */
+  readonly keepTtl?: boolean | undefined;
 }
 
 interface DeleteOperation {

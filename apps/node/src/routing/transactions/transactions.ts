@@ -60,9 +60,10 @@ export class Transactions {
       ({ key, revision }): Compare => ({ type: "revision", operator: "equal", key, revision }),
     );
     const plan = this.#plan(call, { compares, then: operations }, ranges);
-    const allowed = this.#deps.features.has(LEVEL)
-      ? call
-      : await this.#require("a transaction", call);
+    const keepsTtl = operations.some((step) => step.type === "put" && step.keepTtl === true);
+    const level = keepsTtl ? FEATURE_LEVELS.corrections : LEVEL;
+    const what = keepsTtl ? "a transaction that keeps a time to live" : "a transaction";
+    const allowed = this.#deps.features.has(level) ? call : await this.#require(what, call, level);
     // Revisions are never reused, but a key that is absent twice may have existed in between.
     const isSecondPass = ranges.length === 0 && reads.every(({ revision }) => revision > 0);
     const outcome = await this.#run(plan, allowed, "decision", isSecondPass);
@@ -147,8 +148,8 @@ export class Transactions {
     });
   }
 
-  async #require(what: string, call: WriteCall): Promise<WriteCall> {
-    return { ...call, limits: await this.#deps.features.require(LEVEL, what, call.limits) };
+  async #require(what: string, call: WriteCall, level: number = LEVEL): Promise<WriteCall> {
+    return { ...call, limits: await this.#deps.features.require(level, what, call.limits) };
   }
 
   async #allowCrossShard(what: string, plan: Plan, call: WriteCall): Promise<WriteCall> {

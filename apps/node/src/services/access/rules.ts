@@ -102,6 +102,7 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
     (keys, { reads, ranges, operations }) =>
       !(keys.read.isEmpty && keys.write.isEmpty) &&
       reads.every(({ key }) => keys.read.has(key)) &&
+      operations.every(({ putKeepingTtl: put }) => put === undefined || keys.write.has(put.key)) &&
       // Routing refuses entries that lie outside their range.
       ranges.every(({ range }) => covers(keys.read, range)) &&
       allowsAll(keys, operations),

@@ -88,8 +88,17 @@ export function toCommit({ reads, ranges, operations }: CommitRequest): Commit {
   return {
     reads,
     ranges: ranges.map(({ range, entries }) => ({ ...toBounds(range), entries })),
-    operations: operations.map(toWriteOperation),
+    operations: operations.map(toCommitOperation),
   };
+}
+
+function toCommitOperation(message: WriteOperationMessage, index: number): WriteOperation {
+  if (message.putKeepingTtl === undefined) return toWriteOperation(message, index);
+  if (message.operation !== undefined) {
+    throw invalidField(`operations[${index}].put_keeping_ttl`, "cannot be set with an operation");
+  }
+  const { key, value, ttlMs } = message.putKeepingTtl;
+  return { type: "put", key, value, ttlMs, keepTtl: true };
 }
 
 function toTxnOperation({ operation }: TxnOperationMessage, field: string): TxnOperation {

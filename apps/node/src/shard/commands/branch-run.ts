@@ -50,16 +50,37 @@ export function runBranch(
   return { bytes, results, changes: [...changes.values()] };
 }
 
-/** The last write of each key. The order depends on no state, so a replay finds the same one. */
-export function writesOf(keyspace: number, steps: readonly TxnOperation[]): Change[] {
+/**
+ * The last write of each key. The order depends on no state, so a replay finds the same one.
+ * @param state gives the expiries that puts keep
+ */
+export function writesOf(
+  state: Pick<ReadableState, "entry">,
+  keyspace: number,
+  steps: readonly TxnOperation[],
+): Change[] {
   const changes = new Map<string, Change>();
   for (const step of steps) {
     if (step.type === "get") continue;
     const storeKey = toStoreKey(keyspace, step.key);
     const { value, ttlMs } = step.type === "put" ? step : { value: undefined, ttlMs: 0 };
-    changes.set(toMapKey(storeKey), { storeKey, value, ttlMs });
+    const name = toMapKey(storeKey);
+    const isKept = step.type === "put" && step.keepTtl === true;
+    const kept = isKept ? expiryToKeep(state, storeKey, changes.get(name)) : undefined;
+    changes.set(name, { ttlMs, ...kept, storeKey, value });
   }
   return [...changes.values()];
+}
+
+/** @returns undefined if the key is absent, also after the transaction's own `earlier` write */
+function expiryToKeep(
+  state: Pick<ReadableState, "entry">,
+  storeKey: Uint8Array,
+  earlier: Change | undefined,
+): Partial<Change> | undefined {
+  if (earlier !== undefined) return earlier.value === undefined ? undefined : earlier;
+  const entry = state.entry(storeKey);
+  return entry && { expiresAtMs: entry.expiresAtMs ?? 0 };
 }
 
 function entryAfter(state: ReadableState, { value, ttlMs }: Change): Entry | undefined {
@@ -85,8 +106,8 @@ export function applyChanges(
   exists = (storeKey: Uint8Array): boolean => state.exists(storeKey),
 ): Uint8Array[] {
   const removed: Uint8Array[] = [];
-  for (const { storeKey, value, ttlMs } of changes) {
-    if (value !== undefined) state.put(storeKey, value, expiryAfter(state, ttlMs));
+  for (const { storeKey, value, ttlMs, expiresAtMs } of changes) {
+    if (value !== undefined) state.put(storeKey, value, expiresAtMs ?? expiryAfter(state, ttlMs));
     // The key may have existed only within the transaction.
     else if (exists(storeKey)) {
       state.remove(storeKey, "delete");

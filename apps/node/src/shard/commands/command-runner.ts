@@ -25,7 +25,7 @@ import {
 import { readStoreKey } from "./fields.js";
 import { footprintOf } from "./footprints.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
-import { RANGE_COMMANDS, TAKE } from "./range-commands.js";
+import { passesLocks, RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
 import { isAbortedResult, TRANSACTION_COMMANDS } from "./transaction-commands.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
@@ -85,7 +85,9 @@ export class CommandRunner {
   #meetsLock(data: Uint8Array): boolean {
     const body = hasTrait(data, "takesLocks") ? undefined : bodyOf(data);
     const footprint = body && footprintOf(body);
-    return footprint !== undefined && this.#state.prepared.blocks(footprint, this.#state.nowMs());
+    const nowMs = this.#state.nowMs();
+    if (footprint === undefined || !this.#state.prepared.blocks(footprint, nowMs)) return false;
+    return body?.type !== "take" || !passesLocks(this.#state, body, nowMs);
   }
 
   /** Applies a write with an id the first time, and repeats its answer afterwards. */

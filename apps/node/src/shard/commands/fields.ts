@@ -23,6 +23,7 @@ import type { ShardRange } from "../shard-replica.js";
 const PUT_STEP = 1;
 const DELETE_STEP = 2;
 const GET_STEP = 3;
+const PUT_KEEPING_TTL_STEP = 4;
 const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
@@ -60,7 +61,8 @@ export function writeCompare(writer: ByteWriter, compare: Compare): void {
 export function writeSteps(writer: ByteWriter, steps: readonly TxnOperation[]): void {
   writer.varint(steps.length);
   for (const step of steps) {
-    writer.u8({ put: PUT_STEP, delete: DELETE_STEP, get: GET_STEP }[step.type]);
+    const put = step.type === "put" && step.keepTtl === true ? PUT_KEEPING_TTL_STEP : PUT_STEP;
+    writer.u8({ put, delete: DELETE_STEP, get: GET_STEP }[step.type]);
     writer.sizedBytes(step.key);
     if (step.type !== "put") continue;
     writer.sizedBytes(step.value);
@@ -110,6 +112,8 @@ function readStep(reader: ByteReader): TxnOperation {
   const key = reader.sizedBytes();
   if (tag === PUT_STEP)
     return { type: "put", key, value: reader.sizedBytes(), ttlMs: reader.varint() };
+  if (tag === PUT_KEEPING_TTL_STEP)
+    return { type: "put", key, value: reader.sizedBytes(), ttlMs: reader.varint(), keepTtl: true };
   if (tag === DELETE_STEP) return { type: "delete", key };
   if (tag === GET_STEP) return { type: "get", key };
   throw new MalformedBytes(`a step of type ${tag}`);

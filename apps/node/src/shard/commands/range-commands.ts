@@ -8,6 +8,7 @@ import type { ScanEntry } from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";
+import { beforeOverdueLock } from "../state/lock-cut.js";
 import type { Removal } from "../state/removal-journal.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
@@ -16,7 +17,14 @@ import {
   type ShardParts,
   type StoreCommand,
 } from "./definition.js";
-import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
+import {
+  readEntry,
+  readLastFlag,
+  readList,
+  readRange,
+  writeOptionalEntry,
+  writeRange,
+} from "./fields.js";
 
 /** The phases of a take, in order; see `routing/take.ts`. */
 const TAKE_PHASES = ["plan", "share", "whole"] as const;
@@ -43,6 +51,8 @@ export interface ShardTake extends TakeStage {
   readonly maxBytes: number;
   /** 0 removes the keys. */
   readonly holdMs: number;
+  /** It takes the keys before an overdue lock instead of waiting. Needs feature level 7. */
+  readonly stopsAtLock?: boolean;
 }
 
 export interface TakeResult extends TakeStage {
@@ -70,6 +80,7 @@ export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
     writer.varint(body.maxBytes);
     writer.varint(body.holdMs);
     writeStage(writer, body);
+    if (body.stopsAtLock === true) writer.flag(true);
   },
   readBody: (reader) => ({
     type: "take",
@@ -78,6 +89,7 @@ export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
     maxBytes: reader.varint(),
     holdMs: reader.varint(),
     ...readStage(reader),
+    ...(readLastFlag(reader) && { stopsAtLock: true }),
   }),
   apply: take,
   resume(recorded, body) {
@@ -157,12 +169,28 @@ export function isTakeResult(bytes: Uint8Array): boolean {
   return bytes[0] === TAKE.kind;
 }
 
+/** Whether a take whose range is locked has something to do before the locks. */
+export function passesLocks(state: ShardState, command: ShardTake, nowMs: number): boolean {
+  if (command.stopsAtLock !== true) return false;
+  if (command.limit === 0) return true;
+  const range = beforeOverdueLock(state.prepared, command.range, nowMs);
+  try {
+    return range !== undefined && select(state, { ...command, range, limit: 1 }).entries.length > 0;
+  } catch (error) {
+    // The take reports an unreadable value once the locks are gone.
+    if (error instanceof KvError) return false;
+    throw error;
+  }
+}
+
 function take({ state }: ShardParts, command: ShardTake): TakeResult {
   checkUserKeyspace(command.range.keyspace);
   checkTake(command);
-  const { phase, plan, holdMs, range } = command;
+  const { phase, plan, holdMs, stopsAtLock } = command;
   const nowMs = state.nowMs();
-  const { entries, removals, isUnfinished } = select(state, command);
+  const cut = stopsAtLock ? beforeOverdueLock(state.prepared, command.range, nowMs) : undefined;
+  const range = cut ?? command.range;
+  const { entries, removals, isUnfinished } = select(state, { ...command, range });
   if (holdMs > 0 && state.holds.size + entries.length > MAX_HOLDS) throw tooManyHolds();
   for (const { key } of entries) {
     const storeKey = toStoreKey(range.keyspace, key);

@@ -42,11 +42,13 @@ export function prepare(shard: ShardParts, body: Prepare): PrepareResult {
     const message = "too many transactions are in progress on this shard";
     throw new KvError({ code: "OVERLOADED", message });
   }
+  const ifTrue = writesOf(state, keyspace, body.then);
+  const ifFalse = writesOf(state, keyspace, body.otherwise);
   transactions.dropGates();
   const { expiresAtMs } = vote;
   const id = toMapKey(body.id);
   const head = { id, ticket, home, keyspace, atMs, patienceMs, expiresAtMs, footprint };
-  prepared.add(head, writesOf(keyspace, body.then), writesOf(keyspace, body.otherwise));
+  prepared.add(head, ifTrue, ifFalse);
   return voted(shard, home, ticket, vote);
 }
 
@@ -80,9 +82,10 @@ export function decide(shard: ShardParts, body: Decide): DecideResult {
   const branch = succeeded ? "then" : "otherwise";
   const { bytes, results, changes } = runBranch(state, body, body[branch]);
   checkResponse(bytes + (succeeded ? others.bytesIfTrue : others.bytesIfFalse), body.responseBytes);
+  const writes = writesOf(state, body.keyspace, body[branch]);
   for (const participant of participants) transactions.commit(participant, succeeded);
   if (changes.length > 0) {
-    write(shard, writesOf(body.keyspace, body[branch]));
+    write(shard, writes);
     transactions.noteEffect(revision, branch);
     if (participants.length > 0) transactions.noteCommit(revision);
   }

@@ -140,6 +140,9 @@ async function latestOf(
   return { latest: latest.reverse(), isAll };
 }
 
+/** A part with the time at which it was evaluated. */
+type TimedPart = Part & { readonly atMs: number };
+
 /** Thrown when a command needs a value that cannot be known any more. */
 class Unknowable extends Error {}
 
@@ -150,7 +153,7 @@ class PastState implements WritableState {
   /** What the replayed commands have left under each key; undefined after a removal. */
   readonly #left = new Map<string, Uint8Array | undefined>();
   /** The replayed prepares by ticket; undefined once finished. */
-  readonly #parts = new Map<number, Part | undefined>();
+  readonly #parts = new Map<number, TimedPart | undefined>();
   #changes: Change[] = [];
   #nowMs = 0;
   revision = toRevision(0);
@@ -167,12 +170,14 @@ class PastState implements WritableState {
     try {
       const { body, atMs, writeId } = decodeCommand(data);
       this.#nowMs = Math.max(this.#nowMs, atMs);
-      if (body.type === "prepare") this.#parts.set(index, body);
+      if (body.type === "prepare") this.#parts.set(index, { ...body, atMs: this.#nowMs });
       if (body.type === "finish") return this.#finish(body);
       const effect = effectAt(index, this.#lookup);
       if (effect === "unknown") throw new Unknowable();
       if (effect === "locked") return [];
-      if (body.type === "decide") return effect ? this.#commit([[body, effect]]) : [];
+      if (body.type === "decide") {
+        return effect ? this.#commit([[{ ...body, atMs: this.#nowMs }, effect]]) : [];
+      }
       if ("range" in body) return this.#findRemoved();
       if (!isKeyWrite(body)) {
         // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
@@ -222,7 +227,7 @@ class PastState implements WritableState {
   }
 
   #finish({ parts }: Finish): readonly Change[] {
-    const commits: [Part, Branch][] = [];
+    const commits: [TimedPart, Branch][] = [];
     let isKnown = true;
     for (const { ticket, verdict } of parts) {
       if (verdict === "then" || verdict === "otherwise") {
@@ -236,16 +241,24 @@ class PastState implements WritableState {
     return this.#commit(commits);
   }
 
-  #commit(commits: readonly (readonly [Part, Branch])[]): readonly Change[] {
+  #commit(commits: readonly (readonly [TimedPart, Branch])[]): readonly Change[] {
     let removed: ReadonlySet<string> | undefined;
     const wasRemoved = (storeKey: Uint8Array): boolean => {
       removed ??= new Set(this.#removals().map((removal) => toMapKey(removal.storeKey)));
       return removed.has(toMapKey(storeKey));
     };
     for (const [part, branch] of commits) {
-      applyChanges(this, writesOf(part.keyspace, part[branch]), wasRemoved);
+      const entry = (storeKey: Uint8Array) => this.#withKeptExpiry(storeKey, part.atMs);
+      applyChanges(this, writesOf({ entry }, part.keyspace, part[branch]), wasRemoved);
     }
     return this.#changes;
+  }
+
+  /** The put itself shows which expiry it kept, if it was the key's last write. */
+  #withKeptExpiry(storeKey: Uint8Array, atMs: number): Entry | undefined {
+    const last = this.#lookup(storeKey);
+    if (last !== undefined && revisionOf(last) === this.revision) return liveEntry(last, 0);
+    return liveEntry(this.#storedAt(storeKey), atMs);
   }
 
   #removals(): readonly Removal[] {

@@ -32,6 +32,8 @@ const RECORD_OVERHEAD_BYTES = 32;
  */
 const MAX_WALK_COST = 32_768;
 const SEEK_COST = 64;
+/** After this many walks of an unchanged buffer, its keys are sorted for the next ones. */
+const WALKS_BEFORE_SORTING = 8;
 
 type BackingStore = StoreReader & Pick<ShardStore, "batch" | "snapshot">;
 
@@ -52,6 +54,9 @@ export class BufferedStore implements StoreReader {
   readonly #buffer = new ChurnMap<string, StoreChange>();
   #bytes = 0;
   #walkCost = 0;
+  /** The walks since the buffer last changed, and then its sorted keys. */
+  #walks = 0;
+  #sorted: readonly string[] = [];
   /** The head that goes with the buffer; undefined when the store is up to date. */
   #head: ShardHead | undefined;
   #writing: Promise<void> | undefined;
@@ -128,12 +133,14 @@ export class BufferedStore implements StoreReader {
     const change: StoreChange =
       value === null ? { type: "delete", key } : { type: "put", key, value };
     this.#buffer.set(toMapKey(key), change);
+    this.#walks = 0;
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }
 
   /** Removes a system record that was set only once. If it is still buffered, it is never written. */
   retract(key: Uint8Array): void {
     if (!this.#buffer.delete(toMapKey(key))) this.set(key, null);
+    this.#walks = 0;
   }
 
   /** Notes that all commands up to `head` are buffered. It must follow `set` without a wait. */
@@ -186,6 +193,8 @@ export class BufferedStore implements StoreReader {
     this.#buffer.clear();
     this.#bytes = 0;
     this.#walkCost = 0;
+    this.#walks = 0;
+    this.#sorted = [];
     this.#head = undefined;
   }
 
@@ -230,6 +239,16 @@ export class BufferedStore implements StoreReader {
     return this.#buffer.size === 0 ? undefined : this.#buffer.get(toMapKey(key));
   }
 
+  /** Includes the buffered keys in a range, so that many ranges need not each compare all keys. */
+  #namesNear({ gt, gte, prefix, lt }: KeyRange): Iterable<string> {
+    this.#walks += 1;
+    if (this.#walks < WALKS_BEFORE_SORTING) return this.#buffer.keys();
+    if (this.#walks === WALKS_BEFORE_SORTING) this.#sorted = [...this.#buffer.keys()].sort();
+    const sorted = this.#sorted;
+    const start = countBelow(sorted, toMapKey(gt ?? gte ?? prefix ?? NOTHING));
+    return sorted.slice(start, lt && countBelow(sorted, toMapKey(lt)));
+  }
+
   /** Scans the store between the buffered keys, so a value that they replace is never read. */
   *#walk<Row>(
     range: KeyRange,
@@ -237,7 +256,7 @@ export class BufferedStore implements StoreReader {
     toRow: (key: Uint8Array, value: Uint8Array) => Row,
   ): Generator<Row, void, undefined> {
     this.#throwIfFailed();
-    const names = namesIn(range, this.#buffer.keys());
+    const names = namesIn(range, this.#namesNear(range));
     if (this.#walkCost < MAX_WALK_COST && this.#writing === undefined) {
       this.#walkCost += this.#buffer.size + names.length * SEEK_COST;
       if (this.#walkCost >= MAX_WALK_COST) this.#scheduleWrite(true);
@@ -266,6 +285,17 @@ export class BufferedStore implements StoreReader {
 /** About what a key adds to the store's `indexBytes`. */
 function indexBytesOf({ length }: Uint8Array): number {
   return 64 + (length > 16 ? length - 4 : 0);
+}
+
+function countBelow(sorted: readonly string[], bound: string): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as string) < bound) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** The names that are in a range, in its order. Names compare like their keys. */

@@ -1,6 +1,6 @@
 /** Finds conflicts between the keys and ranges that commands use. */
 
-import { AFTER_ALL_KEYS, ChurnMap, ChurnSet, type TextSpan } from "@titan/platform";
+import { AFTER_ALL_KEYS, ChurnMap, SpanTree, type TextSpan } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "./buffered-store.js";
@@ -31,32 +31,42 @@ export function covers({ keys, spans }: Footprint, name: string): boolean {
   return keys.has(name) || isInAny(spans, name);
 }
 
+/** A query costs a search for each of its keys and spans, and a step for each owner it overlaps. */
 export class LockIndex<Owner extends { readonly footprint: Footprint }> {
   readonly #byKey = new ChurnMap<string, Owner[]>();
-  readonly #withSpans = new ChurnSet<Owner>();
+  readonly #bySpan = new SpanTree<Owner>();
+  /** The names in `#byKey`, in order. They are kept only from a query for a span on. */
+  #names: SpanTree<string> | undefined;
 
   get isEmpty(): boolean {
-    return this.#byKey.size === 0 && this.#withSpans.size === 0;
+    return this.#byKey.size === 0 && this.#bySpan.isEmpty;
   }
 
   add(owner: Owner): void {
     const { keys, spans } = owner.footprint;
     for (const name of keys.keys()) {
       const owners = this.#byKey.get(name);
-      if (owners === undefined) this.#byKey.set(name, [owner]);
-      else owners.push(owner);
+      if (owners === undefined) {
+        this.#byKey.set(name, [owner]);
+        this.#names?.add(spanAt(name), name);
+      } else owners.push(owner);
     }
-    if (spans.length > 0) this.#withSpans.add(owner);
+    for (const span of spans) this.#bySpan.add(span, owner);
   }
 
   /** The owner must have been added. */
   remove(owner: Owner): void {
-    for (const name of owner.footprint.keys.keys()) {
+    const { keys, spans } = owner.footprint;
+    for (const name of keys.keys()) {
       const owners = this.#byKey.get(name) ?? [];
       if (owners.length > 1) owners.splice(owners.indexOf(owner), 1);
-      else this.#byKey.delete(name);
+      else {
+        this.#byKey.delete(name);
+        this.#names?.delete(spanAt(name), name);
+      }
     }
-    this.#withSpans.delete(owner);
+    if (this.#byKey.size === 0) this.#names = undefined;
+    for (const span of spans) this.#bySpan.delete(span, owner);
   }
 
   /** Whether `conflicts` holds for any owner that overlaps `footprint`. */
@@ -64,12 +74,13 @@ export class LockIndex<Owner extends { readonly footprint: Footprint }> {
     const { keys, spans, writesSpans } = footprint;
     for (const [name, writes] of keys) {
       if (this.#someAt(name, writes, conflicts)) return true;
+      if (!this.#bySpan.isEmpty && this.#someOver(spanAt(name), writes, conflicts)) return true;
     }
-    for (const name of spans.length > 0 ? this.#byKey.keys() : []) {
-      if (isInAny(spans, name) && this.#someAt(name, writesSpans, conflicts)) return true;
-    }
-    if (this.#withSpans.size === 0) return false;
-    return this.#withSpans.values().some((owner) => spansConflict(owner, footprint, conflicts));
+    return spans.some(
+      (span) =>
+        this.#sortedNames().some(span, (name) => this.#someAt(name, writesSpans, conflicts)) ||
+        this.#someOver(span, writesSpans, conflicts),
+    );
   }
 
   #someAt(name: string, writes: boolean, conflicts: Conflicts<Owner>): boolean {
@@ -77,21 +88,22 @@ export class LockIndex<Owner extends { readonly footprint: Footprint }> {
     if (owners === undefined) return false;
     return owners.some((one) => conflicts(one, writes || one.footprint.keys.get(name) === true));
   }
+
+  #someOver(span: TextSpan, writes: boolean, conflicts: Conflicts<Owner>): boolean {
+    return this.#bySpan.some(span, (one) => conflicts(one, writes || one.footprint.writesSpans));
+  }
+
+  #sortedNames(): SpanTree<string> {
+    if (this.#names === undefined) {
+      this.#names = new SpanTree();
+      for (const name of this.#byKey.keys()) this.#names.add(spanAt(name), name);
+    }
+    return this.#names;
+  }
 }
 
-function spansConflict<Owner extends { readonly footprint: Footprint }>(
-  owner: Owner,
-  other: Footprint,
-  conflicts: Conflicts<Owner>,
-): boolean {
-  const { spans, writesSpans } = owner.footprint;
-  for (const [name, writes] of other.keys) {
-    if (isInAny(spans, name) && conflicts(owner, writes || writesSpans)) return true;
-  }
-  return (
-    conflicts(owner, writesSpans || other.writesSpans) &&
-    other.spans.some(({ from, to }) => (spans[firstEndingAfter(spans, from)]?.from ?? to) < to)
-  );
+function spanAt(name: string): TextSpan {
+  return { from: name, to: `${name}\0` };
 }
 
 /** Sorts spans and joins those that overlap, as a footprint requires. */

@@ -13,12 +13,18 @@ const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 /** A part may be larger than the store's largest value, so it is split into records of this size. */
 const CHUNK_BYTES = 1024 * 1024;
 const VERSION = 1;
+/** The kinds of a stored change. */
+const REMOVAL = 0;
+const PUT_WITH_TTL = 1;
+const PUT_WITH_EXPIRY = 2;
 
 /** What a write leaves under a key. Without a `value` it removes the key. */
 export interface Change {
   readonly storeKey: Uint8Array;
   readonly value: Uint8Array | undefined;
   readonly ttlMs: number;
+  /** Set for a put that keeps its key's expiry, where 0 means none. It replaces `ttlMs`. */
+  readonly expiresAtMs?: number;
 }
 
 interface PartHead {
@@ -90,16 +96,29 @@ export class PreparedTable {
     return this.#locks.some(footprint, conflictAt(nowMs, through));
   }
 
-  /** Captures {@link PreparedTable.blocks} as of now, for any subset of `footprint`. */
-  blockersOf(footprint: Footprint, nowMs: number, through: number): (part: Footprint) => boolean {
-    const conflicts = conflictAt(nowMs, through);
+  /** The shard that decides a part for which {@link PreparedTable.blocks} holds, if there is one. */
+  awaitedHome(footprint: Footprint, nowMs: number, through = Infinity): number | undefined {
+    const parts = this.overlapping(footprint, conflictAt(nowMs, through));
+    return parts.sort((a, b) => a.ticket - b.ticket)[0]?.home;
+  }
+
+  overlapping(
+    footprint: Footprint,
+    conflicts: (part: PreparedPart, isWritten: boolean) => boolean = () => true,
+  ): PreparedPart[] {
     const parts = new Set<PreparedPart>();
     this.#locks.some(footprint, (part, isWritten) => {
       if (conflicts(part, isWritten)) parts.add(part);
       return false;
     });
+    return [...parts];
+  }
+
+  /** Captures {@link PreparedTable.blocks} as of now, for any subset of `footprint`. */
+  blockersOf(footprint: Footprint, nowMs: number, through: number): (part: Footprint) => boolean {
+    const conflicts = conflictAt(nowMs, through);
     const locks = new LockIndex<PreparedPart>();
-    for (const part of parts) locks.add(part);
+    for (const part of this.overlapping(footprint, conflicts)) locks.add(part);
     return (subset) => locks.some(subset, conflicts);
   }
 
@@ -243,11 +262,12 @@ function decodePart(record: Uint8Array): PreparedPart {
 
 function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {
   writer.varint(changes.length);
-  for (const { storeKey, value, ttlMs } of changes) {
+  for (const { storeKey, value, ttlMs, expiresAtMs } of changes) {
     writer.sizedBytes(storeKey);
-    writer.flag(value !== undefined);
+    const put = expiresAtMs === undefined ? PUT_WITH_TTL : PUT_WITH_EXPIRY;
+    writer.u8(value === undefined ? REMOVAL : put);
     if (value !== undefined) writer.sizedBytes(value);
-    writer.varint(ttlMs);
+    writer.varint(expiresAtMs ?? ttlMs);
   }
 }
 
@@ -255,8 +275,11 @@ function readChanges(reader: ByteReader): Change[] {
   const changes: Change[] = [];
   for (let left = reader.varint(); left > 0; left -= 1) {
     const storeKey = reader.sizedBytes();
-    const value = reader.flag() ? reader.sizedBytes() : undefined;
-    changes.push({ storeKey, value, ttlMs: reader.varint() });
+    const kind = reader.u8();
+    const value = kind === REMOVAL ? undefined : reader.sizedBytes();
+    const ms = reader.varint();
+    if (kind === PUT_WITH_EXPIRY) changes.push({ storeKey, value, ttlMs: 0, expiresAtMs: ms });
+    else changes.push({ storeKey, value, ttlMs: ms });
   }
   return changes;
 }

@@ -1,0 +1,123 @@
+/**
+ * Keeps reads from returning a key that is due by the replica's clock, but not yet by its log.
+ *
+ * A stale read leaves it out. A linearizable read cannot, because a write on its way through the log
+ * may still find the key and renew it, so it waits until the log has passed the expiry.
+ */
+
+import { KvError } from "../model/kv/kv-error.js";
+import type { Entry } from "../model/kv/requests.js";
+import { checkLimits, type Deadline } from "../model/request-scope.js";
+import type { ShardClock } from "./shard-clock.js";
+import type { ShardMachine } from "./shard-machine.js";
+import type { Freshness, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
+
+const POLL_MS = 100;
+
+type Read<Result> = () => Result | Promise<Result>;
+
+export class LiveReads {
+  readonly #machine: ShardMachine;
+  readonly #clock: ShardClock;
+  readonly #expireSoon: () => void;
+
+  /** @param expireSoon restarts the expiry timer, which does not run while the host is suspended */
+  constructor(machine: ShardMachine, clock: ShardClock, expireSoon: () => void) {
+    this.#machine = machine;
+    this.#clock = clock;
+    this.#expireSoon = expireSoon;
+  }
+
+  /** @param first the result of `read`; it is returned at once if none of its keys is due */
+  keys(
+    first: readonly ReadEntry[],
+    freshness: Freshness,
+    deadline: Deadline,
+    read: Read<readonly ReadEntry[]>,
+  ): readonly ReadEntry[] | Promise<readonly ReadEntry[]> {
+    const expiryOf = (reads: readonly ReadEntry[]): number =>
+      reads.reduce((firstMs, { entry }) => Math.min(firstMs, endOf(entry)), Infinity);
+    const firstMs = expiryOf(first);
+    if (firstMs === Infinity) return first;
+    if (freshness.type === "stale") return this.#staleKeys(first);
+    return firstMs > this.#clock.nowMs() ? first : this.confirmed(first, expiryOf, deadline, read);
+  }
+
+  async page(
+    range: ShardRange,
+    freshness: Freshness,
+    deadline: Deadline,
+    read: (range: ShardRange) => Promise<ShardPage>,
+  ): Promise<ShardPage> {
+    let page = await read(range);
+    if (freshness.type === "linearizable") {
+      const expiryOf = ({ entries }: ShardPage): number =>
+        entries.reduce((firstMs, entry) => Math.min(firstMs, endOf(entry)), Infinity);
+      return this.confirmed(page, expiryOf, deadline, () => read(range));
+    }
+    for (;;) {
+      const entries = page.entries.filter(await this.#unexpired(page.entries));
+      const last = page.entries.at(-1)?.key;
+      // An empty page ends a scan.
+      if (entries.length > 0 || !page.isMore || last === undefined) return { ...page, entries };
+      checkLimits(deadline.limits());
+      const rest = range.reverse ? { to: last } : { from: last, afterFrom: true };
+      page = await read({ ...range, ...rest });
+    }
+  }
+
+  /**
+   * Repeats a linearizable read until it has no key that was due at the call.
+   * @param expiryOf the first expiry in a result, or Infinity
+   * @throws KvError `TIMED_OUT`
+   */
+  async confirmed<Result>(
+    first: Result,
+    expiryOf: (result: Result) => number,
+    deadline: Deadline,
+    read: Read<Result>,
+  ): Promise<Result> {
+    const machine = this.#machine;
+    const dueMs = this.#clock.nowMs();
+    let result = first;
+    while (expiryOf(result) <= dueMs) {
+      const { timeoutMs, signal } = deadline.limits();
+      if (timeoutMs === 0 || signal?.aborted === true) throw notExpiredYet();
+      const { revision } = machine;
+      const isOver = (): boolean => machine.revision !== revision || machine.nowMs >= dueMs;
+      this.#expireSoon();
+      // The key may have been written during a long read, and then no expiry follows.
+      if (!isOver()) await machine.waitUntil(isOver, Math.min(timeoutMs, POLL_MS), signal);
+      result = await read();
+    }
+    return result;
+  }
+
+  async #staleKeys(reads: readonly ReadEntry[]): Promise<readonly ReadEntry[]> {
+    const isLive = await this.#unexpired(reads.map(({ entry }) => entry));
+    return reads.map((read) => (isLive(read.entry) ? read : { ...read, entry: undefined }));
+  }
+
+  /** @returns a test for the entries that a stale read may return @throws KvError `TOO_STALE` */
+  async #unexpired(
+    entries: readonly (Entry | undefined)[],
+  ): Promise<(entry: Entry | undefined) => boolean> {
+    const nowMs = this.#clock.nowMs();
+    let hiddenMs = 0;
+    for (const entry of entries) {
+      if (endOf(entry) > nowMs) this.#clock.assertUnexpired(entry?.expiresAtMs);
+      else hiddenMs = Math.max(hiddenMs, endOf(entry));
+    }
+    if (hiddenMs > 0) await this.#clock.rememberExpiry(hiddenMs);
+    return (entry) => endOf(entry) > nowMs;
+  }
+}
+
+function endOf(entry: Entry | undefined): number {
+  return entry?.expiresAtMs ?? Infinity;
+}
+
+function notExpiredYet(): KvError {
+  const message = "a key is due to expire, and the shard did not confirm that before the deadline";
+  return new KvError({ code: "TIMED_OUT", message });
+}
