@@ -44,6 +44,12 @@ export class ShardClock {
     return Math.floor(this.#elapsedMs());
   }
 
+  /** As `nowMs`, but includes the time for which the machine may have been off. */
+  latestMs(): number {
+    const nowMs = this.nowMs();
+    return this.#time.isGuess ? Math.max(nowMs, this.#time.nowMs()) : nowMs;
+  }
+
   /** For a key that a stale read is about to return. @throws KvError `TOO_STALE` */
   assertUnexpired(expiresAtMs: number | undefined): void {
     if (expiresAtMs === undefined || this.#time.expiry?.isInDoubt(expiresAtMs) !== true) return;

@@ -241,6 +241,7 @@ test("a stale read is refused only for a key that has expired by the guess alone
   const stoppedMs = machine.startAlone().nowMs();
   machine.restart(HOUR);
   const replica = new ShardClock(machine.start(), stoppedMs);
+  expect([replica.nowMs(), replica.latestMs()]).toEqual([stoppedMs, stoppedMs + HOUR]);
   expect(() => replica.assertUnexpired(stoppedMs + 1_000)).toThrow(/may have expired/);
   for (const ms of [undefined, stoppedMs + 2 * HOUR]) replica.assertUnexpired(ms);
 });
