@@ -36,8 +36,11 @@ export interface UpdateTarget {
   /** Updates share a write only if their targets have the same name. */
   readonly name: string;
   read(bounds: CallOptions): Promise<Stored>;
-  /** Replaces what was read last. @returns false if the key has to be read again first */
-  write(value: Value, ttlMs: number, bounds: CallOptions): Promise<boolean>;
+  /**
+   * Replaces what was read last, and without `ttlMs` keeps its expiry.
+   * @returns false if the key has to be read again first
+   */
+  write(value: Value, ttlMs: number | undefined, bounds: CallOptions): Promise<boolean>;
 }
 
 export interface UpdateRequest {
@@ -238,13 +241,13 @@ class KeyQueue {
     const { key, keyspace, target } = this.#place;
     const updates = members.map(({ update }) => update);
     for (const update of updates) update.phase = "writing";
+    if (target !== undefined) {
+      const applied = await target.write(value, ttlMs, this.#boundsFor(updates));
+      return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
+    }
     const keepTtl = ttlMs === undefined && stored !== undefined;
     // Nodes of a release without `keepTtl` go by the time that was left.
     const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
-    if (target !== undefined) {
-      const applied = await target.write(value, ttlMs ?? leftMs, this.#boundsFor(updates));
-      return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
-    }
     const request: CompareAndSetRequest = {
       key,
       keyspace,

@@ -1,7 +1,7 @@
 /** Implements {@link api.QuorumKeyspace} with the quorum options of the ordinary calls. */
 
 import { type Change, checkOptions, completeUpdate } from "@titan/platform";
-import type { PutRequest, QuorumOptions as QuorumMessage, Versions } from "@titan/proto";
+import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
 import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../call/caller.js";
 import { notQuorumKeyspace } from "../call/keyspace-kinds.js";
 import { isClientError, type Outcome } from "../errors.js";
@@ -104,18 +104,23 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     const settings = { consistency, r, w, retryUnknown };
     const { keyspace } = this.#view;
     let context = "";
+    let longest: Sibling | undefined;
     const read: UpdateTarget["read"] = async (bounds) => {
       const versions = await this.#read(key, { ...settings, ...bounds });
       context = contextToText(versions.context ?? NO_BYTES);
       const value = this.#merge(key, versions);
-      const ttlMs = Math.max(...versions.siblings.map((one) => one.ttlMs ?? Infinity));
-      return value && { value, revision: 0, ttlMs: Number.isFinite(ttlMs) ? ttlMs : undefined };
+      longest = longestLived(versions.siblings);
+      return value && { value, revision: 0 };
     };
     const write: UpdateTarget["write"] = async (value, ttlMs, bounds) => {
       const call = { ...settings, ...bounds, context };
+      const kept = ttlMs === undefined ? longest : undefined;
+      // Nodes of a release without `expiresAtMs` go by the time that was left.
+      const leftMs = kept?.ttlMs === undefined ? 0 : Math.max(1, kept.ttlMs);
+      const put = { key, keyspace, ttlMs: ttlMs ?? leftMs, writeId: undefined };
       try {
         if (value === undefined) await this.delete(key, call);
-        else await this.#put({ key, value, keyspace, ttlMs, writeId: undefined }, call);
+        else await this.#put({ ...put, value }, call, kept?.expiresAtMs);
         return true;
       } catch (error) {
         const isRefused = isClientError(error) && error.outcome === "not-applied";
@@ -133,9 +138,10 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     return this.#require(answer.versions, "not-applied");
   }
 
-  #put(request: PutRequest, options: api.QuorumPutOptions) {
+  #put(request: PutRequest, options: api.QuorumPutOptions, expiresAtMs?: number) {
     const { caller } = this.#view;
     const quorum = this.#message(options);
+    if (expiresAtMs !== undefined) quorum.expiresAtMs = expiresAtMs;
     request.quorum = quorum;
     if (!this.#retries(options)) return caller.call("put", request, options);
     const id = Buffer.allocUnsafe(REQUEST_ID_BYTES);
@@ -202,4 +208,9 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
         return completeUpdate(codec.values, b, complete);
       });
   }
+}
+
+function longestLived(siblings: readonly Sibling[]): Sibling | undefined {
+  const leftMs = Math.max(...siblings.map(({ ttlMs }) => ttlMs ?? Infinity));
+  return siblings.find(({ ttlMs }) => (ttlMs ?? Infinity) === leftMs);
 }

@@ -64,6 +64,7 @@ export function readVersions(
     ({ value, writtenAtMs, expiresAtMs }) => ({
       value,
       writtenAtMs,
+      expiresAtMs,
       ttlMs: expiresAtMs === undefined ? undefined : expiresAtMs - store.nowMs(),
     }),
   );
@@ -100,7 +101,7 @@ export function writeVersion(
       throw new Refusal("TOO_MANY_SIBLINGS", message);
     }
     const ttlMs = request.ttlMs || defaultTtlMs;
-    const expiresAtMs = ttlMs > 0 ? store.nowMs() + ttlMs : undefined;
+    const expiresAtMs = ttlMs > 0 ? quorum?.expiresAtMs || store.nowMs() + ttlMs : undefined;
     const writtenAtMs = Math.floor(clock.wallMs?.() ?? store.nowMs());
     siblings.unshift({ value, revision, requestId, writtenAtMs, expiresAtMs });
   }

@@ -10,7 +10,10 @@ export async function quorumPut(
   { key, value, ttlMs, quorum }: PutRequest,
   { keyspace, limits, r, w }: WriteCall,
 ): Promise<PutResponse> {
-  const put = { key, value, ttlMs, r, w, context: quorum?.context, writeId: quorum?.requestId };
+  // The checks of a write with a TTL go by `ttlMs`.
+  const expiresAtMs = (ttlMs > 0 && quorum?.expiresAtMs) || undefined;
+  const { context, requestId: writeId } = quorum ?? {};
+  const put = { key, value, ttlMs, expiresAtMs, r, w, context, writeId };
   const result = await router.quorum.put(keyspace, put, limits);
   return { revision: 0, shard: result.shard, versions: fromQuorumWrite(result, quorum) };
 }

@@ -88,6 +88,7 @@ export function withVersions<Answer extends Pick<GetResponse, "value" | "version
   answer.versions.siblings = versions.siblings.map(({ value, writtenAtMs, expiresAtMs }) => ({
     value,
     writtenAtMs,
+    expiresAtMs,
     ttlMs: expiresAtMs === undefined ? undefined : Math.max(0, expiresAtMs - versions.nowMs),
   }));
   return answer;

@@ -135,6 +135,22 @@ export const QUORUM: readonly Behaviour[] = [
     gives: [["TOO_MANY_SIBLINGS not-applied"], ["abcd"], 2],
   },
   {
+    title: "an update does not move the expiry, however long its function takes",
+    async run(rig) {
+      const { causal, plain } = await open(rig);
+      await causal.put("k", "a", { ttlMs: 600_000 });
+      await causal.put("later", "a", { ttlMs: 600_000 });
+      const leftMs = async (key: string) => (await plain.getEntry(key))?.ttlMs ?? Number.NaN;
+      await causal.update("k", async (old = "") => {
+        const beforeMs = await leftMs("later");
+        while ((await leftMs("later")) > beforeMs - 30) await rig.passTime(30);
+        return `${old}b`;
+      });
+      return [await plain.get("k"), (await leftMs("later")) >= (await leftMs("k"))];
+    },
+    gives: ["ab", true],
+  },
+  {
     title: "forged, truncated and foreign contexts change nothing",
     async run(rig) {
       const { causal } = await open(rig);
