@@ -207,3 +207,20 @@ test("a kept expiry does not move, and a value that expires meanwhile is read ag
   expect(await client.transaction(extend)).toBe(2);
   expect(await client.getEntry("n")).toMatchObject({ value: "x", ttlMs: 500 });
 });
+
+test("a read-only transaction finishes although each run follows a pointer elsewhere", async () => {
+  const client = server.client();
+  const slots = ["blue", "green", "red"];
+  let switches = 0;
+  const switchSlot = async (): Promise<void> => {
+    const slot = slots[++switches % slots.length] as string;
+    await server.client().transaction((tx) => [tx.put("live", slot), tx.put(slot, `${switches}`)]);
+  };
+  await switchSlot();
+  const follow = async (tx: Transaction): Promise<string | undefined> => {
+    const value = await tx.get((await tx.get("live")) as string);
+    await switchSlot();
+    return value;
+  };
+  expect(await client.transaction(follow, { maxAttempts: 4 })).toBe("4");
+});

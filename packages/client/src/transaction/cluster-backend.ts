@@ -141,7 +141,9 @@ export class ClusterBackend implements TransactionBackend<Read> {
         ? caller.call("commit", request, this.#readBounds(call), READ)
         : this.#write(request, call));
       if (answer.committed) return { committed: true };
-      this.#snapshot = isReadOnly ? new ReadSnapshot(caller, this.keyspace, attempt) : undefined;
+      this.#snapshot = isReadOnly
+        ? new ReadSnapshot(caller, this.keyspace, attempt, this.#snapshot)
+        : undefined;
       return { committed: false, keys: answer.conflicts };
     } catch (error) {
       throw transactionFailure(error);

@@ -1,7 +1,8 @@
 /**
  * Keeps read-only transactions from starving. Under steady writes, some key of a large read set has
  * always changed by the time it is validated. So after a conflict, the whole set is fetched by one
- * consistent read, and an attempt that reads nothing else needs no validation.
+ * consistent read, and an attempt that reads nothing else needs no validation. The keys of earlier
+ * attempts are fetched too, since a callback may choose among them.
  */
 import { type CommitRequest, isWithin, type PageRequest, type RangePage } from "@titan/platform";
 import type { Caller } from "../call/caller.js";
@@ -12,6 +13,9 @@ import { type Read, toRange, toRead } from "./reads.js";
 
 type Found = ReadonlyMap<string, Read>;
 
+const MAX_EARLIER_KEYS = 256;
+const SIZE_ERRORS = ["CLIENT_RESOURCE_EXHAUSTED", "CLIENT_INVALID_ARGUMENT"];
+
 export class ReadSnapshot {
   readonly #caller: Caller;
   readonly #keyspace: string;
@@ -19,14 +23,27 @@ export class ReadSnapshot {
   /** Distinct and ascending. Ranges that overlap may have seen different keys. */
   readonly #keysInRanges: readonly Uint8Array[];
   #found: Promise<Found | undefined> | undefined;
+  #isTooLarge = false;
   /** Whether the snapshot has served all reads so far. */
   isSufficient = true;
 
-  /** @param previous the attempt that conflicted */
-  constructor(caller: Caller, keyspace: string, previous: CommitRequest<Read>) {
+  /**
+   * @param previous the attempt that conflicted
+   * @param earlier the snapshot of that attempt
+   */
+  constructor(
+    caller: Caller,
+    keyspace: string,
+    previous: CommitRequest<Read>,
+    earlier?: ReadSnapshot,
+  ) {
     this.#caller = caller;
     this.#keyspace = keyspace;
-    this.#previous = previous;
+    const known = new Set(previous.reads.map(({ key }) => toLatin1(key)));
+    const others = (earlier && !earlier.#isTooLarge ? earlier.#previous.reads : [])
+      .filter(({ key }) => !known.has(toLatin1(key)))
+      .slice(0, MAX_EARLIER_KEYS);
+    this.#previous = { ...previous, reads: [...previous.reads, ...others] };
     const entries = previous.ranges.flatMap((range) => range.entries);
     const keys = new Map(entries.map(({ key }) => [toLatin1(key), key]));
     this.#keysInRanges = [...keys.values()].sort((a, b) => Buffer.compare(a, b));
@@ -87,7 +104,8 @@ export class ReadSnapshot {
       }
       return found;
     } catch (error) {
-      if (isClientError(error) && error.code === "CLIENT_RESOURCE_EXHAUSTED") return undefined;
+      this.#isTooLarge = isClientError(error) && SIZE_ERRORS.includes(error.code);
+      if (this.#isTooLarge) return undefined;
       throw error;
     }
   }
