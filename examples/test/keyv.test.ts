@@ -114,6 +114,35 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([expect.stringContaining("app:sessions")]);
   });
 
+  test("they also leave out nested namespaces that only other processes use", async () => {
+    const inner = open("shop:carts");
+    await inner.set("k", 1);
+    await inner.clear();
+    const raw = adapter();
+    const marker = "shop:carts:\0~keyv~";
+    expect(await raw.has(marker)).toBe(true);
+    for (const name of ["b", "b:c", "d"]) {
+      await raw.set(marker.replace("carts", name), "{}");
+      for (const key of ["", "k", "z"]) await raw.set(`shop:${name}:${key}`, '{"value":1}');
+    }
+    const outer = open("shop");
+    await outer.setMany(["a", "b", "bb", "e:1"].map((key) => ({ key, value: 2 })));
+    expect([...(await entriesOf(outer)).keys()]).toEqual(["a", "b", "bb", "e:1"]);
+    await outer.clear();
+    const left = [];
+    for await (const [key] of raw.iterator()) left.push(key);
+    expect(left.join(" ")).toBe(
+      "shop:b: shop:b:c: shop:b:c:k shop:b:c:z shop:b:k shop:b:z shop:d: shop:d:k shop:d:z",
+    );
+    expect((await entriesOf(open("shop:b"))).size).toBe(3);
+  });
+
+  test("an adapter may be Keyv's first argument", async () => {
+    const keyv = new Keyv(adapter(), { namespace: "a" });
+    await keyv.set("k", 1);
+    expect(await open("a").get("k")).toBe(1);
+  });
+
   test("with the default namespace, unprefixed keys stay bare and clear is refused", async () => {
     const keyv = open("keyv", BARE);
     await keyv.set("k", 1);

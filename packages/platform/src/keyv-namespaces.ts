@@ -10,6 +10,13 @@ import { attempt } from "./schema-values.js";
 
 /** Follows the namespace in keys that Keyv did not prefix, so that iteration can restore them. */
 const MARK = ":~keyv~:";
+/**
+ * A namespace with a colon stores this key, which sorts before its other keys. It tells other
+ * processes that those keys do not belong to an enclosing namespace.
+ */
+const MARKER_KEY = ":\0~keyv~";
+/** Keyv takes this for an expired entry, should an earlier release iterate over it. */
+const MARKER_VALUE = '{"value":null,"expires":1}';
 /** What Keyv 5 assigns if the program names no namespace. */
 const DEFAULT_NAMESPACE = "keyv";
 const MAX_SHARED_NAMESPACES = 10_000;
@@ -30,7 +37,7 @@ const FOREIGN =
   "another namespace or program. If an earlier release stored it, set adapter.legacyKeys = true";
 const NESTED = "clear() and iterator() leave out the keys of the nested Keyv namespace ";
 
-/** The namespaces of all adapters in this process. Stored keys alone do not reveal them. */
+/** The namespaces of all adapters in this process, also of those that have stored no marker. */
 const knownNamespaces = new Set<string>();
 
 interface Adapter extends EventEmitter {
@@ -67,6 +74,15 @@ export class KeyvNamespaces {
     if (namespace !== DEFAULT_NAMESPACE) return namespace + MARK + key;
     this.warn(UNSCOPED);
     return key;
+  }
+
+  /** The entry that has to be stored with the `stored` keys, if any. */
+  markerFor(
+    stored: readonly { readonly key: string }[],
+  ): { key: string; value: string } | undefined {
+    const namespace = this.#current();
+    if (!namespace.includes(":") || stored.every(({ key }) => key.includes(MARK))) return undefined;
+    return { key: namespace + MARKER_KEY, value: MARKER_VALUE };
   }
 
   /** Whether an earlier release could have stored `key` as it is, outside the namespace. */
@@ -147,23 +163,50 @@ export class Scope {
     this.prefix = namespace === "" ? undefined : `${namespace}:`;
   }
 
-  /** Keyv's name for a key with the prefix; undefined if it belongs to a nested namespace. */
-  keyOf(stored: string): string | undefined {
-    const at = stored.indexOf(MARK);
+  /**
+   * Pairs the entries with the prefix, given in key order, with Keyv's names for their keys. Markers
+   * and the keys of nested namespaces have none.
+   */
+  async *name<Entry>(
+    entries: AsyncIterable<Entry>,
+    keyOf: (entry: Entry) => Uint8Array | string,
+  ): AsyncGenerator<[string | undefined, Entry], void> {
+    /** The outermost nested namespaces, of which only the last two can still have keys. */
+    let marked: string[] = [];
+    // Each entry waits for the next, because a namespace's empty key precedes its marker.
+    let last: [string, Entry] | undefined;
+    for await (const entry of entries) {
+      const key = Buffer.from(keyOf(entry)).toString("utf8");
+      const namespace = key.endsWith(MARKER_KEY) ? key.slice(0, -MARKER_KEY.length) : "";
+      const isNested = namespace.length >= (this.prefix?.length ?? Number.POSITIVE_INFINITY);
+      if (isNested && !ownerOf(key, marked)) marked = [...marked.slice(-1), namespace];
+      if (last !== undefined) yield [this.#nameOf(last[0], marked), last[1]];
+      last = [key, entry];
+    }
+    if (last !== undefined) yield [this.#nameOf(last[0], marked), last[1]];
+  }
+
+  /** Leaves out markers and the keys of nested namespaces. */
+  async *filter(keys: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const [name, key] of this.name(keys, (one) => one)) {
+      if (name !== undefined) yield key;
+    }
+  }
+
+  #nameOf(stored: string, marked: readonly string[]): string | undefined {
+    if (stored.endsWith(MARKER_KEY)) return undefined;
     if (this.prefix === undefined) return stored;
+    const at = stored.indexOf(MARK);
     if (at >= 0) return at === this.prefix.length - 1 ? stored.slice(at + MARK.length) : undefined;
-    const nested = namespaceOf(stored, this.prefix.length);
+    const nested = ownerOf(stored, marked) ?? namespaceOf(stored, this.prefix.length);
     if (nested === undefined) return stored;
     this.#owner.warn(NESTED, JSON.stringify(nested));
     return undefined;
   }
+}
 
-  /** Leaves out the keys of nested namespaces. */
-  async *filter(keys: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-    for await (const key of keys) {
-      if (this.keyOf(Buffer.from(key).toString("utf8")) !== undefined) yield key;
-    }
-  }
+function ownerOf(key: string, namespaces: readonly string[]): string | undefined {
+  return namespaces.find((namespace) => key.startsWith(`${namespace}:`));
 }
 
 /** A known namespace, longer than `minLength`, that is a prefix of `key`. */

@@ -41,7 +41,7 @@ export class KeyvBitcask extends EventEmitter {
   /** The dialect is "sqlite", since Keyv 5 offers `iterator()` only for a fixed list of them. */
   readonly opts: KeyvBitcaskOpts;
   /** Set by Keyv 5. Bounds {@link KeyvBitcask.clear} and {@link KeyvBitcask.iterator}. */
-  declare namespace?: string | undefined;
+  declare namespace?: string;
   /**
    * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
    * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
@@ -105,11 +105,12 @@ export class KeyvBitcask extends EventEmitter {
    * @throws TypeError when `value` is not a string
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    if (this.#namespaces.mayBeLegacy(key)) {
+    const stored = { key: this.#namespaces.storedKey(key), value, ttl };
+    if (this.#namespaces.mayBeLegacy(key) || this.#namespaces.markerFor([stored])) {
       await this.setMany([{ key, value, ttl }]);
       return true;
     }
-    const operation = toOperation({ key: this.#namespaces.storedKey(key), value, ttl });
+    const operation = toOperation(stored);
     const store = await this.#opened();
     if (operation.type === "delete") await store.delete(operation.key);
     else await store.put(operation.key, operation.value, { ttlMs: operation.ttlMs });
@@ -121,10 +122,14 @@ export class KeyvBitcask extends EventEmitter {
    * @returns true for each entry
    */
   async setMany(entries: readonly KeyvBitcaskEntry[]): Promise<boolean[]> {
-    const operations = entries.map((entry) =>
-      toOperation({ ...entry, key: this.#namespaces.storedKey(entry.key) }),
-    );
+    const stored = entries.map((entry) => ({
+      ...entry,
+      key: this.#namespaces.storedKey(entry.key),
+    }));
+    const operations = stored.map(toOperation);
+    const marker = this.#namespaces.markerFor(stored);
     const store = await this.#opened();
+    if (marker && !store.has(marker.key)) operations.push({ type: "put", ...marker });
     for (const { key } of entries) {
       if (this.#legacyValue(store, key) !== undefined) operations.push({ type: "delete", key });
     }
@@ -184,8 +189,8 @@ export class KeyvBitcask extends EventEmitter {
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.#namespaces.scopeToIterate(namespace);
     const store = await this.#opened();
-    for await (const entry of store.entries({ prefix: scope.prefix })) {
-      const key = scope.keyOf(asBuffer(entry.key).toString("utf8"));
+    const entries = store.entries({ prefix: scope.prefix });
+    for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key !== undefined) yield [key, asBuffer(entry.value).toString("utf8")];
     }
   }

@@ -2,6 +2,7 @@
 import { EventEmitter } from "node:events";
 import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
 import type { TitanClient as Api } from "../api.js";
+import { clearRanges } from "../clear-range.js";
 import { isClientError } from "../errors.js";
 import { deleteEach, partlyDone } from "../many.js";
 import type { ClientOptions } from "../options.js";
@@ -23,6 +24,8 @@ export interface KeyvTitanOpts {
 }
 
 const MAX_LEGACY_READS = 256;
+/** Keeps the default TTL of a keyspace from applying to a namespace's marker. */
+const MARKER_TTL_MS = 10 * 365 * 86_400_000;
 
 type AnyClient = Pick<Api<never>, "withValues">;
 
@@ -41,7 +44,7 @@ export class KeyvTitan extends EventEmitter {
   /** Keyv 5 offers `iterator()` only for dialects of a fixed list. This one is the nearest. */
   readonly opts: KeyvTitanOpts;
   /** Keyv 5 sets this. It limits what {@link KeyvTitan.clear} removes. */
-  declare namespace?: string | undefined;
+  declare namespace?: string;
   /**
    * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
    * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
@@ -49,6 +52,7 @@ export class KeyvTitan extends EventEmitter {
   declare legacyKeys?: boolean | undefined;
   private readonly namespaces = new KeyvNamespaces(this);
   private readonly ownsClient: boolean;
+  private storedMarker: string | undefined;
 
   /**
    * @param client a client, which its owner closes, or the options for one that `disconnect` closes
@@ -95,7 +99,8 @@ export class KeyvTitan extends EventEmitter {
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const entry = toPut(this.namespaces.storedKey(key), value, ttl);
     if (entry === undefined) await this.delete(key);
-    else if (this.namespaces.mayBeLegacy(key)) await this.setMany([{ key, value, ttl }]);
+    else if (this.namespaces.mayBeLegacy(key) || this.newMarker([entry]))
+      await this.setMany([{ key, value, ttl }]);
     else await this.client.put(entry.key, entry.value, { ttlMs: entry.ttlMs });
     return true;
   }
@@ -103,7 +108,7 @@ export class KeyvTitan extends EventEmitter {
   /** Sets each entry separately, on any shards. The last entry for a key wins. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
-    const puts: PutEntry<string>[] = [];
+    const puts: (PutEntry<string> & { key: string })[] = [];
     const expired: string[] = [];
     for (const entry of latest.values()) {
       const key = this.namespaces.storedKey(entry.key);
@@ -111,7 +116,9 @@ export class KeyvTitan extends EventEmitter {
       if (put === undefined) expired.push(key);
       else puts.push(put);
     }
-    await this.client.putMany(puts);
+    const marker = this.newMarker(puts);
+    await this.client.putMany(marker ? [{ ...marker, ttlMs: MARKER_TTL_MS }, ...puts] : puts);
+    if (marker) this.storedMarker = marker.key;
     try {
       await this.remove(expired, [...latest.keys()]);
     } catch (error) {
@@ -147,15 +154,21 @@ export class KeyvTitan extends EventEmitter {
   async clear(): Promise<void> {
     const scope = this.namespaces.scopeToClear();
     const keys = this.client.view({ keys: "bytes" }).keys({ prefix: scope.prefix });
-    await deleteEach(scope.filter(keys), (key) => this.client.delete(key));
+    const ranges: { gte: Uint8Array; lte: Uint8Array }[] = [];
+    let range: (typeof ranges)[number] | undefined;
+    for await (const [name, key] of scope.name(keys, (one) => one)) {
+      if (name === undefined) range = undefined;
+      else if (range === undefined) ranges.push((range = { gte: key, lte: key }));
+      else range.lte = key;
+    }
+    await clearRanges(this.client, ranges);
   }
 
   /** Yields the keys of a namespace, or all keys, with their values in byte order. */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.namespaces.scopeToIterate(namespace);
     const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
-    for await (const entry of entries) {
-      const key = scope.keyOf(entry.key);
+    for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key !== undefined) yield [key, entry.value];
     }
   }
@@ -163,6 +176,11 @@ export class KeyvTitan extends EventEmitter {
   /** Closes the client when it is the adapter's own. Idempotent. */
   async disconnect(): Promise<void> {
     if (this.ownsClient) await this.client.close();
+  }
+
+  private newMarker(puts: readonly { readonly key: string }[]) {
+    const marker = this.namespaces.markerFor(puts);
+    return marker?.key === this.storedMarker ? undefined : marker;
   }
 
   private async read(key: string): Promise<string | undefined> {

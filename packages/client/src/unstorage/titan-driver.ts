@@ -2,8 +2,9 @@
 import { isAnyArrayBuffer } from "node:util/types";
 import { guardListener, isError, unknownOption, utf8ToBytes } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
+import { clearRanges } from "../clear-range.js";
 import { isClientError } from "../errors.js";
-import { deleteEach, keysOf } from "../many.js";
+import { keysOf } from "../many.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 import type { KeyWatchEvent } from "../watch/watch.js";
@@ -123,7 +124,7 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
       return keys;
     },
     async clear(below = "") {
-      await deleteEach(keysBelow(below), (key) => text.delete(key));
+      await clearRanges(text, [{ prefix: prefix + below }]);
     },
     async dispose() {
       for (const stop of watches) stop.abort();

@@ -130,3 +130,29 @@ test("an option that the driver ignores causes a warning", () => {
     [expect.stringContaining("endpoints"), "TitanUnstorageWarning"],
   ]);
 });
+
+test("a quorum keyspace serves everything but watches", async () => {
+  await using server = createTestServer();
+  await server.client().admin.createKeyspace("cache", { quorum: true });
+  const driver = titanDriver({ client: server.client().keyspace("cache"), base: "app" });
+  const storage = createStorage({ driver });
+  await storage.setItems(["a", "b"].map((key) => ({ key, value: key })));
+  await storage.setItem("a", "again", { ttl: 600 });
+  await storage.removeItem("b");
+  expect([await storage.getKeys(), await storage.getItem("a")]).toEqual([["a"], "again"]);
+  expect((await driver.getMeta("a"))?.ttl).toBeGreaterThan(0);
+  await expect(driver.watch(() => {})).rejects.toMatchObject({ reason: "NEEDS_CONSENSUS" });
+  await storage.clear();
+  expect(await storage.hasItem("a")).toBe(false);
+});
+
+test("clear deletes by range, and key by key only in a cluster that cannot", async () => {
+  await using server = createTestServer();
+  const driver = titanDriver({ client: server.client() });
+  await driver.setItem("a", "1");
+  server.failNext({ method: "deleteRange", reason: "KEYSPACE_UNKNOWN" });
+  await expect(driver.clear()).rejects.toMatchObject({ outcome: "not-applied" });
+  server.failNext({ method: "deleteRange", reason: "CLUSTER_STATE" });
+  await driver.clear();
+  expect(await driver.getKeys()).toEqual([]);
+});
