@@ -58,8 +58,15 @@ export interface OnDiskStateMachine {
    * @returns the index of the last command in it; 0 when it is empty
    */
   open(fail?: (error: unknown) => void): Promise<number>;
-  /** Applies one or more commands, and stores the last one's index with their effects. */
-  apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
+  /**
+   * Applies one or more commands, and stores the last one's index with their effects.
+   * @param isAwaited whether a `propose` on this node waits for the result of the command at an
+   *   index. Other results are used only by sessions, so a machine without any may leave them out.
+   */
+  apply(
+    commands: readonly Command[],
+    isAwaited?: (index: LogIndex) => boolean,
+  ): ApplyResults | Promise<ApplyResults>;
   /**
    * Makes all applied commands durable. The log is compacted only up to the index that it returns.
    * @returns an index that the state reaches even after a crash

@@ -148,7 +148,7 @@ export class ApplyPipeline {
     }
     const { machine, host } = this.#group;
     const beginMs = host.observer.onCommands === undefined ? 0 : host.ports.clock.monotonicMs();
-    const answered = machine.apply(batch.commands);
+    const answered = machine.apply(batch.commands, this.#group.proposals.isAwaited);
     if (!("then" in answered)) {
       this.#meter(batch, beginMs);
       this.#settle(entries, batch, answered);

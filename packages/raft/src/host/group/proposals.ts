@@ -78,6 +78,8 @@ export class Proposals {
     return this.#queue.length > 0;
   }
 
+  readonly isAwaited = (index: LogIndex): boolean => this.#pending.has(index);
+
   /** Takes a proposal for the next turn. `data` must not change afterwards. */
   enqueue(data: Uint8Array, deadlineMs: number): Promise<Applied> {
     const { maxEntryBytes } = this.#limits;
