@@ -2,6 +2,7 @@
 
 import type { CallTrace } from "./call-trace.js";
 import { KvError, type Outcome } from "./kv/kv-error.js";
+import type { ReadMemory, Reservation } from "./memory-budget.js";
 import { type Timers, waitFor } from "./waiting.js";
 
 export function timedOut(outcome: Outcome): KvError {
@@ -36,8 +37,12 @@ export function unlessCancelled<Result>(
 export interface RequestScope {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
+  /** Must be taken for the values that the call reads. */
+  readonly memory?: ReadMemory | undefined;
+  /** The memory of a scan, whose pages are reserved as parts of it. */
+  readonly stream?: Reservation | undefined;
 }
 
 /** The time that a request has for all its attempts together. */
@@ -57,15 +62,21 @@ export class Deadline {
     return this.#limits.timeoutMs;
   }
 
+  get memory(): ReadMemory | undefined {
+    return this.#limits.memory;
+  }
+
   get leftMs(): number {
     return this.#endMs - this.#clock.monotonicMs();
   }
 
   /** The limits of the next attempt, which may take at most `mostMs`. */
   limits(mostMs: number = Infinity): RequestScope {
-    const { signal, trace } = this.#limits;
+    const { signal, trace, memory } = this.#limits;
     const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
-    return signal === undefined ? { timeoutMs, trace } : { timeoutMs, signal, trace };
+    return signal === undefined
+      ? { timeoutMs, trace, memory }
+      : { timeoutMs, signal, trace, memory };
   }
 
   throwIfAborted(): void {

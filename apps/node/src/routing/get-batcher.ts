@@ -4,17 +4,20 @@
  */
 
 import { SharedTrace } from "../model/call-trace.js";
+import { noMemory, type ReadMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
+/** Reads the first keys for whose values there is memory. */
 type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
   readonly resolve: (entry: ReadEntry) => void;
   readonly reject: (error: unknown) => void;
+  readonly memory: ReadMemory | undefined;
 }
 
 interface Group {
@@ -46,12 +49,13 @@ export class GetBatcher {
   }
 
   get(shard: number, keyspace: number, key: Uint8Array, limits: RequestScope): Promise<ReadEntry> {
+    const { memory } = limits;
     return new Promise((resolve, reject) => {
       // A key that a transaction has locked would hold up the rest of its group.
       if (this.#deps.view.replica(shard)?.isLocked(keyspace, key) === true) {
         const { timeoutMs } = limits;
         void this.#run(
-          { shard, keyspace, keys: [key], waiting: [{ resolve, reject }], timeoutMs },
+          { shard, keyspace, keys: [key], waiting: [{ resolve, reject, memory }], timeoutMs },
           limits.trace,
         );
         return;
@@ -62,7 +66,7 @@ export class GetBatcher {
         group.trace.add(limits.trace);
       }
       group.keys.push(key);
-      group.waiting.push({ resolve, reject });
+      group.waiting.push({ resolve, reject, memory });
     });
   }
 
@@ -96,27 +100,31 @@ export class GetBatcher {
     const { shard, keyspace, keys, waiting, timeoutMs } = group;
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + timeoutMs;
+    const memory = { take: (bytes: number, at = 0) => waiting[at]?.memory?.take(bytes) !== false };
+    const split = (from: number, size: number): void => {
+      for (let at = from; at < keys.length; at += size) {
+        const part = { keys: keys.slice(at, at + size), waiting: waiting.slice(at, at + size) };
+        for (const one of part.waiting) one.memory?.reuse?.();
+        void this.#run({ ...group, ...part, timeoutMs: endMs - clock.monotonicMs() });
+      }
+    };
     try {
       const entries = await this.#read(
         { shard, keyspace, keys, freshness: FRESH },
-        { timeoutMs, trace },
+        { timeoutMs, trace, memory },
       );
-      for (const [at, { resolve, reject }] of waiting.entries()) {
-        const entry = entries[at];
-        if (entry === undefined) reject(new Error("assertion: expected an entry for each key"));
-        else resolve(entry);
-      }
+      for (const [at, entry] of entries.entries()) waiting[at]?.resolve(entry);
+      if (entries.length === keys.length) return;
+      // That get waits for memory. The others may be small, and should not wait with it.
+      waiting[entries.length]?.reject(noMemory());
+      split(entries.length + 1, 1);
     } catch (error) {
       if (keys.length === 1 || !(isDamage(error) || isLockTimeout(error))) {
         for (const { reject } of waiting) reject(error);
         return;
       }
       // Only the gets of the damaged or locked key should fail. Halving would repeat a lock wait.
-      const size = isDamage(error) ? Math.ceil(keys.length / 2) : 1;
-      for (let at = 0; at < keys.length; at += size) {
-        const part = { keys: keys.slice(at, at + size), waiting: waiting.slice(at, at + size) };
-        void this.#run({ ...group, ...part, timeoutMs: endMs - clock.monotonicMs() });
-      }
+      split(0, isDamage(error) ? Math.ceil(keys.length / 2) : 1);
     }
   }
 }

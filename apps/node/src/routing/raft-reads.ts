@@ -3,6 +3,7 @@
 import { KvError } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
 import type { ScanRequest } from "../model/kv/requests.js";
+import { noMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { endOf, type SharedEnd } from "../model/waiting.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
@@ -14,10 +15,11 @@ import { toShardRange } from "./scan-range.js";
 import type { ShardRequests } from "./shard-requests.js";
 import type { ShardTable } from "./shard-table.js";
 
-/** A scan holds about this many bytes of pages for all shards together. */
+/** A scan holds at most about this many bytes of pages for all shards together. */
 const SCAN_BYTES = 4 * 1024 * 1024;
-const MIN_PAGE_BYTES = 16 * 1024;
+const MIN_PAGE_BYTES = 2 * 1024;
 const MIN_PAGE_KEYS = 16;
+const FIRST_KEY = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
 
 interface RaftReadsDeps extends Pick<RoutingDeps, "view" | "clock"> {
   readonly table: ShardTable;
@@ -48,7 +50,7 @@ export class RaftReads {
       const freshness = this.#freshness(level, shard);
       const call = { shard, keyspace, keys: [key], freshness };
       const [entry] = await this.#requests.read(call, limits);
-      if (entry === undefined) throw new Error("assertion: expected an entry for each key");
+      if (entry === undefined) throw noMemory();
       return { shard, ...entry };
     }
     const read = await this.#gets.get(shard, keyspace, key, limits);
@@ -63,32 +65,34 @@ export class RaftReads {
     level: ReadLevel,
     limits: RequestScope,
   ): AsyncGenerator<MergedPage, void, undefined> {
-    const { scanPageKeys, scanPageBytes } = this.#limits;
+    const { scanPageKeys, scanPageBytes, scanBytes = SCAN_BYTES } = this.#limits;
     const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
     const asked = this.#table.shardsOf(request);
     const shards = asked.length;
     const wanted = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
     // Keys spread evenly over shards, so a little more than a share avoids most second calls.
     const share = shards === 1 ? wanted : Math.ceil((wanted / shards) * 1.5) + MIN_PAGE_KEYS;
-    const page = {
+    const shardBytes = Math.min(scanPageBytes, Math.min(SCAN_BYTES, scanBytes) / shards);
+    const whole = {
       // One key more than is asked for shows whether any is left.
       maxKeys: Math.min(share, wanted + 1),
-      maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(Math.min(scanPageBytes, SCAN_BYTES / shards))),
+      maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(shardBytes)),
       keysOnly: request.keysOnly,
     };
     const end = endOf(limits.signal);
     const { signal } = end;
     const fetchers = asked.map((shard): FetchPage => {
       const freshness = this.#freshness(level, shard);
-      return async (range) => {
-        const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace };
+      return async (range, { memory, isPeek = false }) => {
+        const page = isPeek ? FIRST_KEY : whole;
+        const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace, memory };
         const fetched = await this.#requests.scan({ shard, range, page, freshness }, pageLimits);
         this.#checkAtLeast(level, shard, fetched.shardRevision);
         return fetched;
       };
     });
     const size = { limit: request.limit, pageKeys, pageBytes: scanPageBytes };
-    return endedWith(mergeScan(toShardRange(request), fetchers, size), end);
+    return endedWith(mergeScan(toShardRange(request), fetchers, size, limits), end);
   }
 
   #freshness(level: ReadLevel, shard: number): Freshness {

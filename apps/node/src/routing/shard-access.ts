@@ -2,12 +2,14 @@
 
 import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
+import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
+import { noMemory, type ReadMemory, takeMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
-import { hasTrait } from "../shard/commands/command-codec.js";
+import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
 import type { Part, Vote } from "../shard/transaction-types.js";
-import type { PeerCalls } from "./peer/peer-calls.js";
+import type { PeerCalls, PeerScope } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
   decodeChangesCall,
@@ -35,6 +37,10 @@ import type { ClusterView } from "./shard-routes.js";
 
 type ShardPart = Part & { readonly shard: number };
 
+const ANSWER_BYTES = 1024 * 1024;
+/** A transaction may hold locks that those who have the memory wait for, so it soon gives up. */
+const MAX_RESULT_WAIT_MS = 1_000;
+
 export class ShardAccess {
   readonly #view: ClusterView;
 
@@ -54,6 +60,7 @@ export class ShardAccess {
     return replicaOf(this.#view, shard).propose(command, limits);
   }
 
+  /** Reads the first keys for whose values `limits` has memory. */
   async read(node: number, call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
     const { shard, keyspace, keys, freshness } = call;
     if (node === this.#view.nodeNumber) {
@@ -67,7 +74,12 @@ export class ShardAccess {
       const answer = await this.#view.peers.call(node, "read", body, limits);
       const more = decoded(node, () => decodeReadEntries(answer));
       if (more.length === 0 || more.length > rest.length) throw malformed(node);
-      entries.push(...more);
+      for (const one of more) {
+        const bytes = one.entry?.value.length ?? 0;
+        // The values are views, which would keep the dropped ones in memory too.
+        if (limits.memory?.take(bytes, entries.length) === false) return entries.map(copyOf);
+        entries.push(one);
+      }
     }
     return entries;
   }
@@ -78,7 +90,10 @@ export class ShardAccess {
       return replicaOf(this.#view, shard).scan(range, page, freshness, limits);
     }
     const answer = await this.#view.peers.call(node, "scan", encodeScan(call), limits);
-    return decoded(node, () => decodePage(answer));
+    const fetched = decoded(node, () => decodePage(answer));
+    const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
+    if (lastBytes > page.maxBytes) takeMemory(limits.memory, lastBytes);
+    return fetched;
   }
 
   async inspect(node: number, part: ShardPart, limits: RequestScope): Promise<Vote> {
@@ -86,6 +101,7 @@ export class ShardAccess {
     if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
     const body = encodePartCall({ shard, revision: 0, part });
     const answer = await this.#view.peers.call(node, "inspect", body, limits);
+    takeMemory(limits.memory, answer.length);
     return decoded(node, () => decodeVote(answer));
   }
 
@@ -111,6 +127,11 @@ export class ShardAccess {
     const answer = await this.#view.peers.call(node, "changes", encodeChangesCall(call), limits);
     return decoded(node, () => decodeHistory(answer));
   }
+}
+
+function copyOf(read: ReadEntry): ReadEntry {
+  const { entry } = read;
+  return { ...read, entry: entry && { ...entry, value: Buffer.from(entry.value) } };
 }
 
 /** The refusal of a node that was asked about a shard that it does not keep. */
@@ -146,36 +167,44 @@ function replicaOf(view: Pick<ClusterView, "replica">, shard: number): ShardRepl
 /**
  * Answers the peers' calls about shards from this node's replicas, and never passes one on. It must
  * be called once, before the transport starts.
+ * @param valueBytes the size of the largest value
  */
 export function servePeers(
   peers: Pick<PeerCalls, "serve">,
   view: Pick<ClusterView, "replica">,
+  valueBytes: number = MAX_TAKE_BYTES,
 ): void {
   // Writes and reads are short, so they take no signal: making one would cost more.
   peers.serve("propose", async (_from, body, limits) => {
     const { shard, command } = checked(() => decodeProposal(body));
     const replica = replicaOf(view, shard);
     if (!replica.isLeader) throw notLeader(replica);
-    const { timeoutMs, trace } = limits;
+    const turn = reserveResult(command, valueBytes, limits);
+    const waitedMs = turn === undefined ? 0 : await turn;
+    const { trace } = limits;
+    const timeoutMs = limits.timeoutMs - waitedMs;
     // The queued prepares of a dead coordinator would each block their keys until recovery.
     return replica.propose(
       command,
-      hasTrait(command, "takesLocks") ? limits : { timeoutMs, trace },
+      hasTrait(command, "takesLocks")
+        ? { timeoutMs, trace, signal: limits.signal }
+        : { timeoutMs, trace },
     );
   });
-  peers.serve("read", async (_from, body, { timeoutMs, trace }) => {
+  peers.serve("read", async (_from, body, { timeoutMs, trace, memory }) => {
     const { shard, keyspace, keys, freshness } = checked(() => decodeRead(body));
-    return encodeReadEntries(
-      await replicaOf(view, shard).read(keyspace, keys, freshness, { timeoutMs, trace }),
-    );
+    const limits = { timeoutMs, trace, memory: upToAnswerSize(memory) };
+    const entries = await replicaOf(view, shard).read(keyspace, keys, freshness, limits);
+    if (entries.length === 0 && keys.length > 0) throw noMemory();
+    return encodeReadEntries(entries);
   });
   peers.serve("scan", async (_from, body, limits) => {
     const { shard, range, page, freshness } = checked(() => decodeScan(body));
     return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
   });
-  peers.serve("inspect", async (_from, body, { timeoutMs, trace }) => {
+  peers.serve("inspect", async (_from, body, { timeoutMs, trace, memory }) => {
     const { shard, part } = checked(() => decodePartCall(body));
-    return encodeVote(await replicaOf(view, shard).inspect(part, { timeoutMs, trace }));
+    return encodeVote(await replicaOf(view, shard).inspect(part, { timeoutMs, trace, memory }));
   });
   peers.serve("validate", async (_from, body, { timeoutMs, trace }) => {
     const { shard, part, revision } = checked(() => decodePartCall(body));
@@ -184,10 +213,48 @@ export function servePeers(
   });
   peers.serve("changes", async (_from, body, limits) => {
     const { shard, from, waitMs, range } = checked(() => decodeChangesCall(body));
-    return encodeHistory(
-      untilGone(await replicaOf(view, shard).changes(from, waitMs, limits, range), () => true),
-    );
+    const history = await replicaOf(view, shard).changes(from, waitMs, limits, range);
+    const answer = encodeHistory(untilGone(history, () => true));
+    takeMemory(limits.memory, answer.length);
+    return answer;
   });
+}
+
+/** The caller asks again for the keys that an answer leaves out. */
+function upToAnswerSize(memory: ReadMemory | undefined): ReadMemory {
+  let total = 0;
+  return {
+    take(bytes) {
+      if (total >= ANSWER_BYTES) return false;
+      total += bytes;
+      return memory?.take(bytes) !== false;
+    },
+  };
+}
+
+/**
+ * Reserves the most that a command can return, since it cannot be applied again.
+ * @returns undefined if it may start at once; otherwise resolves with the time that it waited
+ */
+function reserveResult(command: Uint8Array, valueBytes: number, scope: PeerScope) {
+  const { reservation } = scope;
+  if (reservation === undefined) return undefined;
+  const bytes = mostResultBytes(command, valueBytes);
+  if (bytes === 0) return undefined;
+  const timeoutMs = Math.min(scope.timeoutMs / 2, MAX_RESULT_WAIT_MS);
+  const { clock } = reservation.budget;
+  const startMs = clock.monotonicMs();
+  return reservation.reserve(bytes, { timeoutMs })?.then(() => clock.monotonicMs() - startMs);
+}
+
+function mostResultBytes(command: Uint8Array, valueBytes: number): number {
+  const given = bodyOf(command);
+  const body = keyWriteIn(given) ?? given;
+  if (body?.type === "compare-and-set") return valueBytes;
+  if (body?.type === "take") return body.limit === 0 ? 0 : Math.max(valueBytes, body.maxBytes);
+  if (body?.type !== "txn") return 0;
+  const gets = [...body.then, ...body.otherwise].filter(({ type }) => type === "get");
+  return Math.min(gets.length * valueBytes, body.responseBytes);
 }
 
 function notLeader({ shard, leader }: ShardReplica): KvError {

@@ -3,6 +3,7 @@
 import { fromStoreKey, toStoreKey } from "../model/kv/keyspace.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
+import { noMemory, type ReadMemory } from "../model/memory-budget.js";
 import { isDamage, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
@@ -17,21 +18,29 @@ const ENTRY_OVERHEAD_BYTES = 32;
 /** After this many entries or bytes, other work gets a turn. */
 const SLICE_ENTRIES = 256;
 const SLICE_BYTES = 512 * 1024;
+const LARGE_BYTES = 128 * 1024;
 
-/** Reads keys as of one moment. @param atMs the shard's clock, for remaining times to live */
+/**
+ * Reads keys as of one moment. It stops before the first value for which there is no memory.
+ * @param atMs the shard's clock, for remaining times to live
+ */
 export function readKeys(
   machine: ShardMachine,
   keyspace: number,
   keys: readonly Uint8Array[],
   atMs: number = machine.nowMs,
+  memory?: ReadMemory,
 ): ReadEntry[] {
   const { db } = machine;
   const nowMs = Math.max(machine.nowMs, atMs);
   const shardRevision = toRevision(machine.revision);
-  return keys.map((key) => {
-    const stored = storedUnder(db, toStoreKey(keyspace, key));
-    return { entry: liveEntry(stored, machine.nowMs), nowMs, shardRevision };
-  });
+  const entries: ReadEntry[] = [];
+  for (const key of keys) {
+    const entry = liveEntry(storedUnder(db, toStoreKey(keyspace, key)), machine.nowMs);
+    if (entry !== undefined && memory?.take(entry.value.length, entries.length) === false) break;
+    entries.push({ entry, nowMs, shardRevision });
+  }
+  return entries;
 }
 
 function storedUnder(db: StoreReader, storeKey: Uint8Array): Uint8Array | undefined {
@@ -46,15 +55,18 @@ function storedUnder(db: StoreReader, storeKey: Uint8Array): Uint8Array | undefi
  * A page of a range, from one state of the shard.
  * @param pause between two slices of a long page
  * @param atMs the shard's clock, for the ends of holds
- * @throws KvError `OVERLOADED` when the state was replaced, or overwritten too fast, meanwhile
+ * @param page its memory is taken for a value that is larger than the page, and so ends it
+ * @throws KvError `OVERLOADED` when the state was replaced, or overwritten too fast, meanwhile, or
+ *   there is no memory for the first value
  */
 export async function readPage(
   machine: ShardMachine,
   range: ShardRange,
-  page: PageSize,
+  page: PageSize & { readonly memory?: ReadMemory | undefined },
   pause: () => Promise<void>,
   atMs: number = machine.nowMs,
 ): Promise<ShardPage> {
+  const { memory } = page;
   const { db, nowMs } = machine;
   const shardRevision = toRevision(machine.revision);
   const entries: ScanEntry[] = [];
@@ -74,9 +86,18 @@ export async function readPage(
         if (entries.length >= page.maxKeys || (bytes >= page.maxBytes && entries.length > 0)) {
           return { entries, isMore: true, nowMs, shardRevision };
         }
+        const isLarge = !page.keysOnly && value.length > page.maxBytes;
+        if (isLarge && memory?.take(value.length) === false) {
+          if (entries.length === 0) throw noMemory();
+          return { entries, isMore: true, nowMs, shardRevision };
+        }
         const key = fromStoreKey(storeKey);
         entries.push({ key, value: page.keysOnly ? NOTHING : value, revision, expiresAtMs });
         bytes += key.length + (page.keysOnly ? 0 : value.length) + ENTRY_OVERHEAD_BYTES;
+      }
+      // Looking for a further key would read another value, probably as large.
+      if (stored.length >= LARGE_BYTES && bytes >= page.maxBytes && entries.length > 0) {
+        return { entries, isMore: true, nowMs, shardRevision };
       }
       if (slice.entries < SLICE_ENTRIES && slice.bytes < SLICE_BYTES) continue;
       slice = { entries: 0, bytes: 0 };

@@ -52,6 +52,7 @@ import { RecentCalls } from "../services/rpc/recent-calls.js";
 import { SERVED_NAMES } from "../services/rpc/reflection-service.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
+import { type CallBudgets, createBudgets } from "./node-memory.js";
 import type { ClusterFoundation } from "./open-cluster.js";
 import type { StorePorts } from "./store-ports.js";
 
@@ -70,6 +71,7 @@ interface GrpcFrontEndDeps {
 const MAX_HEALTH_WATCHERS = 1024;
 /** Administrative calls are admitted apart from those on keys, so neither starves the other. */
 const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
+const MIN_PEER_BYTES = 32 * 1024 * 1024;
 const INCIDENT_DIGITS = 16;
 /** The latencies in the console's charts cover the last 5 to 10 s. */
 const CHART_SLOTS = 2;
@@ -82,6 +84,7 @@ export class GrpcFrontEnd {
   webConsole: WebConsole | undefined;
   readonly #settings: PlacedSettings;
   readonly #deps: GrpcFrontEndDeps;
+  readonly #budgets: CallBudgets;
   readonly #admission: Admission;
   readonly #adminAdmission = new Admission(CLUSTER_LIMITS);
   readonly #stopping = sharedController();
@@ -95,7 +98,8 @@ export class GrpcFrontEnd {
     this.#settings = settings;
     this.#deps = deps;
     this.isFounding = !settings.autoJoin;
-    this.#admission = admissionOf(settings, deps.ports);
+    this.#budgets = createBudgets(memoryPlanOf(settings), deps.ports.clock);
+    this.#admission = admissionOf(settings, deps.ports, this.#budgets);
     const { clock } = deps.ports;
     this.#startedMs = clock.monotonicMs();
     this.#recent = { read: new RecentCalls(clock), write: new RecentCalls(clock) };
@@ -120,7 +124,10 @@ export class GrpcFrontEnd {
     const settings = this.#settings;
     const { identity, raftPort, tls } = this.#deps;
     const handlers = this.#handlers();
-    const server = await listenGrpc(settings.grpcAddr, handlers, this.health, settings, tls);
+    const server = await listenGrpc(settings.grpcAddr, handlers, this.health, settings, {
+      uploads: this.#budgets.uploads,
+      tls,
+    });
     const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
     this.#listening = { server, self, handlers };
   }
@@ -165,7 +172,13 @@ export class GrpcFrontEnd {
     access.servePeers(parts);
     parts.calls.serve("activity", () => this.#activity());
     serveTransfers(parts);
-    servePeers(parts.calls, view);
+    const plan = memoryPlanOf(this.#settings);
+    // A peer may forward all its writes at once, beside its reads.
+    parts.calls.limitMemory(
+      this.#budgets.peerAnswers,
+      Math.max(MIN_PEER_BYTES, 1.5 * plan.requestBytes),
+    );
+    servePeers(parts.calls, view, this.#settings.maxValueBytes);
     const router = new Router(
       { view, clock, random },
       toKvLimits(this.#settings),
@@ -189,6 +202,7 @@ export class GrpcFrontEnd {
     access.open(cluster, addresses);
     this.#admission.quotas = cluster.quotas;
     this.#admission.memory = cluster.memory;
+    cluster.memory.govern(Object.values(this.#budgets));
     this.#open = { ...cluster, ...started(this.#routing) };
     this.router.recovery.start(loggerOf(this.#deps.logger, "cluster"));
     this.webConsole?.start();
@@ -214,6 +228,7 @@ export class GrpcFrontEnd {
     const status = GetStatusResponse.encode(await this.#ownStatus()).finish();
     return encodeJson({
       status: Buffer.from(status).toString("base64"),
+      minFreeBytes: this.#settings.minFreeBytes,
       reads: this.#recent.read.summary(CHART_SLOTS),
       writes: this.#recent.write.summary(CHART_SLOTS),
       transactions: this.#routing?.router.transactionStats,
@@ -307,7 +322,7 @@ function selfOf(
   };
 }
 
-function admissionOf(settings: Settings, { clock }: StorePorts): Admission {
+function admissionOf(settings: Settings, { clock }: StorePorts, budgets: CallBudgets): Admission {
   const { maxClientRate } = settings;
   return new Admission({
     concurrentRequests: settings.maxConcurrentRequests,
@@ -316,6 +331,7 @@ function admissionOf(settings: Settings, { clock }: StorePorts): Admission {
     clientRequests: settings.maxClientRequests,
     clientWatches: settings.maxClientWatches,
     clientRates: maxClientRate > 0 ? new ClientRates(maxClientRate, clock) : undefined,
+    answers: { ...toKvLimits(settings), budget: budgets.answers },
   });
 }
 
@@ -328,5 +344,7 @@ function toKvLimits(settings: Settings): KvLimits {
     responseBytes: settings.maxResponseBytes,
     scanPageBytes: settings.scanPageBytes,
     scanPageKeys: settings.scanPageKeys,
+    // Each scan holds two pages of a shard.
+    scanBytes: memoryPlanOf(settings).scanBytes / settings.maxConcurrentScans / 2,
   };
 }

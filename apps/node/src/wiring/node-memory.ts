@@ -3,11 +3,27 @@
 import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, presentNodes } from "../model/map/cluster-map.js";
-import { replicaPlanOf } from "../model/settings/memory-settings.js";
+import { MemoryBudget } from "../model/memory-budget.js";
+import { type MemoryPlan, replicaPlanOf } from "../model/settings/memory-settings.js";
+import type { Timers } from "../model/waiting.js";
 import type { NodeReports } from "../services/cluster/node-reports.js";
 import { MemoryGovernor } from "../services/limits/memory-governor.js";
 import { resolveShardOptions } from "../shard/shard-options.js";
 import type { NodeData } from "./open-data.js";
+
+/** Below `--max-request-bytes`, so that large requests queue before admission would refuse them. */
+const UPLOAD_SHARE = 0.75;
+
+export type CallBudgets = Readonly<Record<"uploads" | "answers" | "peerAnswers", MemoryBudget>>;
+
+/** Peers have their own budget, so that nodes which forward to each other cannot deadlock. */
+export function createBudgets(plan: MemoryPlan, clock: Timers): CallBudgets {
+  return {
+    uploads: new MemoryBudget(UPLOAD_SHARE * plan.requestBytes, clock),
+    answers: new MemoryBudget(plan.answerBytes, clock),
+    peerAnswers: new MemoryBudget(plan.peerAnswerBytes, clock),
+  };
+}
 
 export function createGovernor(
   { memory, shard, ports }: NodeData,

@@ -19,6 +19,8 @@ export interface KvLimits {
   readonly scanPageBytes: number;
   /** A page of a scan ends after so many keys. */
   readonly scanPageKeys: number;
+  /** The pages of one scan, for all shards together. @default 4 MiB */
+  readonly scanBytes?: number;
 }
 
 export const MAX_KEY_BYTES = 65_535;

@@ -11,7 +11,7 @@ export const MEMORY_SETTINGS = {
   maxMemory: setting(
     byteSize(MIN_MEMORY_BYTES, 1024 ** 5).optional(),
     "SIZE",
-    "Memory for the whole process, which sizes the index, caches and buffers. Near it, the node shrinks its caches and then slows writes. [default: the machine's or container's memory]",
+    "Memory for the whole process, which sizes the index, caches and buffers. Calls with large values queue for their share of it. Near it, the node shrinks its caches and slows writes. [default: the machine's or container's memory]",
   ),
   index: setting(
     choice("memory", "disk").optional(),
@@ -54,6 +54,12 @@ export function memoryPlanOf(settings: MemorySettings, machineBytes: number = me
     indexBytes: Math.max(8 * MiB, Math.floor((maxBytes - PROCESS_BYTES) / 4)),
     cacheBytes: settings.cacheBytes ?? share(16, 1024 * MiB),
     requestBytes: settings.maxRequestBytes ?? share(16, 256 * MiB),
+    /** The values that clients' calls have read and not yet sent. */
+    answerBytes: share(10),
+    /** The same for the calls of other nodes. */
+    peerAnswerBytes: share(20),
+    /** The pages that all scans read ahead, without values that are larger than a page. */
+    scanBytes: share(16),
     /** Each of the log cache, the large values kept for watches, and the marked tombstones. */
     bufferBytes: share(32, 64 * MiB),
   };

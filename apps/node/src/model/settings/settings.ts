@@ -181,7 +181,7 @@ const STORAGE_SETTINGS = {
   maxOpenFiles: setting(
     wholeNumber(2, 100_000).default(32),
     "COUNT",
-    "Maximum number of open data files per shard.",
+    "Maximum number of open files per shard. Below 16, the files being written can exceed it.",
   ),
   mergeDeadFraction: setting(
     number(0.05, 1).default(0.5),

@@ -6,8 +6,8 @@
 import { ChurnMap, MalformedBytes } from "@titan/platform";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import type { RequestScope } from "../../model/request-scope.js";
-import type { LinkDeps } from "./peer-calls.js";
+import { Reservation, UNCOUNTED_BYTES } from "../../model/memory-budget.js";
+import type { LinkDeps, PeerScope } from "./peer-calls.js";
 import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
 import type { QueuedRecord, SendQueue } from "./send-queue.js";
 
@@ -15,13 +15,19 @@ import type { QueuedRecord, SendQueue } from "./send-queue.js";
 const MAX_WAITING_REFUSALS = 65_536;
 
 /** The limits of an incoming call. Its signal is made only if somebody asks for it. */
-class IncomingCall implements RequestScope {
-  readonly timeoutMs: number;
+class IncomingCall implements PeerScope {
+  timeoutMs: number;
+  readonly reservation: Reservation | undefined;
   #controller: AbortController | undefined;
   isCancelled = false;
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, reservation: Reservation | undefined) {
     this.timeoutMs = timeoutMs;
+    this.reservation = reservation;
+  }
+
+  get memory(): Reservation | undefined {
+    return this.reservation;
   }
 
   get signal(): AbortSignal {
@@ -57,7 +63,7 @@ export class IncomingCalls {
 
   /** @throws MalformedBytes for a call that no correct node makes */
   onRequest(record: PeerRecord): void {
-    const { limits, stats, handlers } = this.#deps;
+    const { limits, stats, handlers, memory, peer } = this.#deps;
     const { method, body, timeoutMs, sequence } = record;
     const size = body.length;
     this.#epoch ??= record.epoch;
@@ -76,19 +82,26 @@ export class IncomingCalls {
       return;
     }
     if (this.#running.has(sequence)) throw new MalformedBytes("duplicate call sequence number");
-    const call = new IncomingCall(timeoutMs);
+    const call = new IncomingCall(timeoutMs, memory && new Reservation(memory, String(peer)));
     this.#running.set(sequence, call);
     this.#calls += 1;
     this.#bytes += size;
     stats.callsServed += 1;
-    const answer = new Promise<Uint8Array>((resolve) => {
-      resolve(handler(this.#deps.peer, body, call));
+    const serve = () => handler(peer, body, call);
+    const succeed = (result: Uint8Array) => this.#finish(record, call, size, RECORD.answer, result);
+    const fail = (error: unknown) =>
+      this.#finish(record, call, size, RECORD.failure, encodeError(this.#toError(error)));
+    void new Promise<Uint8Array>((resolve) => {
+      resolve(serve());
+    }).then(succeed, (error: unknown) => {
+      const { reservation } = call;
+      if (reservation?.mayRetry(error) !== true) return fail(error);
+      const again = (leftMs: number) => {
+        call.timeoutMs = leftMs;
+        return serve();
+      };
+      return reservation.run(reservation.wanted, call, again).then(succeed, fail);
     });
-    answer.then(
-      (result) => this.#finish(record, call, size, RECORD.answer, result),
-      (error: unknown) =>
-        this.#finish(record, call, size, RECORD.failure, encodeError(this.#toError(error))),
-    );
   }
 
   onCancel(record: PeerRecord): void {
@@ -117,12 +130,16 @@ export class IncomingCalls {
   ): void {
     this.#running.delete(record.sequence);
     this.#bytes -= size;
+    const { reservation } = call;
     if (call.isCancelled) {
+      reservation?.release();
       this.#onGone();
       return;
     }
     this.#bytes += body.length;
+    reservation?.resize(body.length > UNCOUNTED_BYTES ? body.length : 0);
     this.#send(record, kind, body, () => {
+      reservation?.release();
       this.#bytes -= body.length;
       this.#onGone();
     });

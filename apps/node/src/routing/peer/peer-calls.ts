@@ -3,6 +3,7 @@
 import type { Random } from "@titan/platform";
 import type { Transport } from "@titan/raft/transport";
 import type { Logger } from "../../model/logger.js";
+import type { MemoryBudget, Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 
@@ -42,6 +43,12 @@ export type PeerMethod = keyof typeof PEER_METHODS;
 /** These calls wait for an event and change nothing, so they may be made again elsewhere. */
 export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.changes]);
 
+/** A handler that fails because its `memory` refused a value is run again when there is room. */
+export interface PeerScope extends RequestScope {
+  /** The same memory, for a handler that must reserve in advance. */
+  readonly reservation?: Reservation | undefined;
+}
+
 /**
  * Answers a call. A `KvError` reaches the caller as it is; any other error is logged here and
  * becomes `INTERNAL` with the outcome "unknown".
@@ -50,7 +57,7 @@ export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.change
 export type PeerHandler = (
   from: number,
   body: Uint8Array,
-  limits: RequestScope,
+  limits: PeerScope,
 ) => Promise<Uint8Array>;
 
 /** The calls of one turn to one peer travel together. */
@@ -110,5 +117,7 @@ export interface LinkDeps {
   readonly limits: PeerLimits;
   readonly stats: PeerStats;
   readonly logger: Pick<Logger, "error" | "warn">;
+  /** For answers. Handlers hold none of it while they wait for another node's memory. */
+  readonly memory?: MemoryBudget | undefined;
   readonly handlers: ReadonlyMap<number, PeerHandler>;
 }

@@ -8,6 +8,7 @@ import type { Transport, TransportHandler } from "@titan/raft/transport";
 import { endWith, type PeerMonitor } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
+import type { MemoryBudget } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import {
@@ -43,7 +44,8 @@ export class PeerNetwork implements PeerCalls {
   readonly transport: Transport;
   readonly stats = new PeerStats();
   readonly #deps: PeerNetworkDeps;
-  readonly #limits: PeerLimits;
+  #limits: PeerLimits;
+  #memory: MemoryBudget | undefined;
   readonly #epoch: number;
   readonly #handlers = new Map<number, PeerHandler>();
   readonly #links = new Map<number, PeerLink>();
@@ -56,6 +58,20 @@ export class PeerNetwork implements PeerCalls {
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...limits };
     this.#epoch = deps.random.nextInt(2 ** 32);
     this.transport = this.#wrap(deps.transport);
+  }
+
+  /**
+   * It must be called before the transport starts.
+   * @param requestBytes for each peer, in each direction
+   */
+  limitMemory(answers: MemoryBudget, requestBytes: number): void {
+    this.#memory = answers;
+    const { incomingBytes, queuedBytes } = this.#limits;
+    this.#limits = {
+      ...this.#limits,
+      incomingBytes: Math.min(incomingBytes, requestBytes),
+      queuedBytes: Math.min(queuedBytes, requestBytes),
+    };
   }
 
   serve(method: PeerMethod, handler: PeerHandler): void {
@@ -169,7 +185,13 @@ export class PeerNetwork implements PeerCalls {
     const known = this.#links.get(peer);
     if (known !== undefined) return known;
     const shared = { limits: this.#limits, stats: this.stats, handlers: this.#handlers };
-    const link = new PeerLink({ ...this.#deps, ...shared, peer, epoch: this.#epoch });
+    const link = new PeerLink({
+      ...this.#deps,
+      ...shared,
+      memory: this.#memory,
+      peer,
+      epoch: this.#epoch,
+    });
     // The transport lets only known peers in, which bounds this map.
     this.#links.set(peer, link);
     return link;

@@ -3,11 +3,12 @@
 import { EMPTY, merge } from "@titan/versions";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import { noMemory, type ReadMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { isStaleEpoch } from "./epochs.js";
 import type { Place } from "./placement.js";
 import type { QuorumParts } from "./quorum-parts.js";
-import { NO_BYTES, type QuorumRecord } from "./record-codec.js";
+import { NO_BYTES, type QuorumRecord, valueBytesOf } from "./record-codec.js";
 import {
   acrossEpochs,
   limitToReachable,
@@ -21,6 +22,8 @@ import {
 /** The merged responses to one read. */
 class Read {
   merged: QuorumRecord = EMPTY;
+  /** Whether a record was dropped for lack of memory. */
+  isShort = false;
   readonly #parts: QuorumParts;
   readonly #storeKey: Uint8Array;
   readonly #epoch: number;
@@ -40,10 +43,16 @@ class Read {
     requirements: readonly Requirement[],
     sources: ReadonlyMap<number, number>,
     timeoutMs: number,
+    memory?: ReadMemory,
   ): Promise<void> {
     const { clock, local, peers, self } = this.#parts;
     const tally = new Tally(requirements, [...sources.keys()], clock, timeoutMs);
+    let known: QuorumRecord | undefined;
     const onRecord = (holder: number, record: QuorumRecord): void => {
+      // After the answer, a record only passes through to repair the others.
+      const isNew = record !== known && !tally.isSettled;
+      this.isShort ||= isNew && memory?.take(valueBytesOf(record)) === false;
+      if (this.isShort) return tally.fail(holder, noMemory());
       this.#add(sources.get(holder) === holder ? holder : undefined, record);
       tally.succeed(holder);
     };
@@ -56,9 +65,14 @@ class Read {
     } catch (error) {
       onError(self, error);
     }
-    const options = { known: this.merged, omitValues: this.#omitValues };
+    known = this.merged;
+    const options = { known, omitValues: this.#omitValues };
     for (const [holder, node] of sources) {
       if (holder === self) continue;
+      if (this.isShort) {
+        tally.fail(holder, noMemory());
+        continue;
+      }
       peers.read(node, this.#epoch, this.#storeKey, options).then(
         (record) => onRecord(holder, record),
         (error: unknown) => onError(holder, error),
@@ -126,7 +140,12 @@ export function readQuorum(
     const place = parts.placement.of(storeKey);
     const requirements = requirementsOf(place, levels.r, levels.w);
     const read = new Read(parts, storeKey, false);
-    await read.run(requirements, sourcesOf(parts, place, levels, requirements), deadline.leftMs);
+    const sources = sourcesOf(parts, place, levels, requirements);
+    try {
+      await read.run(requirements, sources, deadline.leftMs, deadline.memory);
+    } catch (error) {
+      throw read.isShort ? noMemory() : error;
+    }
     return read.merged;
   });
 }

@@ -3,6 +3,7 @@
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { compare, EMPTY } from "@titan/versions";
 import { KvError, type Outcome } from "../../model/kv/kv-error.js";
+import { noMemory, type ReadMemory } from "../../model/memory-budget.js";
 import { DEFAULT_PEER_LIMITS } from "../peer/peer-calls.js";
 import { BatchedCalls, MAX_CALL_BYTES, writeFailure } from "./batched-calls.js";
 import type { LocalReplica } from "./local-replica.js";
@@ -58,7 +59,7 @@ export class ReplicaCalls {
     );
     epochs.serve(
       "quorumRead",
-      async (_from, body) => this.#serveReads(new ByteReader(body)),
+      async (_from, body, { memory }) => this.#serveReads(new ByteReader(body), memory),
       keysOfReads,
     );
     epochs.serve(
@@ -155,7 +156,7 @@ export class ReplicaCalls {
     return writer.finish();
   }
 
-  #serveReads(reader: ByteReader): Uint8Array {
+  #serveReads(reader: ByteReader, memory: ReadMemory | undefined): Uint8Array {
     const writer = new ByteWriter();
     while (reader.remaining > 0 && writer.length < MAX_CALL_BYTES) {
       const kind = reader.u8();
@@ -171,6 +172,7 @@ export class ReplicaCalls {
         const record = kind === READ_KIND.versions ? withoutValues(own) : own;
         checkRecordSize(record);
         const differs = compare(record, known) !== "equal";
+        if (differs && memory?.take(sizeOfRecord(record)) === false) break;
         writer.flag(true);
         writer.flag(differs);
         if (differs) writeRecord(writer, record);
@@ -178,6 +180,7 @@ export class ReplicaCalls {
         writeFailure(writer, error);
       }
     }
+    if (writer.length === 0) throw noMemory();
     return writer.finish();
   }
 }

@@ -7,6 +7,7 @@ import { type Methods, SERVICES } from "@titan/proto";
 import { Metadata } from "nice-grpc";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { ALL_KEYSPACES } from "../../model/map/access-state.js";
+import type { Reservation } from "../../model/memory-budget.js";
 import type { AccessControl } from "../access/access-control.js";
 import type { Identity } from "../access/policy.js";
 import type { ClusterParts } from "../admin/cluster.js";
@@ -25,7 +26,12 @@ export interface Browser {
   readonly authorization: string | undefined;
   /** Aborts when the response has ended or the browser is gone. */
   readonly signal: AbortSignal;
+  /** Cuts the response off. */
+  disconnect(): void;
 }
+
+/** For how many checks of the budget, at four per second, a response may keep memory from others. */
+const PATIENCE = 8;
 
 type StreamName = "scan" | "watch";
 export type UnaryName = Exclude<MethodName, StreamName>;
@@ -40,11 +46,13 @@ export class Gateway {
   readonly #context: RequestContext;
   readonly signal: AbortSignal;
 
-  constructor(deps: GatewayDeps, { peer, authorization, signal }: Browser) {
+  constructor(deps: GatewayDeps, browser: Browser) {
+    const { peer, authorization, signal } = browser;
     this.#deps = deps;
     this.signal = signal;
     const get = (name: string) => (name === "authorization" ? authorization : undefined);
-    this.#context = { peer, metadata: { get }, trailer: Metadata() };
+    const outlet = { holdUntilClosed: (memory: Reservation) => holdFor(browser, memory) };
+    this.#context = { peer, metadata: { get }, trailer: Metadata(), outlet };
   }
 
   call<Name extends UnaryName>(method: Name, fields: Fields<Name>): Promise<ResponseOf<Name>> {
@@ -107,6 +115,21 @@ export class Gateway {
     const context = { ...this.#context, method, signal };
     return this.#deps.handlers[method](request as never, context as never);
   }
+}
+
+function holdFor(browser: Browser, memory: Reservation): void {
+  if (browser.signal.aborted) return memory.release();
+  let checks = 0;
+  const isStalled = () => (checks += 1) >= PATIENCE;
+  const holder = { owner: memory.owner, isStalled, evict: () => browser.disconnect() };
+  // The values become base64, JSON and bytes again.
+  memory.resize(3 * memory.bytes);
+  memory.budget.supervise(holder);
+  const end = (): void => {
+    memory.budget.forget(holder);
+    memory.release();
+  };
+  browser.signal.addEventListener("abort", end, { once: true });
 }
 
 export function toBase64(bytes: Uint8Array): string {

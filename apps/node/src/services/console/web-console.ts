@@ -124,7 +124,12 @@ export class WebConsole {
     response.once("close", () => end.abort());
     // A proxy's own Basic credentials are no token.
     const authorization = headers.authorization?.match(/^bearer .*/i)?.[0];
-    const browser = { peer: peerOf(socket), authorization, signal: end.signal };
+    const browser = {
+      peer: peerOf(socket),
+      authorization,
+      signal: end.signal,
+      disconnect: () => void response.destroy(),
+    };
     const gateway = new Gateway(this.#deps, browser);
     const body = await this.#port.readJson(request);
     if (name === "live") return this.#stream(await this.#live(body, gateway), response, end.signal);

@@ -1,10 +1,12 @@
 /**
- * Keeps the process within `--max-memory`: it shrinks the caches first, and then slows writers.
+ * Budgets bound what calls hold. This keeps the rest within `--max-memory`: it collects garbage,
+ * shrinks the caches and budgets, and then slows writers.
  * Writes never stop, because the allocator may keep memory that the node has already freed.
  */
 
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
+import type { MemoryBudget } from "../../model/memory-budget.js";
 import { sleep, type Timers } from "../../model/waiting.js";
 
 interface MemoryGovernorDeps {
@@ -25,6 +27,8 @@ const SAMPLE_MS = 100;
 const GROW_BELOW = 0.65;
 const SHRINK_ABOVE = 0.75;
 const THROTTLE_ABOVE = 0.8;
+/** Above this, a growing process is collected however much time that takes. */
+const URGENT_ABOVE = 0.8;
 const MIN_RATE_ABOVE = 0.95;
 const MIN_CACHE_SHARE = 1 / 4;
 const SHRINK_PAUSE_MS = 500;
@@ -33,6 +37,8 @@ const GROW_PAUSE_MS = 10_000;
 const COLLECTION_PAUSE_FACTOR = 10;
 /** It also waits until the process has grown, or clients have written, this share of the limit. */
 const COLLECTION_STEP = 1 / 64;
+/** Memory is measured whenever calls have reserved this share of the limit. */
+const BURST_STEP = 1 / 128;
 const IDLE_COLLECTION_MS = 10_000;
 /** In each second, clients may write this share of the remaining memory. */
 const HEADROOM_SHARE = 1 / 4;
@@ -58,11 +64,18 @@ export class MemoryGovernor {
   #resizedMs = -Infinity;
   #warnedMs = -Infinity;
   #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
+  #budgets: readonly MemoryBudget[] = [];
+  #takenBytes = 0;
   #cancel: (() => void) | undefined;
 
   constructor(deps: MemoryGovernorDeps) {
     this.#deps = deps;
     this.maxBytes = deps.maxBytes;
+  }
+
+  govern(budgets: readonly MemoryBudget[]): void {
+    this.#budgets = budgets;
+    for (const budget of budgets) budget.onTaken = (bytes) => this.#onTaken(bytes);
   }
 
   start(): void {
@@ -99,6 +112,20 @@ export class MemoryGovernor {
     if (delayMs < 1) return undefined;
     this.delayedWrites += 1;
     return sleep(clock, delayMs);
+  }
+
+  /** A burst makes garbage faster than the timer samples, and may delay the timer. */
+  #onTaken(bytes: number): void {
+    this.#takenBytes += bytes;
+    if (this.#takenBytes < BURST_STEP * this.maxBytes) return;
+    this.#takenBytes = 0;
+    const residentBytes = this.#measure() ?? 0;
+    const last = this.#collection;
+    const isUrgent =
+      residentBytes > URGENT_ABOVE * this.maxBytes &&
+      residentBytes - last.residentBytes >= COLLECTION_STEP * this.maxBytes;
+    if (isUrgent) last.notBeforeMs = -Infinity;
+    if (residentBytes > SHRINK_ABOVE * this.maxBytes) this.#collect(residentBytes);
   }
 
   #sample(): void {
@@ -139,6 +166,7 @@ export class MemoryGovernor {
     this.#resizedMs = nowMs;
     this.#collection.residentBytes = 0;
     this.#deps.resizeCaches(share);
+    for (const budget of this.#budgets) budget.resize(share);
   }
 
   /** V8 does not know the limit, and may keep unused buffers until the process is killed. */

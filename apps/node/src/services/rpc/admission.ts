@@ -2,6 +2,8 @@
 
 import { setMaxListeners } from "node:events";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { KvLimits } from "../../model/kv/limits.js";
+import type { MemoryBudget } from "../../model/memory-budget.js";
 import { FairShare } from "../limits/fair-share.js";
 import type { MemoryGovernor } from "../limits/memory-governor.js";
 import type { Quotas } from "../limits/quotas.js";
@@ -22,6 +24,12 @@ interface AdmissionLimits {
   /** Watches of one client. @default 0, no limit */
   readonly clientWatches?: number;
   readonly clientRates?: ClientRates | undefined;
+  readonly answers?: AnswerLimits;
+}
+
+/** The memory for answers, and the sizes that tell how much one may need. */
+interface AnswerLimits extends Pick<KvLimits, "valueBytes" | "responseBytes"> {
+  readonly budget: MemoryBudget;
 }
 
 const DEFAULT_WATCHES = 4096;
@@ -35,6 +43,7 @@ export class Admission {
   /** Set once the node is part of a cluster. */
   quotas: Pick<Quotas, "admitCall"> | undefined;
   memory: Pick<MemoryGovernor, "pace"> | undefined;
+  readonly answers: AnswerLimits | undefined;
   readonly #limits: AdmissionLimits;
   readonly #requests: FairShare;
   readonly #scans: FairShare;
@@ -45,6 +54,7 @@ export class Admission {
 
   constructor(limits: AdmissionLimits) {
     this.#limits = limits;
+    this.answers = limits.answers;
     this.#requests = new FairShare(limits.concurrentRequests);
     this.#scans = new FairShare(limits.concurrentScans);
     this.#watches = new FairShare(limits.concurrentWatches ?? DEFAULT_WATCHES);

@@ -5,12 +5,15 @@
 import type { Methods } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
 import { invalidField } from "../../model/kv/kv-error.js";
-import type { RequestScope } from "../../model/request-scope.js";
+import { Reservation, UNCOUNTED_BYTES } from "../../model/memory-budget.js";
+import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
+import { answerSizeOf } from "./answer-sizes.js";
 import { timeLeft } from "./call-deadline.js";
 import { beginCall, type CallMonitor, withTrace } from "./call-monitor.js";
 import type { KvCall } from "./kv-calls.js";
+import { type AnswerOutlet, Outlet, UNSENT_BYTES } from "./outlet.js";
 import type { RecentCalls } from "./recent-calls.js";
 import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
 
@@ -22,7 +25,13 @@ type HeaderName = "authorization" | "traceparent" | "titan-internal-time-left-ms
 /** As much of nice-grpc's context as a call on keys needs. */
 export interface RequestContext extends Pick<CallContext, "peer" | "trailer"> {
   readonly metadata: { get(name: HeaderName): string | undefined };
+  readonly outlet?: AnswerOutlet | undefined;
+  /** Whether the client has cancelled the call. */
+  readonly isGone?: boolean;
 }
+
+/** A stream's context, with the memory that it must reserve its data in. */
+type StreamContext = CallContext & { readonly memory?: Reservation | undefined };
 
 /** The client of one gRPC call. All calls in a pipeline share one. */
 export interface Caller {
@@ -41,8 +50,11 @@ export interface Caller {
    * @returns a function to call when the stream ends
    */
   supervise(method: MethodName, request: unknown, onDenied: (error: unknown) => void): () => void;
-  /** Records how an allowed call ended, if it is administrative. `code` is "OK" or a reason. */
-  audit(method: MethodName, request: unknown, code: string): void;
+  /**
+   * Records how an allowed call ended, if it is administrative or a bulk delete.
+   * @param code "OK", with the answer as `result`, or a reason, with the `FailureStatus`
+   */
+  audit(method: MethodName, request: unknown, code: string, result?: unknown): void;
 }
 
 /** A caller who may do everything. */
@@ -70,7 +82,7 @@ export type Unary<Request, Response, Context = CallContext> = (
 
 type Streaming<Request, Response> = (
   request: Request,
-  context: CallContext,
+  context: StreamContext,
 ) => AsyncGenerator<Response, void, undefined>;
 
 type Duplex<Request, Response> = (
@@ -138,6 +150,25 @@ function methodOf(context: RequestContext): MethodName {
   return (context as RequestContext & { readonly method: MethodName }).method;
 }
 
+function streamOutletOf(context: CallContext): Outlet | undefined {
+  const { outlet } = context as RequestContext;
+  return outlet instanceof Outlet ? outlet : undefined;
+}
+
+interface CallScope extends RequestScope {
+  /** A larger read does not wait for memory, but answers {@link TOO_LARGE}. */
+  readonly largestReadBytes?: number;
+  readonly client?: Pick<RequestContext, "isGone">;
+}
+
+export const TOO_LARGE: object = {};
+
+/** Where a pipeline's answers wait for the client. */
+export interface PipelineOutput {
+  readonly memory: Reservation | undefined;
+  readonly outlet: Outlet | undefined;
+}
+
 /** How a call with one answer is served. Without `weigh` it does not count as work under way. */
 interface Work<Request, Response, Given> {
   readonly kind: "read" | "write";
@@ -167,6 +198,12 @@ export class Calls {
     this.#recent = recent;
   }
 
+  /** The memory of a new call on keys. Connections share it, since each may stall by itself. */
+  reserve(address: string): Reservation | undefined {
+    const { answers } = this.#admission;
+    return answers && new Reservation(answers.budget, address);
+  }
+
   /** A read that is answered almost at once, and so does not count as work under way. */
   read<Request, Response>(
     serve: (request: Request, context: CallContext, caller: Caller) => Response | Promise<Response>,
@@ -186,16 +223,20 @@ export class Calls {
     call: KvCall<Request, Response>,
     mostMs: number,
   ): Unary<Request, Response, RequestContext> {
-    return this.#unary(call, (context) => ({ timeoutMs: timeLeft(context, mostMs) }));
+    return this.#unary(
+      call,
+      (context, memory) => ({ timeoutMs: timeLeft(context, mostMs), memory, client: context }),
+      true,
+    );
   }
 
-  /** Runs a call of a pipeline. Never rejects. */
+  /** Runs a call of a pipeline. Never rejects. The caller releases the memory of `limits`. */
   pipelined<Request, Response>(
     method: MethodName,
     caller: Caller,
     call: KvCall<Request, Response>,
     request: Request,
-    limits: RequestScope,
+    limits: CallScope,
   ): Promise<PipelinedResult<Response>> {
     return this.#run(method, caller, call, request, limits);
   }
@@ -220,16 +261,20 @@ export class Calls {
    * must end when its signal aborts.
    */
   watch<Request, Response>(
-    serve: (request: Request, signal: AbortSignal) => AsyncGenerator<Response, void, undefined>,
+    serve: (
+      request: Request,
+      signal: AbortSignal,
+      memory: Reservation | undefined,
+    ) => AsyncGenerator<Response, void, undefined>,
   ): Streaming<Request, Response> {
     const { stopping } = this.#admission;
-    const untilStopped = async function* untilStopped(request: Request, context: CallContext) {
+    const untilStopped = async function* untilStopped(request: Request, context: StreamContext) {
       const end = endOf(context.signal);
       // `AbortSignal.any` would leak, since `stopping` lives as long as the node.
       const stop = (): void => end.abort();
       stopping.addEventListener("abort", stop, { once: true });
       try {
-        if (!stopping.aborted) yield* serve(request, end.signal);
+        if (!stopping.aborted) yield* serve(request, end.signal, context.memory);
       } finally {
         stopping.removeEventListener("abort", stop);
         end.abort();
@@ -248,31 +293,58 @@ export class Calls {
       requests: AsyncIterable<Request>,
       signal: AbortSignal,
       caller: Caller,
+      output: PipelineOutput,
     ) => AsyncGenerator<Response, void, undefined>,
   ): Duplex<Request, Response> {
     const errors = this.#errors;
     const callerOf = this.#callerOf;
+    const open = (context: CallContext) => this.#openStream(context);
     return async function* duplex(requests, context) {
+      const output = open(context);
       try {
         const caller = callerOf(context);
         await caller.authorize(methodOf(context), undefined);
-        yield* serve(requests, context.signal, caller);
+        yield* serve(requests, context.signal, caller, output);
       } catch (error) {
         await raiseOfStream(errors, error, context);
+      } finally {
+        if (output.outlet === undefined) output.memory?.release();
       }
     };
   }
 
+  #openStream(context: CallContext): PipelineOutput {
+    const memory = this.reserve(context.peer);
+    const outlet = memory && streamOutletOf(context);
+    if (memory !== undefined) outlet?.beginStream(memory);
+    return { memory, outlet };
+  }
+
   #unary<Request, Response, Given, Context extends RequestContext>(
     work: Work<Request, Response, Given>,
-    givenBy: (context: Context) => Given,
+    givenBy: (context: Context, memory: Reservation | undefined) => Given,
+    isOnKeys = false,
   ): Unary<Request, Response, Context> {
     return async (request, context) => {
       const method = methodOf(context);
       const caller = this.#callerOf(context);
-      const result = await this.#run(method, caller, work, request, givenBy(context));
-      caller.audit(method, request, result.type === "answer" ? "OK" : result.failure.reason);
-      return result.type === "answer" ? result.answer : raiseFailure(result.failure, context);
+      const memory = isOnKeys ? this.reserve(context.peer) : undefined;
+      const result = await this.#run(method, caller, work, request, givenBy(context, memory));
+      if (result.type === "failure") {
+        memory?.release();
+        caller.audit(method, request, result.failure.reason, result.failure);
+        return raiseFailure(result.failure, context);
+      }
+      const bytes = answerSizeOf(method)?.of(result.answer) ?? 0;
+      const outlet = bytes > UNCOUNTED_BYTES ? context.outlet : undefined;
+      if (memory === undefined || outlet === undefined) memory?.release();
+      else {
+        // gRPC keeps the request for as long as the call.
+        memory.resize(bytes + (work.weigh?.(request) ?? 0));
+        outlet.holdUntilClosed(memory);
+      }
+      caller.audit(method, request, "OK", result.answer);
+      return result.answer;
     };
   }
 
@@ -299,7 +371,17 @@ export class Calls {
         const delay =
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;
-        const answer = await work.serve(request, withTrace(given, call), caller);
+        const scope = withTrace(given, call);
+        const { memory } = scope as Partial<RequestScope>;
+        const answer = await (!(memory instanceof Reservation)
+          ? work.serve(request, scope, caller)
+          : this.#serveWithin(
+              memory,
+              method,
+              work as KvCall<Request, Response>,
+              request,
+              scope as RequestScope,
+            ));
         call?.end();
         recent?.record(startMs, false);
         return { type: "answer", answer };
@@ -311,6 +393,35 @@ export class Calls {
       recent?.record(startMs, true);
       return { type: "failure", failure: this.#errors.describe(error, work.kind) };
     }
+  }
+
+  /** Starts at once unless the answer must be reserved first, and waits if memory runs out. */
+  #serveWithin<Request, Response>(
+    memory: Reservation,
+    method: MethodName,
+    work: KvCall<Request, Response>,
+    request: Request,
+    scope: CallScope,
+  ): Promise<Response> {
+    const size = answerSizeOf(method);
+    const limits = this.#admission.answers as NonNullable<Admission["answers"]>;
+    const before = size?.before?.(request, limits) ?? 0;
+    const attempt = (timeoutMs: number): Promise<Response> => {
+      if (scope.client?.isGone === true) throw timedOut("not-applied");
+      return work.serve(request, { ...scope, timeoutMs });
+    };
+    if (before > 0) {
+      return memory.run(before, scope, attempt);
+    }
+    const { clock } = memory.budget;
+    const startMs = clock.monotonicMs();
+    return work.serve(request, scope).catch((error: unknown) => {
+      if (!memory.mayRetry(error)) throw error;
+      if (memory.wanted > (scope.largestReadBytes ?? Infinity)) return TOO_LARGE as Response;
+      const bytes = Math.max(memory.wanted, size?.atMost?.(request, limits) ?? 0);
+      const left = { timeoutMs: scope.timeoutMs - (clock.monotonicMs() - startMs) };
+      return memory.run(bytes, left, attempt);
+    });
   }
 
   async *#stream<Request, Response>(
@@ -325,6 +436,7 @@ export class Calls {
     let denial: unknown;
     const call = beginCall(this.#monitor, method, caller, request, context);
     let failure: unknown;
+    const { memory, outlet } = this.#openStream(context);
     try {
       checkForm(request);
       await caller.authorize(method, request);
@@ -337,12 +449,15 @@ export class Calls {
       try {
         for await (const page of serve(
           request,
-          withTrace({ ...context, signal: end.signal }, call),
+          withTrace({ ...context, signal: end.signal, memory }, call),
         )) {
           const verdict = caller.authorize(method, request);
           if (verdict !== undefined) await verdict;
           end.signal.throwIfAborted();
+          outlet?.sending(answerSizeOf(method)?.of(page) ?? 0);
           yield page;
+          if (outlet !== undefined && outlet.unsentBytes > UNSENT_BYTES)
+            await outlet.drained(UNSENT_BYTES);
         }
         end.signal.throwIfAborted();
       } finally {
@@ -355,6 +470,7 @@ export class Calls {
     } finally {
       call?.end(context.signal.aborted ? context.signal.reason : failure);
       end.abort();
+      if (outlet === undefined) memory?.release();
     }
   }
 }

@@ -13,6 +13,7 @@ import { SERVICES } from "@titan/proto";
 import { Metadata, ServerError } from "nice-grpc";
 import type { MethodName, RequestContext, Unary } from "./calls.js";
 import type { KvMethod } from "./kv-calls.js";
+import { Outlet } from "./outlet.js";
 import { toGrpcStatus } from "./rpc-error.js";
 
 type Handler = Unary<unknown, unknown, RequestContext>;
@@ -43,7 +44,7 @@ function intercept(call: ServerInterceptingCallInterface, method: KvMethod, hand
     let request: unknown;
     start({
       onReceiveMetadata(metadata) {
-        context = new DirectContext(method, call.getPeer(), metadata);
+        context = new DirectContext(method, call, metadata);
         listener.onReceiveMetadata(metadata);
       },
       onReceiveMessage(message) {
@@ -79,11 +80,13 @@ class DirectContext implements RequestContext {
   readonly peer: string;
   readonly metadata: RequestContext["metadata"] = this;
   readonly #headers: GrpcMetadata;
+  readonly #call: ServerInterceptingCallInterface;
   #trailer: Metadata | undefined;
 
-  constructor(method: MethodName, peer: string, headers: GrpcMetadata) {
+  constructor(method: MethodName, call: ServerInterceptingCallInterface, headers: GrpcMetadata) {
     this.method = method;
-    this.peer = peer;
+    this.peer = call.getPeer();
+    this.#call = call;
     this.#headers = headers;
   }
 
@@ -91,6 +94,15 @@ class DirectContext implements RequestContext {
   get(name: string): string | undefined {
     const values = this.#headers.get(name);
     return values.length === 0 ? undefined : values.join(", ");
+  }
+
+  /** Only an answer with values needs one. */
+  get outlet(): Outlet | undefined {
+    return Outlet.of(this.#call);
+  }
+
+  get isGone(): boolean {
+    return (this.#call as { readonly cancelled?: boolean }).cancelled === true;
   }
 
   /** Only a failure needs one. */

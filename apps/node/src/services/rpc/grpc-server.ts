@@ -8,17 +8,18 @@ import { allowPingsWhileDraining, reasonOf } from "@titan/platform";
 import { HealthDefinition, type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
 import { createServer, type ServiceImplementation } from "nice-grpc";
 import type { Logger } from "../../model/logger.js";
+import type { MemoryBudget } from "../../model/memory-budget.js";
 import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
-import { memoryPlanOf } from "../../model/settings/memory-settings.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { tellTimeLeft } from "./call-deadline.js";
 import { type MethodName, type Unary, withMalformedRequests } from "./calls.js";
 import { answerDirectly } from "./direct-unary.js";
 import type { HealthState } from "./health-service.js";
+import { OUTLET_HEADER, Outlets } from "./outlet.js";
 import { reflectionService } from "./reflection-service.js";
-import { boundHalfReceived, explainOversizedRequests } from "./request-bounds.js";
+import { boundUploads, explainOversizedRequests } from "./request-bounds.js";
 import { SecureGrpcPort } from "./secure-grpc-port.js";
 
 /** A handler for each method of the contract. All must be made by `Calls`, which checks access. */
@@ -42,6 +43,14 @@ export interface GrpcServer {
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
+/** The methods with values in their answers, except those that `answerDirectly` serves. */
+const WITH_OUTLETS: ReadonlySet<string> = new Set<MethodName>([
+  "scan",
+  "watch",
+  "pipeline",
+  "readPin",
+]);
+
 /** grpc-js exposes a connection's session only through an internal field of its calls. */
 const keepAliveWhileDraining: ServerInterceptor = (_method, call) => {
   allowPingsWhileDraining((call as { readonly stream?: Http2Stream }).stream?.session);
@@ -53,15 +62,17 @@ export async function listenGrpc(
   handlers: ContractHandlers,
   health: HealthState,
   settings: Settings,
-  tls?: NodeTls,
+  { uploads, tls }: { readonly uploads: MemoryBudget; readonly tls: NodeTls | undefined },
 ): Promise<GrpcServer> {
   const messageBytes = maxMessageBytes(settings);
   const secure = tls && new SecureGrpcPort(tls);
+  const outlets = new Outlets();
   const server = createServer({
     interceptors: [
       keepAliveWhileDraining,
       await explainOversizedRequests(messageBytes),
-      await boundHalfReceived(Math.max(messageBytes, memoryPlanOf(settings).requestBytes / 2)),
+      await boundUploads(uploads, settings.requestTimeout),
+      outlets.interceptor(pathsOf(WITH_OUTLETS)),
       tellTimeLeft(Date.now),
       answerDirectly(handlers),
       ...(secure === undefined ? [] : [secure.interceptor]),
@@ -74,7 +85,7 @@ export async function listenGrpc(
     // Channelz would keep statistics for each call and message, which nobody reads.
     "grpc.enable_channelz": 0,
   });
-  addServices(server, handlers);
+  addServices(server, handlers, outlets);
   server.add(HealthDefinition, health.service());
   server.add(ServerReflectionDefinition, reflectionService);
   const sockets = new ServerSockets(address);
@@ -123,13 +134,29 @@ async function stop(
   return isDrained;
 }
 
+function pathsOf(names: ReadonlySet<string>): Set<string> {
+  const paths = Object.values(SERVICES).flatMap(({ fullName, methods }) =>
+    Object.entries<{ readonly name: string }>(methods)
+      .filter(([method]) => names.has(method))
+      .map(([, { name }]) => `/${fullName}/${name}`),
+  );
+  return new Set(paths);
+}
+
 /** Adds all services, and puts the name of the method into each call's context for `Calls`. */
-function addServices(server: ReturnType<typeof createServer>, handlers: ContractHandlers): void {
+function addServices(
+  server: ReturnType<typeof createServer>,
+  handlers: ContractHandlers,
+  outlets: Outlets,
+): void {
   for (const definition of Object.values(SERVICES)) {
     const named = Object.keys(definition.methods).map((method) => {
       const handle = handlers[method as MethodName] as Unary<unknown, unknown>;
-      const withName: typeof handle = (request, context) =>
-        handle(request, Object.assign(context, { method }));
+      const hasOutlet = WITH_OUTLETS.has(method);
+      const withName: typeof handle = (request, context) => {
+        const outlet = hasOutlet ? outlets.find(context.metadata.get(OUTLET_HEADER)) : undefined;
+        return handle(request, Object.assign(context, { method, outlet }));
+      };
       return [method, withName] as const;
     });
     server.add(withMalformedRequests(definition), Object.fromEntries(named) as never);

@@ -8,6 +8,7 @@ import {
   type WatchResponse,
 } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { WatchEvent } from "../../routing/watch/watch.js";
@@ -42,11 +43,16 @@ export function kvHandlers(
   return {
     ...(Object.fromEntries(unary) as UnaryHandlers),
     scan: calls.pages((request: RequestOf<"scan">, context) => {
-      const limits = { timeoutMs: requestTimeout, signal: context.signal, trace: traceOf(context) };
+      const limits = {
+        timeoutMs: requestTimeout,
+        signal: context.signal,
+        trace: traceOf(context),
+        stream: context.memory,
+      };
       return scanResponses(shards(), request, limits);
     }),
-    watch: calls.watch((request: WatchRequest, signal) =>
-      watchResponses(shards(), request, signal, scanPageBytes),
+    watch: calls.watch((request: WatchRequest, signal, memory) =>
+      watchResponses(shards(), request, signal, scanPageBytes, memory),
     ),
   };
 }
@@ -80,6 +86,7 @@ async function* watchResponses(
   request: WatchRequest,
   signal: AbortSignal,
   frameBytes: number,
+  memory: Reservation | undefined,
 ): AsyncGenerator<WatchResponse, void, undefined> {
   const { progressIntervalMs, keysOnly } = request;
   if (progressIntervalMs > LONGEST_PROGRESS_MS) {
@@ -94,7 +101,9 @@ async function* watchResponses(
     from: told,
     progressIntervalMs,
     keysOnly,
+    memory,
   };
+  const taken = memory?.part();
   for await (const event of router.watch(watch, signal)) {
     if (router.keyspace(request.keyspace).number !== keyspaceNumber) {
       yield compactedTo(told);
@@ -115,7 +124,9 @@ async function* watchResponses(
         yield compactedTo(event.oldest);
         break;
       case "changes":
+        taken?.resize(event.changes.reduce((bytes, { value }) => bytes + value.length, 0));
         yield* framesOf(event, keysOnly, frameBytes, clusterClock.nowMs());
+        taken?.resize(0);
     }
   }
 }

@@ -12,9 +12,10 @@ import type {
   ShardLeader,
 } from "@titan/proto";
 import { invalidField, starting } from "../../model/kv/kv-error.js";
+import type { Reservation } from "../../model/memory-budget.js";
 import type { Router } from "../../routing/router.js";
 import { spare } from "./call-deadline.js";
-import { type Caller, type Calls, checkForm } from "./calls.js";
+import { type Caller, type Calls, checkForm, type PipelineOutput, TOO_LARGE } from "./calls.js";
 import { bytesOfAnswer, type KvCall, type KvCallTable, type KvMethod } from "./kv-calls.js";
 import type { FailureStatus } from "./rpc-error.js";
 
@@ -26,6 +27,8 @@ const MOST_CALLS = 4096;
 const MOST_WAITING_BYTES = 8 * 1024 * 1024;
 /** A get with a larger value would hold up the answers behind it, so the client asks apart. */
 const LARGEST_ANSWER_BYTES = 128 * 1024;
+/** What an answer takes beside its values. */
+const ANSWER_BYTES = 128;
 const FRAME_BYTES = 256 * 1024;
 const FRAME_ANSWERS = 1024;
 
@@ -41,13 +44,16 @@ export function createPipelineService(
   requestTimeoutMs: number,
 ): PipelineServiceImplementation {
   return {
-    pipeline: calls.duplex((requests, signal, caller) =>
-      new PipelineStream({ current, calls, caller, requestTimeoutMs }).serve(requests, signal),
+    pipeline: calls.duplex((requests, signal, caller, output) =>
+      new PipelineStream({ current, calls, caller, requestTimeoutMs, ...output }).serve(
+        requests,
+        signal,
+      ),
     ),
   };
 }
 
-interface PipelineStreamDeps {
+interface PipelineStreamDeps extends PipelineOutput {
   readonly current: () => PipelinedShards | undefined;
   readonly calls: Calls;
   readonly caller: Caller;
@@ -56,6 +62,8 @@ interface PipelineStreamDeps {
 
 class PipelineStream {
   readonly #deps: PipelineStreamDeps;
+  /** For the answers that are not in a frame yet. */
+  readonly #memory: Reservation | undefined;
   #answers: PipelineAnswer[] = [];
   /** The leaders to report with the next answers, by shard. */
   #leaders = new Map<number, number>();
@@ -69,13 +77,17 @@ class PipelineStream {
 
   constructor(deps: PipelineStreamDeps) {
     this.#deps = deps;
+    this.#memory = deps.memory?.part();
   }
 
   async *serve(
     requests: AsyncIterable<PipelineRequest>,
     signal: AbortSignal,
   ): AsyncGenerator<PipelineResponse, void, undefined> {
-    const { stopping } = this.#deps.calls;
+    const {
+      calls: { stopping },
+      outlet,
+    } = this.#deps;
     const wake = (): void => this.#wake();
     for (const one of [signal, stopping]) one.addEventListener("abort", wake);
     this.#read(requests).catch((error: unknown) => {
@@ -88,11 +100,14 @@ class PipelineStream {
         if (this.#failure !== undefined) throw this.#failure.error;
         if (stopping.aborted && !hasSaidStopping) {
           hasSaidStopping = true;
+          outlet?.sending(0);
           yield { answers: [], stopping: true, leaders: [] };
         }
         const answers = this.#takeFrame();
         if (answers.length > 0) {
           yield { answers, stopping: false, leaders: this.#takeLeaders() };
+          if (outlet !== undefined && outlet.unsentBytes > FRAME_BYTES)
+            await outlet.drained(FRAME_BYTES);
           this.#onRoom();
         } else if (this.#isReadToEnd && this.#calls === 0) return;
         else await this.#sleep();
@@ -121,7 +136,9 @@ class PipelineStream {
 
   get #isFull(): boolean {
     const calls = this.#calls + this.#answers.length;
-    return calls >= MOST_CALLS || this.#waitingBytes >= MOST_WAITING_BYTES;
+    if (calls >= MOST_CALLS || this.#waitingBytes >= MOST_WAITING_BYTES) return true;
+    const memory = this.#memory;
+    return this.#answers.length > 0 && memory?.budget.hasRoom(memory.owner, true) === false;
   }
 
   #begin(message: PipelineCall): void {
@@ -141,19 +158,23 @@ class PipelineStream {
       this.#finish({ id, answer: toFailure(calls.describe(starting())) });
       return;
     }
+    const memory = calls.reserve(caller.address);
     const limits = {
       timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
       traceparent,
+      memory,
+      largestReadBytes:
+        asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
     };
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
     void calls.pipelined(asked.$case, caller, call, asked.value, limits).then((result) => {
-      if (result.type === "failure") {
-        this.#finish({ id, answer: toFailure(result.failure) });
-        return;
+      if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
+      else {
+        const reply = toReply(id, asked.$case, result.answer);
+        this.#tellLeader(shardOf(reply), shards);
+        this.#finish(reply);
       }
-      const reply = toReply(id, asked.$case, result.answer);
-      this.#tellLeader(shardOf(reply), shards);
-      this.#finish(reply);
+      memory?.release();
     });
   }
 
@@ -172,15 +193,23 @@ class PipelineStream {
   #finish(answer: PipelineAnswer): void {
     this.#calls -= 1;
     this.#answers.push(answer);
-    this.#waitingBytes += bytesOfAnswer(answer);
+    const bytes = bytesOfAnswer(answer);
+    this.#waitingBytes += bytes;
+    // Small answers are counted once per turn.
+    if (bytes > ANSWER_BYTES) this.#count();
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
     // The wake-up waits for the other answers of this turn.
     process.nextTick(() => {
       this.#isWakeDue = false;
+      this.#count();
       this.#wake();
       this.#onRoom();
     });
+  }
+
+  #count(): void {
+    this.#memory?.resize(this.#waitingBytes + ANSWER_BYTES * this.#answers.length);
   }
 
   #takeFrame(): PipelineAnswer[] {
@@ -192,12 +221,12 @@ class PipelineStream {
       bytes += bytesOfAnswer(answer);
     }
     this.#waitingBytes -= bytes;
-    if (count === this.#answers.length) {
-      const all = this.#answers;
-      this.#answers = [];
-      return all;
-    }
-    return this.#answers.splice(0, count);
+    let frame = this.#answers;
+    if (count === frame.length) this.#answers = [];
+    else frame = frame.splice(0, count);
+    if (count > 0) this.#deps.outlet?.sending(bytes + ANSWER_BYTES * count);
+    this.#count();
+    return frame;
   }
 
   async #sleep(): Promise<void> {
@@ -229,7 +258,7 @@ function toReply(id: number, method: KvMethod, value: object): PipelineAnswer {
       ? { id, answer: undefined, [method]: value }
       : { id, answer: { $case: method, value } as Answer };
   const isRead = method === "get" || method === "getMany";
-  const isTooLarge = isRead && bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES;
+  const isTooLarge = isRead && (value === TOO_LARGE || bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES);
   return isTooLarge ? { id, answer: { $case: "tooLarge", value: true } } : reply;
 }
 

@@ -1,0 +1,301 @@
+/**
+ * Bounds the bytes that calls hold, and shares them fairly among connections.
+ *
+ * Reads learn their size only from the data. They take memory as they find values, and if there is
+ * none they give back all that they hold, wait for their size and start again. So nobody waits
+ * while holding memory, and reservations cannot deadlock.
+ */
+
+import { KvError } from "./kv/kv-error.js";
+import { type Timers, waitFor } from "./waiting.js";
+
+/** A value this small costs less than the call that reads it, and calls are counted. */
+export const UNCOUNTED_BYTES = 256;
+/** Reservations up to this size may use a reserve, so that they do not queue behind large ones. */
+export const SMALL_BYTES = 16 * 1024;
+const RESERVE = 0.25;
+const CHECK_MS = 250;
+
+/** The memory of one attempt at a call, for the code that reads values. */
+export interface ReadMemory {
+  /**
+   * @param at which key of a read the value belongs to
+   * @returns false if the value must be dropped. The attempt must then fail with {@link noMemory}.
+   */
+  take(bytes: number, at?: number): boolean;
+  /** Declares that nothing that was taken so far is held any more. */
+  reuse?(): void;
+}
+
+/** Holds memory until a client has read or sent something. */
+export interface Stallable {
+  readonly owner: string;
+  /** Called four times per second, unless the node itself is too busy to make progress. */
+  isStalled(): boolean;
+  /** Must lead to the release of its memory. */
+  evict(): void;
+}
+
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export function noMemory(): KvError {
+  const message =
+    "the node has no memory for the call now (--max-memory); the request was not applied: " +
+    "try again, or make fewer large calls at once";
+  return new KvError({ code: "OVERLOADED", message });
+}
+
+/** @throws KvError `OVERLOADED`, after which the call waits for memory and starts again */
+export function takeMemory(memory: ReadMemory | undefined, bytes: number): void {
+  if (memory?.take(bytes) === false) throw noMemory();
+}
+
+/** One owner may use half of the limit. The last reservation that is admitted may cross either. */
+export class MemoryBudget {
+  readonly clock: Timers;
+  /** Is told of all memory that is taken, which becomes garbage soon after. */
+  onTaken: ((bytes: number) => void) | undefined;
+  readonly fullBytes: number;
+  #limit: number;
+  #total = 0;
+  readonly #held = new Map<string, number>();
+  /** By owner, in order of arrival. The limits on concurrent calls bound them. */
+  readonly #waiting = new Map<string, Set<() => void>>();
+  readonly #stallable = new Set<Stallable>();
+  #isChecking = false;
+  #isGranting = false;
+  #hasEvicted = false;
+
+  constructor(limitBytes: number, clock: Timers) {
+    this.fullBytes = limitBytes;
+    this.#limit = limitBytes;
+    this.clock = clock;
+  }
+
+  get heldBytes(): number {
+    return this.#total;
+  }
+
+  /** @param share of the original limit */
+  resize(share: number): void {
+    this.#limit = share * this.fullBytes;
+    this.#grant();
+  }
+
+  hasRoom(owner: string, isSmall = false): boolean {
+    const reserve = isSmall ? RESERVE * this.#limit : 0;
+    if (this.#total >= this.#limit + reserve) return false;
+    return (this.#held.get(owner) ?? 0) < this.#limit / 2 + reserve;
+  }
+
+  /** A negative amount gives back. */
+  add(owner: string, bytes: number): void {
+    const held = (this.#held.get(owner) ?? 0) + bytes;
+    if (held === 0) this.#held.delete(owner);
+    else this.#held.set(owner, held);
+    this.#total += bytes;
+    if (bytes > 0) this.onTaken?.(bytes);
+    else if (this.#waiting.size > 0) this.#grant();
+  }
+
+  /**
+   * Calls `onRoom` when it is the owner's turn; it must add its bytes at once.
+   * @returns a function that leaves the queue
+   */
+  enqueue(owner: string, onRoom: () => void): () => void {
+    const line = this.#waiting.get(owner) ?? new Set();
+    this.#waiting.set(owner, line.add(onRoom));
+    return () => {
+      if (line.delete(onRoom) && line.size === 0) this.#waiting.delete(owner);
+    };
+  }
+
+  /** Evicts `holder` if it stalls while its memory is needed. */
+  supervise(holder: Stallable): void {
+    this.#stallable.add(holder);
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    this.clock.schedule(CHECK_MS, () => this.#check());
+  }
+
+  forget(holder: Stallable): void {
+    this.#stallable.delete(holder);
+  }
+
+  #check(): void {
+    // Small calls and streams wait outside the queue once the reserve is used up too.
+    const isFull = this.#total >= this.#limit * (this.#waiting.size > 0 ? 1 : 1 + RESERVE);
+    const victims = [...this.#stallable].filter(
+      (holder) => holder.isStalled() && (isFull || this.#waiting.has(holder.owner)),
+    );
+    this.#hasEvicted = victims.length > 0;
+    for (const holder of victims) holder.evict();
+    this.#isChecking = this.#stallable.size > 0;
+    if (this.#isChecking) this.clock.schedule(CHECK_MS, () => this.#check());
+  }
+
+  #grant(): void {
+    if (this.#isGranting) return;
+    this.#isGranting = true;
+    for (let owner = this.#next(); owner !== undefined; owner = this.#next()) {
+      const line = this.#waiting.get(owner) as Set<() => void>;
+      const onRoom = line.values().next().value as () => void;
+      line.delete(onRoom);
+      if (line.size === 0 || !this.#hasEvicted) this.#waiting.delete(owner);
+      if (line.size > 0) this.#waiting.set(owner, line);
+      onRoom();
+    }
+    this.#isGranting = false;
+  }
+
+  /**
+   * The waiting owner that holds least, in turn among equals. After an eviction the newest comes
+   * first, since those that have waited as long as the evicted ones may have stalled with them.
+   */
+  #next(): string | undefined {
+    if (this.#total >= this.#limit) return undefined;
+    let next: string | undefined;
+    let least = this.#limit / 2;
+    for (const owner of this.#waiting.keys()) {
+      const held = this.#held.get(owner) ?? 0;
+      const isNewer = this.#hasEvicted && next !== undefined && held === least;
+      if (held >= least && !isNewer) continue;
+      next = owner;
+      least = held;
+      if (held === 0 && !this.#hasEvicted) break;
+    }
+    return next;
+  }
+}
+
+/** The part of a budget that one call holds. */
+export class Reservation implements ReadMemory {
+  readonly budget: MemoryBudget;
+  readonly owner: string;
+  /** What an attempt needed when it was refused memory; otherwise 0. */
+  wanted = 0;
+  readonly #whole: Reservation | undefined;
+  #bytes = 0;
+  #used = 0;
+  #partBytes = 0;
+  #isReleased = false;
+
+  constructor(budget: MemoryBudget, owner: string, whole?: Reservation) {
+    this.budget = budget;
+    this.owner = owner;
+    this.#whole = whole;
+  }
+
+  /** Includes its parts. */
+  get bytes(): number {
+    return this.#bytes + this.#partBytes;
+  }
+
+  /** A reservation that is released with this one at the latest. Parts have no parts. */
+  part(): Reservation {
+    return new Reservation(this.budget, this.owner, this.#whole ?? this);
+  }
+
+  take(bytes: number): boolean {
+    if (bytes <= UNCOUNTED_BYTES) return true;
+    const used = this.#used + bytes;
+    if (used > this.#bytes) {
+      if (this.#isOver || !this.hasRoom(used)) {
+        this.wanted = Math.max(this.wanted, used);
+        return false;
+      }
+      this.resize(used);
+    }
+    this.#used = used;
+    return true;
+  }
+
+  /** Whether it could grow to `bytes` without waiting. */
+  hasRoom(bytes: number): boolean {
+    return this.budget.hasRoom(this.owner, bytes <= SMALL_BYTES);
+  }
+
+  reuse(): void {
+    this.#used = 0;
+  }
+
+  /** Accounts for memory that is in use already, whether or not there is room. */
+  resize(bytes: number): void {
+    const change = bytes - this.#bytes;
+    if (change === 0 || this.#isOver) return;
+    this.#bytes = bytes;
+    this.#used = Math.min(this.#used, bytes);
+    if (this.#whole !== undefined) this.#whole.#partBytes += change;
+    this.budget.add(this.owner, change);
+  }
+
+  /**
+   * Gives back what it holds, and reserves `bytes` for the next attempt.
+   * @returns undefined if there was room at once; else a promise that may reject with `OVERLOADED`
+   */
+  reserve(bytes: number, { timeoutMs, signal }: Limits): Promise<void> | undefined {
+    const { budget, owner } = this;
+    this.resize(0);
+    this.wanted = 0;
+    if (this.hasRoom(bytes)) {
+      this.resize(bytes);
+      return undefined;
+    }
+    let isGranted = false;
+    const turn = (wake: () => void) =>
+      budget.enqueue(owner, () => {
+        isGranted = true;
+        this.resize(bytes);
+        wake();
+      });
+    return waitFor(budget.clock, timeoutMs, signal, turn).then(() => {
+      if (!isGranted) throw noMemory();
+    });
+  }
+
+  /** Idempotent. */
+  release(): void {
+    if (this.#isOver) return;
+    this.resize(0);
+    this.#isReleased = true;
+    if (this.#partBytes > 0) this.budget.add(this.owner, -this.#partBytes);
+    this.#partBytes = 0;
+  }
+
+  /**
+   * Runs `attempt` once `bytes` are reserved, and again with more whenever it fails for lack of
+   * memory and has applied nothing. `attempt` gets the time that is left.
+   */
+  async run<Result>(
+    bytes: number,
+    limits: Limits,
+    attempt: (timeoutMs: number) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const { clock } = this.budget;
+    const endMs = clock.monotonicMs() + limits.timeoutMs;
+    for (let need = bytes, timeoutMs = limits.timeoutMs; ; ) {
+      const turn = this.reserve(need, { timeoutMs, signal: limits.signal });
+      if (turn !== undefined) await turn;
+      try {
+        return await attempt(turn === undefined ? timeoutMs : endMs - clock.monotonicMs());
+      } catch (error) {
+        timeoutMs = endMs - clock.monotonicMs();
+        if (!this.mayRetry(error) || timeoutMs <= 0) throw error;
+        need = Math.max(this.wanted, 2 * need);
+      }
+    }
+  }
+
+  /** Whether an attempt has failed for lack of memory, and changed nothing. */
+  mayRetry(error: unknown): boolean {
+    if (this.wanted === 0 || this.#isOver || !(error instanceof KvError)) return false;
+    return error.outcome === "not-applied";
+  }
+
+  get #isOver(): boolean {
+    return this.#isReleased || (this.#whole !== undefined && this.#whole.#isReleased);
+  }
+}

@@ -1,0 +1,157 @@
+/** One shard's part of a scan. It fetches the next page while the current one is used. */
+
+import type { ScanEntry } from "../model/kv/requests.js";
+import type { ReadMemory, Reservation } from "../model/memory-budget.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
+import { behind } from "./scan-range.js";
+
+export interface FetchOptions {
+  /** Is taken for a value that is larger than a page. */
+  readonly memory?: ReadMemory | undefined;
+  /** Asks for the first key alone, without its value. */
+  readonly isPeek?: boolean;
+}
+
+export type FetchPage = (range: ShardRange, options: FetchOptions) => Promise<ShardPage>;
+
+interface Fetch {
+  /** Undefined if there was no memory for its first value. */
+  readonly page: Promise<ShardPage | undefined>;
+  readonly memory: Reservation | undefined;
+}
+
+const NOTHING = new Uint8Array(0);
+
+/**
+ * A merge needs the next key of every shard, but only one value at a time. So without memory for a
+ * large value, a cursor keeps just its key, and loads the value when its turn comes.
+ */
+export class ShardCursor {
+  readonly #fetch: FetchPage;
+  readonly #scope: RequestScope;
+  /** What is left behind the current page; undefined at the end. */
+  #rest: ShardRange | undefined;
+  readonly #range: ShardRange;
+  #entries: readonly ScanEntry[] = [];
+  #at = 0;
+  #memory: Reservation | undefined;
+  #next: Fetch | undefined;
+  /** The memory that the current entry's value needs, if only its key is known; otherwise 0. */
+  #missingBytes = 0;
+  nowMs = 0;
+
+  constructor(range: ShardRange, fetch: FetchPage, scope: RequestScope) {
+    this.#fetch = fetch;
+    this.#scope = scope;
+    this.#range = range;
+    this.#rest = range;
+    this.#next = this.#begin(range);
+  }
+
+  /** The next entry; undefined at the end, or while `isWaiting`. */
+  get entry(): ScanEntry | undefined {
+    return this.#entries[this.#at];
+  }
+
+  /** Whether {@link ShardCursor.load} must be called before the entry is used. */
+  get lacksValue(): boolean {
+    return this.#missingBytes > 0;
+  }
+
+  /** Whether there may be an entry that has to be waited for. */
+  get isWaiting(): boolean {
+    return this.entry === undefined && this.#rest !== undefined;
+  }
+
+  /** @returns the memory of a page that is used up, which the caller releases */
+  advance(): Reservation | undefined {
+    this.#at += 1;
+    if (this.#at < this.#entries.length) return undefined;
+    const memory = this.#memory;
+    this.#memory = undefined;
+    this.#entries = [];
+    return memory;
+  }
+
+  /** Resolves when there is an entry, or will not be one. @throws what the fetch throws */
+  async fill(): Promise<void> {
+    while (this.entry === undefined && this.#rest !== undefined) {
+      const rest = this.#rest;
+      const { page, memory } = this.#next ?? this.#begin(rest);
+      this.#next = undefined;
+      const fetched = await page;
+      if (fetched !== undefined) {
+        this.#use(rest, fetched, memory);
+        continue;
+      }
+      memory?.release();
+      const [first] = (await this.#fetch(rest, { isPeek: true })).entries;
+      if (first === undefined) this.#rest = undefined;
+      else this.#keepKey(first, memory?.wanted ?? 0);
+    }
+  }
+
+  /**
+   * Fetches from the current key on, which may be gone by now.
+   * @param beforeWaiting must release all other memory of the scan
+   */
+  async load(beforeWaiting: () => void): Promise<void> {
+    const rest = this.#rest as ShardRange;
+    const memory = (this.#scope.stream as Reservation).part();
+    if (!memory.hasRoom(this.#missingBytes)) beforeWaiting();
+    const page = await memory.run(this.#missingBytes, this.#scope, () =>
+      this.#fetch(rest, { memory }).catch((error: unknown) => {
+        beforeWaiting();
+        throw error;
+      }),
+    );
+    this.#use(rest, page, memory);
+    await this.fill();
+  }
+
+  /** Drops the pages that hold reserved memory. */
+  unload(): void {
+    this.#next?.memory?.release();
+    this.#next = undefined;
+    const { entry } = this;
+    const bytes = this.#memory?.bytes ?? 0;
+    if (entry === undefined || bytes === 0) return;
+    this.#memory?.release();
+    this.#keepKey(entry, bytes);
+  }
+
+  #use(range: ShardRange, page: ShardPage, memory: Reservation | undefined): void {
+    const last = page.entries.at(-1);
+    this.#entries = page.entries;
+    this.#at = 0;
+    this.#memory = memory;
+    this.#missingBytes = 0;
+    this.nowMs = page.nowMs;
+    this.#rest = last === undefined || !page.isMore ? undefined : behind(range, last.key);
+    if (last === undefined) memory?.release();
+    if (this.#rest !== undefined && !memory?.bytes) this.#next = this.#begin(this.#rest);
+  }
+
+  #keepKey(entry: ScanEntry, bytes: number): void {
+    // A view would keep its whole page in memory.
+    const key = Buffer.from(entry.key);
+    this.#entries = [{ ...entry, key, value: NOTHING }];
+    this.#at = 0;
+    this.#missingBytes = bytes;
+    this.#rest = this.#range.reverse
+      ? { ...this.#range, to: Buffer.concat([key, Uint8Array.of(0)]) }
+      : { ...this.#range, from: key, afterFrom: false };
+  }
+
+  #begin(range: ShardRange): Fetch {
+    const memory = this.#scope.stream?.part();
+    const page = this.#fetch(range, { memory }).catch((error: unknown) => {
+      if (memory?.mayRetry(error) === true) return undefined;
+      throw error;
+    });
+    // `fill` reports a failure, and a scan that ends before that does not care.
+    page.catch(() => undefined);
+    return { page, memory };
+  }
+}

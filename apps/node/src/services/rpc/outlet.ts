@@ -1,0 +1,167 @@
+/**
+ * Keeps the memory of answers reserved until the client has read them, and lets the budget cut off
+ * a client that does not. This uses an internal field of grpc-js; without it only the bound is lost.
+ */
+import { constants, type ServerHttp2Stream } from "node:http2";
+import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
+import { type Reservation, SMALL_BYTES, type Stallable } from "../../model/memory-budget.js";
+
+/** Where the answer to a unary call goes. */
+export interface AnswerOutlet {
+  /** Releases `memory` when the answer is sent or the client is gone. */
+  holdUntilClosed(memory: Reservation): void;
+}
+
+export const OUTLET_HEADER = "titan-internal-outlet";
+
+/** How many checks of the budget, at four per second, a message may stay unread. */
+const PATIENCE = { silent: 8, stream: 16, unary: 80 };
+/** A connection that sends less between two checks carries only pings and small answers. */
+const MOVING_BYTES = 16 * 1024;
+
+export class Outlet implements AnswerOutlet, Stallable {
+  owner = "";
+  readonly #stream: ServerHttp2Stream;
+  #memory: Reservation | undefined;
+  /** How long a message may take on a connection that is busy with others. */
+  #patience = PATIENCE.unary;
+  #checks = 0;
+  #silentChecks = 0;
+  #writtenBytes = 0;
+  #evictedAt: number | undefined;
+  /** The sizes of a stream's messages that are not written yet, the oldest first. */
+  readonly #unsent: number[] = [];
+  #unsentBytes = 0;
+  #unsentMemory: Reservation | undefined;
+  #onSent: (() => void) | undefined;
+
+  constructor(stream: ServerHttp2Stream) {
+    this.#stream = stream;
+  }
+
+  static of(call: ServerInterceptingCallInterface): Outlet | undefined {
+    const { stream } = call as { readonly stream?: ServerHttp2Stream };
+    return stream && new Outlet(stream);
+  }
+
+  get unsentBytes(): number {
+    return this.#unsentBytes;
+  }
+
+  holdUntilClosed(memory: Reservation): void {
+    if (this.#attach(memory)) memory.budget.supervise(this);
+  }
+
+  /** `memory` is all that a stream holds. It is released when the stream closes. */
+  beginStream(memory: Reservation): void {
+    this.#patience = PATIENCE.stream;
+    if (this.#attach(memory)) this.#unsentMemory = memory.part();
+  }
+
+  /** Must be called for each message of a stream, before it is yielded. */
+  sending(bytes: number): void {
+    if (this.#unsentMemory === undefined) return;
+    if (this.#unsent.push(bytes) === 1) this.#unsentMemory.budget.supervise(this);
+    this.#unsentBytes += bytes;
+    this.#unsentMemory.resize(this.#unsentBytes);
+  }
+
+  sent(): void {
+    this.#unsentBytes -= this.#unsent.shift() ?? 0;
+    this.#checks = 0;
+    this.#silentChecks = 0;
+    this.#unsentMemory?.resize(this.#unsentBytes);
+    if (this.#unsent.length === 0) this.#memory?.budget.forget(this);
+    this.#onSent?.();
+  }
+
+  /** Resolves when at most `bytes` of a stream's messages are unsent, or the stream has closed. */
+  async drained(bytes: number): Promise<void> {
+    while (this.#unsentBytes > bytes) {
+      await new Promise<void>((resolve) => {
+        this.#onSent = resolve;
+      });
+    }
+  }
+
+  isStalled(): boolean {
+    const { session } = this.#stream;
+    const written = session?.destroyed === false ? (session.socket.bytesWritten ?? 0) : 0;
+    const isMoving = written - this.#writtenBytes >= MOVING_BYTES;
+    if (isMoving) this.#writtenBytes = written;
+    this.#silentChecks = isMoving ? 0 : this.#silentChecks + 1;
+    this.#checks += 1;
+    const isLate = this.#silentChecks >= PATIENCE.silent || this.#checks >= this.#patience;
+    return isLate && (this.#memory?.bytes ?? 0) > 0;
+  }
+
+  /** A status would queue behind the unread data. The SDK retries or resumes after a reset. */
+  evict(): void {
+    this.#evictedAt ??= this.#checks;
+    // A connection whose socket is full cannot even take the reset.
+    if (this.#checks - this.#evictedAt >= PATIENCE.silent / 2) this.#stream.session?.destroy();
+    else this.#stream.close(constants.NGHTTP2_CANCEL);
+  }
+
+  /** @returns false if the stream has closed already */
+  #attach(memory: Reservation): boolean {
+    this.#memory = memory;
+    this.owner = memory.owner;
+    const end = (): void => {
+      memory.budget.forget(this);
+      memory.release();
+      this.#unsentMemory = undefined;
+      this.#unsentBytes = 0;
+      this.#onSent?.();
+    };
+    if (this.#stream.destroyed) end();
+    else this.#stream.once("close", end);
+    return !this.#stream.destroyed;
+  }
+}
+
+/** A stream goes on reading while this much of it is unsent. */
+export const UNSENT_BYTES = 2 * SMALL_BYTES;
+
+/** nice-grpc gives a handler no access to its call, so a number in the metadata leads to it. */
+export class Outlets {
+  readonly #open = new Map<string, Outlet>();
+  #count = 0;
+
+  /** @param paths the methods that need an outlet */
+  interceptor(paths: ReadonlySet<string>): ServerInterceptor {
+    return ({ path, responseStream }, call) => {
+      if (paths.has(path)) this.#intercept(call, responseStream);
+      return call as ReturnType<ServerInterceptor>;
+    };
+  }
+
+  find(id: string | undefined): Outlet | undefined {
+    return id === undefined ? undefined : this.#open.get(id);
+  }
+
+  #intercept(call: ServerInterceptingCallInterface, isStream: boolean): void {
+    const { stream } = call as { readonly stream?: ServerHttp2Stream };
+    if (stream === undefined) return;
+    const outlet = new Outlet(stream);
+    const id = String((this.#count += 1));
+    this.#open.set(id, outlet);
+    stream.once("close", () => this.#open.delete(id));
+    const start = call.start.bind(call);
+    call.start = (listener) => {
+      const onReceiveMetadata = listener.onReceiveMetadata.bind(listener);
+      listener.onReceiveMetadata = (metadata) => {
+        metadata.set(OUTLET_HEADER, id);
+        onReceiveMetadata(metadata);
+      };
+      start(listener);
+    };
+    if (!isStream) return;
+    const sendMessage = call.sendMessage.bind(call);
+    call.sendMessage = (message, callback) =>
+      sendMessage(message, () => {
+        outlet.sent();
+        callback();
+      });
+  }
+}
