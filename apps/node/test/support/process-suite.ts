@@ -27,6 +27,8 @@ interface ClusterShape {
   readonly placement?: string;
   /** Further flags of every node. */
   readonly args?: readonly string[];
+  /** @default "warn", or "info" with `verbose` */
+  readonly logLevel?: string;
   /** Prints the nodes' logs at the end. */
   readonly verbose?: boolean;
 }
@@ -54,11 +56,17 @@ export function within<T>(promise: Promise<T>, ms: number, what: string): Promis
 
 /** Runs `work` on a new cluster, and then destroys it. A failure prints the end of each log. */
 export function withCluster<T>(
-  { shards, verbose = false, placement = "load", ...shape }: ClusterShape,
+  {
+    shards,
+    verbose = false,
+    logLevel = verbose ? "info" : "warn",
+    placement = "load",
+    ...shape
+  }: ClusterShape,
   work: (cluster: ProcessCluster) => Promise<T>,
 ): Promise<T> {
   return withTemporaryDirectory("titan-suite", async (directory) => {
-    const args = ["--shards", String(shards), "--log-level", verbose ? "info" : "warn"];
+    const args = ["--shards", String(shards), "--log-level", logLevel];
     args.push(...(shape.args ?? []));
     args.push("--leader-placement", placement);
     const cluster = await ProcessCluster.start({ ...shape, script: SERVER, directory, args });
