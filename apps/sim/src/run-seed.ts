@@ -5,6 +5,8 @@ import { SimClient } from "./cluster/sim-client.js";
 import { type Releases, SimCluster } from "./cluster/sim-cluster.js";
 import { describeGroups, unsettled } from "./placement-check.js";
 import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
+import { SCRIPTS } from "./quorum/scripts.js";
+import { Stage } from "./quorum/stage.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
 import { WORKLOADS } from "./workloads/all.js";
@@ -25,7 +27,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
     cluster.beganMs = world.nowMs;
-    addClients(cluster);
+    if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
+    else addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
     await Promise.all(scenario.faults.map((fault) => strike(cluster, fault)));
     await cluster.finishChanges();

@@ -8,6 +8,7 @@ import { Dice } from "@titan/testkit/world";
 import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
+import { SCRIPTS } from "./quorum/scripts.js";
 import { TRANSACTION_FAULTS } from "./transactions/faults.js";
 import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
@@ -66,6 +67,13 @@ const LONGEST_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
 const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
+const SCRIPT_SETTINGS = {
+  shards: 1,
+  replicationFactor: 3,
+  replaceAfter: 1_800_000,
+  repairInterval: 1_000,
+  maxHintBytes: 1_000_000,
+};
 /** The first release has known bugs under the other faults, and lacks the other calls. */
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
@@ -95,6 +103,19 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   const dice = new Dice(~seed);
   const makers = { raft: raftScenario, quorum: quorumScenario, transactions: transactionScenario };
   const plain = makers[mode ?? "raft"](seed, dice);
+  const script = mode === "quorum" ? SCRIPTS[seed % 100] : undefined;
+  if (script !== undefined) {
+    const { nodes, settings } = script;
+    return {
+      ...plain,
+      nodes,
+      quorum: { sloppy: false, hasLateCopies: false, checksLoneNode: false, isScripted: true },
+      settings: { ...plain.settings, ...SCRIPT_SETTINGS, ...settings },
+      workloads: [],
+      faults: [],
+      burstsMs: [0],
+    };
+  }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
   const whole = mixesModes ? withDiskIndex(plain, dice) : plain;
   return {

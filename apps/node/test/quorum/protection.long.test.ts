@@ -54,9 +54,9 @@ function as(token: string, at = 0): TitanClient {
   });
 }
 
-function leaksOf(id: string): string[] {
+function leaksOf(id: string, text: string = MARKER): string[] {
   return readdirSync(path(id), { recursive: true, encoding: "utf8" }).filter(
-    (name) => statSync(path(id, name)).isFile() && readFileSync(path(id, name)).includes(MARKER),
+    (name) => statSync(path(id, name)).isFile() && readFileSync(path(id, name)).includes(text),
   );
 }
 
@@ -157,6 +157,8 @@ test("records and hints survive a key rotation, and existing ones get encrypted"
       MARKER,
     ]);
   }
+  const { quorumSecret = "" } = partsOf(nodes[0]!).cluster.map.current;
   await Promise.all(nodes.map((node) => abandon(node)));
-  expect(peers.flatMap(({ id }) => leaksOf(id))).toEqual([]);
+  for (const text of [MARKER, quorumSecret])
+    expect(peers.flatMap(({ id }) => leaksOf(id, text))).toEqual([]);
 });

@@ -19,6 +19,8 @@ export interface ClusterPlan {
     /** Whether copies of replication requests arrive after their tombstone was collected. */
     readonly hasLateCopies: boolean;
     readonly checksLoneNode: boolean;
+    /** Whether a script replaces the workloads and faults. */
+    readonly isScripted?: boolean;
   };
   /** Set if the workloads use cross-shard transactions. */
   readonly transactions?: {

@@ -22,12 +22,30 @@ const COUNTERS = [
   "collectionRounds",
 ];
 
+/** A call to this number fails as one to an unreachable node does. */
+const NO_NODE = 999;
+
+type Calls = QuorumInternals["quorum"]["parts"]["calls"];
+
 interface Watched extends QuorumInternals {
   readonly node: SimNode;
   readonly process: Process;
 }
 
+interface PeerCall {
+  readonly from: SimNode;
+  readonly to: SimNode | undefined;
+  readonly method: string;
+  readonly body: Buffer;
+  readonly send: (options?: { readonly isLost: boolean }) => Promise<Uint8Array>;
+  /** May be called from outside the sender's process. The answer is ignored. */
+  readonly sendCopy: () => void;
+  readonly sleep: (delayMs: number) => Promise<void>;
+}
+
 export class QuorumChecker {
+  /** In a scripted run, every quorum call between nodes passes through this. */
+  intercept: (call: PeerCall) => Promise<Uint8Array> = ({ send }) => send();
   readonly #cluster: SimCluster;
   readonly #watched: Watched[] = [];
   /** The value of each key and dot. */
@@ -46,6 +64,20 @@ export class QuorumChecker {
       else this.#checkDots(key, after);
     });
     if (this.#cluster.scenario.quorum?.hasLateCopies) this.#keepCopies(process, quorum.parts.calls);
+    if (this.#cluster.scenario.quorum?.isScripted)
+      this.#intercept(node, process, quorum.parts.calls);
+  }
+
+  fenceOf(node: SimNode): number {
+    const watched = this.#watched.findLast((one) => one.node === node);
+    return watched?.quorum.parts.map.current.quorumFence ?? 0;
+  }
+
+  /** Whether no node has a record. */
+  isEmpty(): boolean {
+    return this.#watched.every(
+      ({ process, repair }) => !process.isAlive || repair.stats["records"] === 0,
+    );
   }
 
   /** The first thing that repair has yet to do, with the name of the check that it fails. */
@@ -115,7 +147,7 @@ export class QuorumChecker {
    * A request can time out, be repeated, and still arrive much later. Random delays almost never hit
    * the dangerous moment, so a copy of each replication request waits until its record is removed.
    */
-  #keepCopies(process: Process, calls: QuorumInternals["quorum"]["parts"]["calls"]): void {
+  #keepCopies(process: Process, calls: Calls): void {
     const call = calls.call.bind(calls);
     calls.call = (to, method, bytes, scope) => {
       if (method === "quorumStore") {
@@ -125,6 +157,25 @@ export class QuorumChecker {
         this.#lateCopies.add({ to, body, send });
       }
       return call(to, method, bytes, scope);
+    };
+  }
+
+  #intercept(from: SimNode, process: Process, calls: Calls): void {
+    const call = calls.call.bind(calls);
+    calls.call = (number, method, bytes, scope) => {
+      if (!method.startsWith("quorum")) return call(number, method, bytes, scope);
+      const body = Buffer.from(bytes);
+      const send: PeerCall["send"] = (options) =>
+        call(options?.isLost ? NO_NODE : number, method, body, scope);
+      return this.intercept({
+        from,
+        to: this.#cluster.nodes.find(({ raft }) => raft?.nodeId === number),
+        method,
+        body,
+        send,
+        sendCopy: () => process.post(() => send().catch(() => undefined)),
+        sleep: (delayMs) => process.sleep(delayMs),
+      });
     };
   }
 

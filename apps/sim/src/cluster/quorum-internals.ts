@@ -10,6 +10,7 @@ export interface QuorumInternals {
     readonly placement: { of(key: Uint8Array): { readonly holders: readonly number[] } };
     readonly parts: {
       readonly self: number;
+      readonly map: { readonly current: { readonly quorumFence?: number } };
       readonly calls: {
         call(to: number, method: string, body: Uint8Array, scope: object): Promise<Uint8Array>;
       };

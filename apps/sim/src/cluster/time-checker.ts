@@ -12,6 +12,7 @@ export class TimeChecker {
   readonly #wereSet = new Set<Machine>();
   /** Machines that had only a wrong wall clock to tell how long they were off. */
   readonly #misled = new Set<Machine>();
+  readonly #wereSetBack = new Set<Machine>();
   #isKnowable = true;
 
   constructor(cluster: SimCluster) {
@@ -23,7 +24,17 @@ export class TimeChecker {
     return this.#isKnowable ? RESOLUTION_MS : Infinity;
   }
 
+  /**
+   * How much too late a read may return a value. Infinity once a machine has booted
+   * with a clock that was set back, which hides how long it was off.
+   */
+  get latenessMs(): number {
+    const mayLag = this.#misled.size > 0 && this.#wereSetBack.size > 0;
+    return mayLag ? Infinity : 2 * this.toleranceMs;
+  }
+
   setWallClock(machine: Machine, offsetMs: number): void {
+    if (offsetMs < machine.wallOffsetMs) this.#wereSetBack.add(machine);
     machine.wallOffsetMs = offsetMs;
     this.#wereSet.add(machine);
     this.noteStart(machine);

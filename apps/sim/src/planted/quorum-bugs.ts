@@ -4,12 +4,15 @@ import type { PlantedBug } from "./planted-bug.js";
 
 const DATA_PLANE = "apps/node/src/routing/quorum";
 const REPAIR = "apps/node/src/services/repair";
+const EXPIRY_CLOCK = "apps/node/src/model/time/expiry-clock.ts";
 
 const hasStrictQuorums = ({ quorum, nodes, settings }: Scenario): boolean =>
   !quorum?.sloppy && nodes >= 3 && settings.replicationFactor === 3;
 
 const collectsWhileHintsWait = ({ nodes, settings, workloads }: Scenario): boolean =>
   nodes >= 3 && settings.replicationFactor >= 3 && !workloads.includes("sets");
+
+const isScript = (digits: number) => (scenario: Scenario) => scenario.seed % 100 === digits;
 
 export const QUORUM_BUGS: readonly PlantedBug[] = [
   {
@@ -125,5 +128,64 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     after: "if (run.length === 1 && !run[0].isTombstone) keys",
     needs: ["ordinary", "contexts", "isolation", "partition", "minority reboot"],
     suits: ({ settings }) => settings.maxHintBytes === 300,
+  },
+  {
+    name: "second-fence-is-skipped",
+    part: "quorum",
+    file: `${REPAIR}/collector.ts`,
+    before: "await this.#fence(first)",
+    after: "first",
+    suits: isScript(91),
+  },
+  {
+    name: "sweep-removes-a-rewritten-record",
+    part: "quorum",
+    file: `${REPAIR}/local-records.ts`,
+    before: "summarize(key, own).digest === digest",
+    after: "true",
+    suits: isScript(92),
+  },
+  {
+    name: "move-does-not-wait-for-its-copy",
+    part: "quorum",
+    file: `${REPAIR}/handover.ts`,
+    before: "if (move === undefined) continue;",
+    after: "continue;",
+    suits: isScript(93),
+  },
+  {
+    name: "absent-node-leaves-without-a-handover",
+    part: "quorum",
+    file: "apps/node/src/services/balancer/quorum-gates.ts",
+    before: "nodeOf(map, node)?.isForced === true",
+    after: "true",
+    suits: isScript(94),
+  },
+  {
+    name: "reported-expiry-is-not-saved",
+    part: "quorum",
+    file: EXPIRY_CLOCK,
+    before: "this.#deps.save(reachedMs)",
+    after: "undefined",
+    suits: isScript(95),
+    wasReal: true,
+  },
+  {
+    name: "value-that-expired-in-an-outage-is-returned",
+    part: "quorum",
+    file: EXPIRY_CLOCK,
+    before: "return time.isGuess && expiresAtMs",
+    after: "return false && expiresAtMs",
+    suits: isScript(95),
+    wasReal: true,
+  },
+  {
+    name: "stale-read-returns-an-expired-key",
+    part: "quorum",
+    file: "apps/node/src/shard/live-reads.ts",
+    before: "return (entry) => endOf(entry) > nowMs;",
+    after: "return () => true;",
+    suits: isScript(95),
+    wasReal: true,
   },
 ];

@@ -89,9 +89,9 @@ class SiblingWorkload {
     );
     if (scan.outcome !== "ok") return;
     for (const key of this.#keys) {
-      this.#check(client, key, scan.answer.get(key.name) ?? [], (write) =>
-        mustFind(this.#cluster, call, write),
-      );
+      const values = scan.answer.get(key.name) ?? [];
+      this.#check(client, key, values, (write) => mustFind(this.#cluster, call, write));
+      this.#checkUnexpired(client, key, values, call.startMs);
     }
   }
 
@@ -107,6 +107,7 @@ class SiblingWorkload {
     const { values } = read.answer;
     if (values.length > 1) this.#cluster.count("quorum: reads with siblings");
     this.#check(client, key, values, (write) => mustFind(this.#cluster, call, write));
+    this.#checkUnexpired(client, key, values, call.startMs);
     key.contexts.push(read.answer);
     return read.answer;
   }
@@ -155,6 +156,16 @@ class SiblingWorkload {
     if (result.outcome !== "ok") return;
     write.ackMs = client.nowMs;
     this.#cluster.count(`quorum: writes acknowledged at ${level}`);
+  }
+
+  #checkUnexpired(client: SimClient, key: Key, values: readonly string[], startMs: number): void {
+    for (const { value = "", ackMs, ttlMs = Infinity } of key.writes) {
+      const lateMs = startMs - ackMs - ttlMs * (1 + MAX_DRIFT);
+      if (!(lateMs > this.#cluster.time.latenessMs)) continue;
+      this.#cluster.count("expired values checked");
+      if (values.includes(value))
+        client.fail("stays expired", `${key.name}: ${value} is present ${lateMs} ms too late`);
+    }
   }
 
   #check(client: SimClient, key: Key, values: readonly string[], reflects: Read["reflects"]): void {

@@ -22,6 +22,23 @@ async function judgeGone(judge: SimClient, prefix: string): Promise<void> {
   }
 }
 
+/** Reads a key that was just acknowledged a few times after its end, also from single replicas. */
+async function judgeExpired(client: SimClient, key: string, ttlMs: number): Promise<void> {
+  const { cluster, dice, process } = client;
+  const endMs = client.nowMs + ttlMs * (1 + MAX_DRIFT);
+  await process.sleep(ttlMs);
+  for (const consistency of ["stale", dice.pick(["stale", "linearizable"])] as const) {
+    await process.sleep(dice.between(2_100, 4_000));
+    const lateMs = client.nowMs - endMs;
+    const read = await client.call(`has ${key}, ${consistency}`, (sdk) =>
+      sdk.has(key, { consistency }),
+    );
+    if (read.outcome !== "ok" || lateMs <= cluster.time.latenessMs) continue;
+    cluster.count("expired values checked");
+    if (read.answer) client.fail("stays expired", `${key} is present ${lateMs} ms too late`);
+  }
+}
+
 /** Whether the client has had the chance to learn that what it holds is lost. */
 function isAlert({ process, nowMs, cluster }: SimClient): boolean {
   // Only the wall clock tells a client how long it has slept.
@@ -65,6 +82,7 @@ export const timesToLive: Workload = ({ clients, time }) => {
       const isExtended = dice.chance(0.3);
       const key = `${isExtended ? "extended" : "brief"}/${client.unique()}`;
       if (!(await put(client, key, ttlMs))) return;
+      if (!isExtended) client.run(() => judgeExpired(client, key, ttlMs));
       if (isExtended) await put(client, key, dice.pick([HOUR_MS, undefined]));
       client.run(async () => {
         await client.process.sleep(ttlMs - 1_500);

@@ -1,0 +1,96 @@
+/**
+ * Situations that random faults hardly ever produce. A script holds back chosen peer calls to reach
+ * one, and checks only what clients see.
+ */
+import type { ClusterPlan } from "../cluster/cluster-plan.js";
+import { expiryAcrossReboots } from "./expiry-script.js";
+import type { Stage } from "./stage.js";
+
+interface Script {
+  readonly nodes: number;
+  readonly settings: Partial<ClusterPlan["settings"]>;
+  readonly run: (stage: Stage) => Promise<void>;
+}
+
+/** A hint is delivered during a round's flush, and a copy of that delivery after its sweep. */
+async function lateHint(stage: Stage): Promise<void> {
+  const { quorum, world } = stage.cluster;
+  const [first, sender, target] = [stage.holder(0), stage.holder(1), stage.holder(2)];
+  const fence = quorum.fenceOf(sender);
+  const copies: (() => void)[] = [];
+  quorum.intercept = ({ from, to, method, send, sendCopy }) => {
+    if (method !== "quorumStore" || from !== sender || to !== target) return send();
+    if (quorum.fenceOf(sender) === fence) return send({ isLost: true });
+    copies.push(sendCopy);
+    return send();
+  };
+  await stage.write(sender, "old", "quorum");
+  await stage.write(first, undefined, "all");
+  await stage.until("the tombstone was collected", () => copies.length > 0 && quorum.isEmpty());
+  for (const sendCopy of copies) sendCopy();
+  await world.sleep(1_000);
+  await stage.expect(first, undefined);
+}
+
+/** A key is written after the holders have confirmed its tombstone, and before they remove it. */
+async function writeDuringSweep(stage: Stage): Promise<void> {
+  const { quorum } = stage.cluster;
+  const sweeper = stage.holder(0);
+  const fence = quorum.fenceOf(sweeper);
+  let confirmations = 0;
+  let isWritten = false;
+  quorum.intercept = async ({ from, body, send, sleep }) => {
+    const isSweep = from === sweeper && quorum.fenceOf(from) > fence && body.includes('"match"');
+    const answer = await send();
+    if (!isSweep) return answer;
+    confirmations += 1;
+    for (; ; await sleep(50)) if (isWritten) return answer;
+  };
+  await stage.write(sweeper, "old", "all");
+  await stage.write(sweeper, undefined, "all");
+  await stage.until("both peers confirmed the tombstone", () => confirmations >= 2);
+  await stage.write(sweeper, "new", "all");
+  isWritten = true;
+  await stage.cluster.world.sleep(1_000);
+  await stage.expect(sweeper, "new");
+}
+
+/** The only holder leaves, and its records travel slowly. */
+async function slowMove(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const leaver = stage.holder(0);
+  const [reader = leaver] = cluster.nodes.filter((node) => node !== leaver);
+  await stage.write(leaver, "v", "all");
+  cluster.quorum.intercept = async ({ body, send, sleep }) => {
+    if (body.includes('"merge"')) await sleep(3_000);
+    return send();
+  };
+  cluster.dismiss(leaver);
+  await stage.until("the shard moved", () => stage.holder(0) === reader);
+  await stage.expect(reader, "v");
+}
+
+/** A holder takes a write alone, and stays away until its replica has been replaced. */
+async function absentWriter(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const absent = stage.holder(-1);
+  absent.isLeaving = true;
+  await stage.isolated(absent, async () => {
+    await stage.write(absent, "v", "one");
+    await stage.until("the replica was replaced", () =>
+      [0, 1, 2].every((at) => stage.holder(at) !== absent),
+    );
+    await cluster.world.sleep(20_000);
+  });
+  await stage.until("the node left", () => absent.isRetired);
+  await stage.expect(stage.holder(0), "v");
+}
+
+/** By the last two digits of a quorum seed. */
+export const SCRIPTS: Readonly<Record<number, Script>> = {
+  91: { nodes: 3, settings: {}, run: lateHint },
+  92: { nodes: 3, settings: {}, run: writeDuringSweep },
+  93: { nodes: 2, settings: { replicationFactor: 1 }, run: slowMove },
+  94: { nodes: 4, settings: { replaceAfter: 4_000 }, run: absentWriter },
+  95: { nodes: 3, settings: {}, run: expiryAcrossReboots },
+};
