@@ -3,7 +3,8 @@
  * tags that it observed. A version vector cannot replace those tombstones, because a client may
  * read a state that lacks its own earlier change.
  */
-import { type ChangeOptions, createTag, currentTime } from "./tag.js";
+import { type ChangeOptions, currentTime } from "./tag.js";
+import { isChained, nextTag, type Tombstone, Tombstones } from "./tombstones.js";
 
 /** Tagged items and the tombstones of removed ones, both sorted by tag. */
 export interface Observed<T> {
@@ -15,11 +16,25 @@ function byTag([a]: readonly [string, unknown], [b]: readonly [string, unknown])
   return a < b ? -1 : Number(a > b);
 }
 
-/** Treats `undefined` as empty, and refuses a value of another type. */
-export function stateOf<T>(state: Observed<T> | undefined): Observed<T> {
+function checked<T>(state: Observed<T> | undefined): Observed<T> {
   if (state === undefined) return { items: [], removed: [] };
   if (state !== null && Array.isArray(state.items) && Array.isArray(state.removed)) return state;
   throw new TypeError("the value was not created by ORSet or ORMap");
+}
+
+/** Drops the items that are removed, and the tombstones that others imply. */
+function compact<T>(items: Observed<T>["items"], removed: readonly Tombstone[]): Observed<T> {
+  const tombstones = new Tombstones(removed);
+  return { items: items.filter(([tag]) => !tombstones.cover(tag)), removed: tombstones.needed };
+}
+
+/**
+ * Treats `undefined` as empty, and refuses a value of another type. A merge by an older release
+ * can leave removed items behind.
+ */
+export function stateOf<T>(state: Observed<T> | undefined): Observed<T> {
+  const { items, removed } = checked(state);
+  return items.some(([tag]) => isChained(tag)) ? compact(items, removed) : { items, removed };
 }
 
 export function removeItems<T>(
@@ -35,26 +50,28 @@ export function removeItems<T>(
     if (matches(item)) removed.push([tag, time]);
     else items.push([tag, item]);
   }
-  return { items, removed: removed.sort(byTag) };
+  return compact(items, removed.sort(byTag));
 }
 
+/** @param key is equal for exactly the items that `matches` accepts */
 export function replaceItems<T>(
   state: Observed<T> | undefined,
+  key: string,
   matches: (item: T) => boolean,
   item: T,
   options?: ChangeOptions,
 ): Observed<T> {
-  const tag = createTag(stateOf(state).items.at(-1)?.[0], options);
   const { items, removed } = removeItems(state, matches, options);
+  const tag = nextTag(key, checked(state).items.at(-1)?.[0], removed, options);
   return { items: [...items, [tag, item]], removed };
 }
 
 export function mergeObserved<T>(a: Observed<T>, b: Observed<T>): Observed<T> {
-  const [first, second] = [stateOf(a), stateOf(b)];
+  const [first, second] = [checked(a), checked(b)];
   const removed = new Map(first.removed);
   for (const [tag, time] of second.removed) removed.set(tag, Math.max(time, removed.get(tag) ?? 0));
-  const items = new Map([...first.items, ...second.items].filter(([tag]) => !removed.has(tag)));
-  return { items: [...items].sort(byTag), removed: [...removed].sort(byTag) };
+  const items = new Map([...first.items, ...second.items]);
+  return compact([...items].sort(byTag), [...removed].sort(byTag));
 }
 
 export function pruneObserved<T>(

@@ -34,7 +34,7 @@ export const ORMap = {
 
   set: <V>(map: ORMap<V> | undefined, key: string, value: V, options?: ChangeOptions): ORMap<V> => {
     if (value === undefined) throw new TypeError("a value cannot be undefined; use ORMap.remove()");
-    return replaceItems(map, hasKey(key), [key, value], options);
+    return replaceItems(map, key, hasKey(key), [key, value], options);
   },
 
   /** Cancels the assignments to `key` that `map` contains. */

@@ -22,7 +22,7 @@ export const ORSet = {
   empty: <T>(): ORSet<T> => stateOf<T>(undefined),
 
   add: <T>(set: ORSet<T> | undefined, element: T, options?: ChangeOptions): ORSet<T> =>
-    replaceItems(set, equalTo(element), element, options),
+    replaceItems(set, canonicalJson(element), equalTo(element), element, options),
 
   /** Cancels the additions of `element` that `set` contains. */
   remove: <T>(set: ORSet<T> | undefined, element: T, options?: ChangeOptions): ORSet<T> =>

@@ -12,8 +12,9 @@ export interface ChangeOptions {
 }
 
 const RADIX = 36;
-const TIME_DIGITS = 9;
+export const TIME_DIGITS = 9;
 const RANDOM_DIGITS = 6;
+export const TAG_LENGTH: number = TIME_DIGITS + 2 * RANDOM_DIGITS;
 
 function secureRandom(): number {
   return (crypto.getRandomValues(new Uint32Array(1))[0] ?? 0) / 2 ** 32;
