@@ -4,6 +4,7 @@ import {
   Balancer,
   type BalancerPort,
 } from "../../src/services/balancer/balancer.js";
+import { describeBalancer } from "../../src/services/balancer/cluster-balancer.js";
 import type { Step } from "../../src/services/balancer/facts.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
@@ -201,5 +202,94 @@ describe("Balancer", () => {
     const { looks } = state;
     await advance(10_000);
     expect(state.looks).toBe(looks);
+  });
+});
+
+describe("a move that cannot finish", () => {
+  /** Node 1 is replaced by node 4, so every shard has to move there. */
+  function replacing(shards: number): ToyCluster {
+    const cluster = new ToyCluster(
+      [1, 2, 3, 4].map((number) => toyNode(number)),
+      shards,
+      3,
+    );
+    cluster.setState(1, "draining");
+    return cluster;
+  }
+  const holdersOfNode1 = ({ map }: ToyCluster) =>
+    map.shards.filter(({ replicas }) => replicas.includes(1)).map(({ shard }) => shard);
+
+  type Fault = (
+    cluster: ToyCluster,
+    port: BalancerPort,
+    isBroken: (shard: number) => boolean,
+  ) => void;
+  const neverCatchesUp: Fault = (cluster, port, isBroken) => {
+    port.look = () => {
+      for (const [shard, { learners, lag }] of cluster.shards.entries()) {
+        if (isBroken(shard)) for (const node of learners) lag.set(node, 5_000);
+      }
+      return Promise.resolve(cluster.facts());
+    };
+  };
+  const stepFails: Fault = (cluster, port, isBroken) => {
+    port.perform = async (step) => {
+      if (step.type === "add-learner" && isBroken(step.shard)) throw new Error("refused");
+      cluster.perform(step);
+    };
+  };
+  const copyFails: Fault = (cluster, port, isBroken) => {
+    const keyspace = {
+      name: "q",
+      number: 1,
+      defaultTtlMs: 0,
+      quorum: { r: 1, w: 1, sloppy: false },
+    };
+    cluster.map = { ...cluster.map, keyspaces: [keyspace] };
+    port.look = () => {
+      const shards = [...cluster.shards.keys()];
+      const quorumTransfers = {
+        epoch: cluster.map.epoch,
+        copies: new Map(shards.map((shard) => [shard, isBroken(shard) ? "damaged" : undefined])),
+        failing: new Set(shards.filter(isBroken)),
+        departures: new Map([[1, undefined]]),
+      };
+      return Promise.resolve({ ...cluster.facts(), quorumTransfers });
+    };
+  };
+
+  test.each([
+    ["node 4 is 5000 entries behind", neverCatchesUp, 45_000],
+    ["refused", stepFails, 20_000],
+    ["damaged", copyFails, 20_000],
+  ])("lets the others pass, stays visible, and ends with its cause: %s", async (why, fault, ms) => {
+    const cluster = replacing(4);
+    const { port, advance } = rig(cluster);
+    let isBroken = true;
+    fault(cluster, port, (shard) => isBroken && shard === 0);
+    const balancer = new Balancer(port, OPTIONS);
+    const lines: string[] = [];
+    port.onStep = () => void lines.push(describeBalancer(balancer.status()));
+    balancer.start();
+    await advance(ms);
+    expect(holdersOfNode1(cluster)).toEqual([0]);
+    expect(cluster.map.shards[0]?.move).toEqual({ add: 4, remove: 1 });
+    expect(lines.join("\n")).toMatch(new RegExp(`begin move: shard 3.*; stalled: shard 0: ${why}`));
+    expect(describeBalancer(balancer.status())).toContain(why);
+    isBroken = false;
+    await advance(20_000);
+    expect(cluster.map.nodes[0]?.state).toBe("left");
+    await balancer.stop();
+  });
+
+  test("does not make the balancer start every move to a node that takes none", async () => {
+    const cluster = replacing(8);
+    const { port, advance } = rig(cluster);
+    copyFails(cluster, port, () => true);
+    const balancer = new Balancer(port, OPTIONS);
+    balancer.start();
+    await advance(120_000);
+    expect(cluster.moves).toBe(3);
+    await balancer.stop();
   });
 });

@@ -22,7 +22,7 @@ function run(cluster: ToyCluster, transfers: Partial<QuorumTransfers> = {}): Pla
     cluster.tick(1_000);
     const quorumTransfers = {
       epoch: cluster.map.epoch,
-      copy: undefined,
+      copies: new Map([[0, undefined]]),
       departures: new Map(),
       ...transfers,
     };
@@ -42,7 +42,10 @@ function states({ map }: ToyCluster): string[] {
 test("voters change only after the copy for the current map", () => {
   const cluster = quorumCluster();
   cluster.setState(1, "draining");
-  expect(run(cluster, { copy: "copying" })).toEqual({ type: "wait", reason: "shard 0: copying" });
+  expect(run(cluster, { copies: new Map([[0, "copying"]]) })).toEqual({
+    type: "wait",
+    reason: "shard 0: copying",
+  });
   run(cluster, { epoch: 0 });
   expect(cluster.shards[0]?.voters).toEqual([1, 2, 3]);
   run(cluster);

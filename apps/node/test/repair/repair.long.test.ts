@@ -298,7 +298,7 @@ describe("moves", () => {
     const rig = await diverged();
     await rig.store(HOLDERS, manyKeys(600), VALUE);
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copy).toBeUndefined();
+    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
     expect(rig.counts()[3]).toBe(603);
     expect(rig.total("recordsSent")).toBe(603);
   });
@@ -306,7 +306,7 @@ describe("moves", () => {
   test("a move that only removes a replica copies to the remaining ones", async () => {
     const rig = await diverged();
     rig.change({ type: "begin-move", shard: 0, move: { add: undefined, remove: 3 } });
-    expect((await rig.transfers()).copy).toBeUndefined();
+    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
     expect(rig.counts()).toEqual([3, 3, 1, 0]);
   });
 
@@ -314,7 +314,7 @@ describe("moves", () => {
     const rig = await diverged();
     rig.away.add(2).add(3);
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copy).toBe("too few replicas are responding");
+    expect((await rig.transfers()).copies.get(0)).toBe("too few replicas are responding");
   });
 
   test.each([
@@ -325,7 +325,7 @@ describe("moves", () => {
     rig.node(3).isCrashed = isBroken;
     rig.change({ type: "force-leave", node: 3 });
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copy).toBeUndefined();
+    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
     expect(rig.counts()[3]).toBe(copied);
   });
 
@@ -333,9 +333,9 @@ describe("moves", () => {
     const rig = await diverged();
     rig.node(4).isFull = true;
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copy).toMatch(/has yet to copy its quorum data: full/);
+    expect((await rig.transfers()).copies.get(0)).toMatch(/has yet to copy its quorum data: full/);
     rig.node(4).isFull = false;
-    expect((await rig.transfers()).copy).toBeUndefined();
+    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
   });
 
   test.each([1, 3, 4])(
@@ -348,7 +348,9 @@ describe("moves", () => {
         rig.onMessage = (message) => onMessage(message) || (seen++ === step && rig.crash(victim));
         rig.change({ type: "set-node-state", node: 3, state: "draining" });
         rig.change({ type: "begin-move", shard: 0, move: MOVE });
-        expect((await rig.transfers()).copy && (await rig.transfers()).copy).toBeUndefined();
+        expect(
+          (await rig.transfers()).copies.get(0) && (await rig.transfers()).copies.get(0),
+        ).toBeUndefined();
         expect(rig.counts()[3]).toBe(3);
         rig.change({ type: "finish-move", shard: 0, move: MOVE, replicas: [1, 2, 4] });
         const pending = async () => (await rig.transfers()).departures.get(3);
@@ -364,9 +366,9 @@ describe("moves", () => {
     rig.away.add(3);
     rig.change({ type: "set-node-state", node: 3, state: "draining" });
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
-    expect((await rig.transfers()).copy).toBeUndefined();
+    expect((await rig.transfers()).copies.get(0)).toBeUndefined();
     rig.change({ type: "finish-move", shard: 0, move: MOVE, replicas: [1, 2, 4] });
-    expect((await rig.transfers()).departures.get(3)).toContain("--force");
+    expect((await rig.transfers()).departures.get(3)).toMatch(/titan leave \S+ --force/);
     rig.away.add(2).add(4).delete(3);
     expect((await rig.transfers()).departures.get(3)).toContain("too few replicas");
     expect(rig.node(3).repair.stats.misplacedRecords).toBe(1);

@@ -8,7 +8,8 @@ import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
 import type { ClusterFacts, Plan, Step } from "./facts.js";
 import { LeaderPolicy } from "./leader-policy.js";
-import { planNext } from "./plan.js";
+import { movesUnderWay, planNext } from "./plan.js";
+import { StalledMoves } from "./stalled-moves.js";
 
 export interface BalancerPort extends Timers {
   /** Whether this node leads the meta group. */
@@ -51,6 +52,8 @@ export interface BalancerStatus {
   readonly steps: number;
   /** Why the last step failed; undefined when it did not. */
   readonly failure: string | undefined;
+  /** What each stalled move is waiting for. */
+  readonly stalls: readonly string[];
 }
 
 export class Balancer {
@@ -58,6 +61,8 @@ export class Balancer {
   readonly #options: BalancerOptions;
   /** When a shard's leader was last told to hand over. Invariant: at most one entry per shard. */
   readonly #transfers = new Map<number, number>();
+  readonly #stalledMoves = new StalledMoves();
+  #stalls: readonly string[] = [];
   #plan: Plan | undefined;
   #leaders: LeaderPolicy | undefined;
   /** The map has changed since the last look began. */
@@ -104,7 +109,7 @@ export class Balancer {
   status(): BalancerStatus {
     const { isInCharge } = this.#port;
     const plan = this.#isOutdated ? undefined : this.#plan;
-    return { isInCharge, plan, steps: this.#steps, failure: this.#failure };
+    return { isInCharge, plan, steps: this.#steps, failure: this.#failure, stalls: this.#stalls };
   }
 
   /** @returns milliseconds until the next look */
@@ -118,12 +123,19 @@ export class Balancer {
       this.#earlySteps = 0;
       this.#failure = undefined;
       this.#transfers.clear();
+      this.#stalledMoves.clear();
+      this.#stalls = [];
       this.#leaders = undefined;
       return idleMs;
     }
     const facts = await this.#port.look();
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
-    const plan = this.#decide({ ...facts, settling: this.#settling() });
+    const stalls = this.#stalledMoves.judge(facts, this.#port.monotonicMs());
+    const judged = { ...facts, ...stalls, settling: this.#settling() };
+    this.#stalls = movesUnderWay(judged, this.#options).flatMap(({ isStalled, plan }) =>
+      isStalled && plan.type === "wait" ? [plan.reason] : [],
+    );
+    const plan = this.#decide(judged);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
     if (plan.type === "even") return idleMs;
@@ -135,6 +147,7 @@ export class Balancer {
       await this.#port.perform(step);
     } catch (error) {
       this.#defersLeaders = step.type === "transfer-leaders";
+      this.#stalledMoves.failed(step, reasonOf(error), this.#port.monotonicMs());
       const isEarly = this.#port.isPassing?.(error) === true;
       this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
       const isFailure = !isEarly || this.#earlySteps >= MOST_EARLY_STEPS;

@@ -166,8 +166,14 @@ export class ClusterPort implements BalancerPort {
 }
 
 /** The balancer in a line for people; "" when this node is not in charge. */
-export function describeBalancer({ isInCharge, plan, failure }: BalancerStatus): string {
-  if (!isInCharge) return "";
+export function describeBalancer(status: BalancerStatus): string {
+  if (!status.isInCharge) return "";
+  const { plan, stalls } = status;
+  const others = stalls.filter((reason) => plan?.type !== "wait" || plan.reason !== reason);
+  return [describePlan(status), ...others.map((reason) => `stalled: ${reason}`)].join("; ");
+}
+
+function describePlan({ plan, failure }: BalancerStatus): string {
   if (plan === undefined) return "checking for changes";
   const trouble = failure === undefined ? "" : ` (the last step failed: ${failure})`;
   switch (plan.type) {

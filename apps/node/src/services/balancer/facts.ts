@@ -36,6 +36,10 @@ export interface ClusterFacts extends TransferFacts {
   readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
   /** The shards whose leader was changed so recently that they are left alone. */
   readonly settling: ReadonlySet<number>;
+  /** The shards whose moves no longer hold up others. @default none */
+  readonly stalled?: ReadonlySet<number>;
+  /** Those of them that take no step for now, with the failure of their last one. */
+  readonly postponed?: ReadonlyMap<number, string>;
 }
 
 /** A change of a shard's leader. */

@@ -12,6 +12,8 @@ export function moveStep(
   facts: ClusterFacts,
   options: PlanOptions,
 ): Plan {
+  const failure = facts.postponed?.get(shard.shard);
+  if (failure !== undefined) return wait(shard, failure);
   const group = facts.shards.get(shard.shard);
   if (group === undefined) return wait(shard, "no leader is responding");
   if (group.votersOutgoing.length > 0) return wait(shard, "a membership change is in progress");
@@ -35,7 +37,7 @@ export function moveStep(
     const change = { add: isThere ? undefined : add, remove: isGone ? undefined : remove };
     // Dead members may show only after the move has begun, and other moves are waiting for it.
     if (!keepsMajority(change, group, facts)) return giveUp(shard, move, group);
-    const copy = pendingCopy(facts);
+    const copy = pendingCopy(facts, shard.shard);
     if (copy !== undefined) return wait(shard, copy);
     return step({ type: "change-voters", shard: shard.shard, ...change });
   }

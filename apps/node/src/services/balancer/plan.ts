@@ -1,6 +1,6 @@
 /**
  * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
- * level; finish the move under way; replace nodes that are gone for too long; move replicas (off
+ * level; finish the moves under way; replace nodes that are gone for too long; move replicas (off
  * leaving nodes, then to shards that lack some, then to even the load); let empty leaving nodes go;
  * even out the leaders, unless `LeaderPolicy` places them.
  */
@@ -22,15 +22,21 @@ import { pendingHandover } from "./quorum-gates.js";
 
 const EVEN: Plan = { type: "even" };
 
-/** At most one shard is moved at a time. */
+/** After this many stalled moves to one node, the cause is the node, and it gets no more. */
+const MOST_STALLED = 3;
+
+/** One shard is moved at a time, apart from those whose moves have stalled. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const { map, commonLevel } = facts;
   if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
   if (commonLevel !== undefined && commonLevel > featureLevelOf(map)) {
     return step({ type: "raise-feature-level", level: commonLevel });
   }
-  const moving = map.shards.find(({ move }) => move !== undefined);
-  if (moving?.move !== undefined) return moveStep(moving, moving.move, facts, options);
+  const underWay = movesUnderWay(facts, options);
+  const next =
+    underWay.find(({ plan }) => plan.type === "step") ??
+    underWay.find(({ isStalled }) => !isStalled);
+  if (next !== undefined) return next.plan;
   const gone = nodeToReplace(facts, options);
   if (gone !== undefined) return step({ type: "drain", node: gone.number });
   const target = targetReplicas(map);
@@ -42,11 +48,21 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     nodeThatMayGo(facts) ??
     nextPreference(map, target) ??
     nextTransfer(facts) ??
+    underWay[0]?.plan ??
     heldUp(moves) ??
     waitForVote(facts) ??
     waitForHandover(facts) ??
     EVEN
   );
+}
+
+/** What each move in the map needs next. */
+export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
+  return facts.map.shards.flatMap((place) => {
+    if (place.move === undefined) return [];
+    const isStalled = facts.stalled?.has(place.shard) === true;
+    return [{ isStalled, plan: moveStep(place, place.move, facts, options) }];
+  });
 }
 
 /**
@@ -75,6 +91,7 @@ function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Mov
     planReplicaMoves(asPlacement(map.shards.map(({ replicas }) => replicas)), asPlacement(target))
       .map(({ shard, to, from }) => ({ shard, add: toNumber(to), remove: toNumber(from) }))
       .map((move) => withinZone(move, target, map))
+      .filter(({ shard }) => map.shards[shard]?.move === undefined)
       // A replica is not moved to a node that does not answer.
       .filter(({ add }) => add === undefined || reachable.has(add))
   );
@@ -94,11 +111,22 @@ function withinZone(move: Move, target: Target, map: ClusterMap): Move {
 /** Other moves wait for the current one, so none begins that could not finish now. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
+  if (stalledOnTarget(move, facts.map) >= MOST_STALLED) return false;
   return group !== undefined && keepsMajority(move, group, facts);
 }
 
+/** A move begins only when all moves in the map have stalled. */
+function stalledOnTarget({ add }: Move, { shards }: ClusterMap): number {
+  return add === undefined ? 0 : shards.filter(({ move }) => move?.add === add).length;
+}
+
 function mostUrgent(moves: readonly Move[], map: ClusterMap): Plan | undefined {
-  const [next] = moves.toSorted((a, b) => urgency(a, map) - urgency(b, map) || a.shard - b.shard);
+  const [next] = moves.toSorted(
+    (a, b) =>
+      stalledOnTarget(a, map) - stalledOnTarget(b, map) ||
+      urgency(a, map) - urgency(b, map) ||
+      a.shard - b.shard,
+  );
   return next === undefined ? undefined : step({ type: "begin-move", ...next });
 }
 
@@ -140,7 +168,7 @@ function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
       state === "draining" &&
       !metaVoters.includes(number) &&
       pendingHandover(facts, number) === undefined &&
-      map.shards.every(({ replicas }) => !replicas.includes(number)),
+      !holdsReplicas(map, number),
   );
   return node === undefined ? undefined : step({ type: "mark-left", node: node.number });
 }
@@ -149,6 +177,7 @@ function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
 function nextPreference(map: ClusterMap, target: Target): Plan | undefined {
   for (const [shard, replicas] of target.entries()) {
     const now = map.shards[shard]?.replicas ?? [];
+    if (map.shards[shard]?.move !== undefined) continue;
     if (now[0] !== replicas[0] && isSameSet(now, replicas))
       return step({ type: "prefer", shard, replicas });
   }
@@ -158,9 +187,9 @@ function nextPreference(map: ClusterMap, target: Target): Plan | undefined {
 /** Hands a shard to the node that should lead it, once that node is well and has the whole log. */
 function nextTransfer(facts: ClusterFacts): Plan | undefined {
   if (facts.placement === "load") return undefined;
-  for (const { shard, replicas } of facts.map.shards) {
+  for (const { shard, replicas, move } of facts.map.shards) {
     const [to] = replicas;
-    if (to !== undefined && canTakeOver(facts, shard, to))
+    if (to !== undefined && move === undefined && canTakeOver(facts, shard, to))
       return step({ type: "transfer-leader", shard, to });
   }
   return undefined;

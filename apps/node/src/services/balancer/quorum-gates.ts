@@ -6,8 +6,10 @@ import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 export interface QuorumTransfers {
   /** The epoch of the map that these results are for. */
   readonly epoch: number;
-  /** The copy of the moving shard. */
-  readonly copy: string | undefined;
+  /** The copies of the moving shards. */
+  readonly copies: ReadonlyMap<number, string | undefined>;
+  /** The shards whose copy has just failed. @default none */
+  readonly failing?: ReadonlySet<number>;
   /** The handovers of the draining nodes that hold no replica. */
   readonly departures: ReadonlyMap<number, string | undefined>;
 }
@@ -24,13 +26,14 @@ export function hasQuorumKeyspaces({ keyspaces }: ClusterMap): boolean {
   return keyspaces.some(({ quorum }) => quorum !== undefined);
 }
 
-/** Why the moving shard's voters may not change yet. */
-export function pendingCopy({
-  map,
-  quorumTransfers: transfers,
-}: TransferFacts): string | undefined {
+/** Why a moving shard's voters may not change yet. */
+export function pendingCopy(
+  { map, quorumTransfers: transfers }: TransferFacts,
+  shard: number,
+): string | undefined {
   if (!hasQuorumKeyspaces(map)) return undefined;
-  return transfers?.epoch === map.epoch ? transfers.copy : UNCHECKED;
+  const isChecked = transfers?.epoch === map.epoch && transfers.copies.has(shard);
+  return isChecked ? transfers.copies.get(shard) : UNCHECKED;
 }
 
 /** Why a draining node may not leave yet: it may have the only copy of an acknowledged write. */

@@ -14,22 +14,23 @@ const POLL_WAIT_MS = 500;
 
 export class Tasks {
   readonly #clock: Timers;
-  readonly #latest = new Map<Task["kind"], Execution>();
+  readonly #latest = new Map<string, Execution>();
 
   constructor(clock: Timers) {
     this.#clock = clock;
   }
 
   /**
-   * Starts the task if necessary, and waits briefly. One task of each kind runs at a time.
+   * Starts the task if necessary, and waits briefly. One task per kind and shard runs at a time.
    * @returns whether it has completed
    * @throws its error, after which the next poll starts it again
    */
-  async poll({ kind, id }: Task, run: () => Promise<void>): Promise<boolean> {
-    const latest = this.#latest.get(kind);
+  async poll({ kind, id, shard }: Task, run: () => Promise<void>): Promise<boolean> {
+    const slot = `${kind} ${shard ?? ""}`;
+    const latest = this.#latest.get(slot);
     const isNew = latest === undefined || (latest.isSettled && latest.id !== id);
     const execution = isNew ? start(id, run) : latest;
-    this.#latest.set(kind, execution);
+    this.#latest.set(slot, execution);
     if (!execution.isSettled) {
       await waitFor(this.#clock, POLL_WAIT_MS, undefined, (wake) => {
         execution.waiters.add(wake);
@@ -41,7 +42,7 @@ export class Tasks {
       await execution.result;
       return true;
     } catch (error) {
-      if (this.#latest.get(kind) === execution) this.#latest.delete(kind);
+      if (this.#latest.get(slot) === execution) this.#latest.delete(slot);
       throw error;
     }
   }

@@ -1,7 +1,13 @@
 /** Drives, for the balancer, the transfers that must precede the end of a move or a departure. */
 
 import { reasonOf } from "@titan/platform";
-import { type ClusterMap, holdsReplicas, nodeOf } from "../../model/map/cluster-map.js";
+import {
+  type ClusterMap,
+  holdsReplicas,
+  type MapShard,
+  nodeOf,
+} from "../../model/map/cluster-map.js";
+import { isStaleEpoch } from "../../routing/quorum/epochs.js";
 import type { QuorumTransfers } from "../balancer/quorum-gates.js";
 import type { RepairCalls, Task } from "./repair-calls.js";
 
@@ -11,35 +17,43 @@ export async function pollTransfers(
   map: ClusterMap,
   reachable: ReadonlySet<number>,
 ): Promise<QuorumTransfers> {
+  const failing = new Set<number>();
   /** @returns undefined when the task has completed, otherwise what it is doing */
   const poll = async (node: number, task: Task, verb: string): Promise<string | undefined> => {
-    const pending = `node ${nodeOf(map, node)?.id} has yet to ${verb} its quorum data`;
-    if (!reachable.has(node)) return `${pending}; if it is lost for good, use titan leave --force`;
+    const { id, isForced } = nodeOf(map, node) ?? {};
+    const pending = `node ${id} has yet to ${verb} its quorum data`;
+    if (!reachable.has(node)) {
+      return `${pending}; if it is lost for good, run titan leave ${id} --force`;
+    }
     try {
       return (await peers.call(node, map.epoch, { type: "task", task })) ? undefined : pending;
     } catch (error) {
-      return nodeOf(map, node)?.isForced === true ? undefined : `${pending}: ${reasonOf(error)}`;
+      // Another move has set a fence, which only restarts this task.
+      if (isStaleEpoch(error)) return pending;
+      if (isForced === true) return undefined;
+      if (task.shard !== undefined) failing.add(task.shard);
+      return `${pending}: ${reasonOf(error)}`;
     }
   };
-  const moving = map.shards.find(({ move }) => move !== undefined);
-  const departures = new Map<number, string | undefined>();
-  let copy: string | undefined;
-  if (moving === undefined) {
-    for (const { number, state, isForced } of map.nodes) {
-      if (state !== "draining" || isForced === true || holdsReplicas(map, number)) continue;
-      departures.set(
-        number,
-        await poll(number, { kind: "leave", id: `${map.epoch}` }, "hand over"),
-      );
-    }
-  } else {
-    const sources = moving.replicas.filter((node) => reachable.has(node));
+  const copy = async ({ shard, replicas }: MapShard): Promise<string | undefined> => {
+    const sources = replicas.filter((node) => reachable.has(node));
     // The others could have a write that a majority acknowledged, or still accept one.
-    if (sources.length * 2 <= moving.replicas.length) copy = "too few replicas are responding";
+    if (sources.length * 2 <= replicas.length) return "too few replicas are responding";
+    let pending: string | undefined;
     // One source at a time, so that the later ones send only what is still missing.
     for (const source of sources) {
-      copy ??= await poll(source, { kind: "copy", id: `${map.quorumFence}` }, "copy");
+      pending ??= await poll(source, { kind: "copy", id: `${map.quorumFence}`, shard }, "copy");
     }
+    return pending;
+  };
+  const moving = map.shards.filter(({ move }) => move !== undefined);
+  const copies = Promise.all(
+    moving.map(async (place) => [place.shard, await copy(place)] as const),
+  );
+  const departures = new Map<number, string | undefined>();
+  for (const { number, state, isForced } of map.nodes) {
+    if (state !== "draining" || isForced === true || holdsReplicas(map, number)) continue;
+    departures.set(number, await poll(number, { kind: "leave", id: `${map.epoch}` }, "hand over"));
   }
-  return { epoch: map.epoch, copy, departures };
+  return { epoch: map.epoch, copies: new Map(await copies), failing, departures };
 }

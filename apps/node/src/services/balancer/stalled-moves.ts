@@ -1,0 +1,80 @@
+/**
+ * Sets aside moves that fail or take long, so that others can begin. Such a move stays in the map
+ * and is still driven, since its cause may pass.
+ */
+import type { ClusterFacts, Step } from "./facts.js";
+
+/** A move stalls when it has failed this often, over at least this time. */
+const MIN_FAILURES = 3;
+const FAILING_MS = 5_000;
+/**
+ * A move also stalls at this age, since a Raft snapshot that keeps failing looks like a slow one.
+ * The age doubles for each move that has stalled so, which keeps large copies from piling up.
+ */
+const SLOW_MS = 30_000;
+/** A stalled move whose step has failed gives way to the others for this long. */
+const RETRY_MS = 3_000;
+
+interface Progress {
+  readonly sinceMs: number;
+  failures: number;
+  stall: "failing" | "slow" | undefined;
+  failedStep: { readonly atMs: number; readonly reason: string } | undefined;
+}
+
+type Facts = Omit<ClusterFacts, "settling">;
+
+export class StalledMoves {
+  /** By shard; only moves that were in the map at the last look. */
+  readonly #moves = new Map<number, Progress>();
+
+  /** Takes the facts of each look. */
+  judge(facts: Facts, nowMs: number): Pick<ClusterFacts, "stalled" | "postponed"> {
+    const stalled = new Set<number>();
+    const postponed = new Map<number, string>();
+    for (const { shard, move } of facts.map.shards) {
+      if (move === undefined) {
+        this.#moves.delete(shard);
+        continue;
+      }
+      const progress = this.#progressOf(shard, nowMs);
+      if (isFailing(shard, move.add, facts)) progress.failures += 1;
+      progress.stall ??= this.#stallOf(progress, nowMs);
+      if (progress.stall === undefined) continue;
+      stalled.add(shard);
+      const { failedStep } = progress;
+      if (failedStep && nowMs < failedStep.atMs + RETRY_MS) postponed.set(shard, failedStep.reason);
+    }
+    return { stalled, postponed };
+  }
+
+  failed(step: Step, reason: string, nowMs: number): void {
+    const progress = "shard" in step ? this.#moves.get(step.shard) : undefined;
+    if (progress === undefined) return;
+    progress.failures += 1;
+    progress.failedStep = { atMs: nowMs, reason };
+  }
+
+  clear(): void {
+    this.#moves.clear();
+  }
+
+  #progressOf(shard: number, sinceMs: number): Progress {
+    const fresh = { sinceMs, failures: 0, stall: undefined, failedStep: undefined };
+    const progress = this.#moves.get(shard) ?? fresh;
+    this.#moves.set(shard, progress);
+    return progress;
+  }
+
+  #stallOf({ sinceMs, failures }: Progress, nowMs: number): Progress["stall"] {
+    const ageMs = nowMs - sinceMs;
+    if (failures >= MIN_FAILURES && ageMs >= FAILING_MS) return "failing";
+    const slow = [...this.#moves.values()].filter(({ stall }) => stall === "slow").length;
+    return ageMs >= SLOW_MS * 2 ** slow ? "slow" : undefined;
+  }
+}
+
+function isFailing(shard: number, target: number | undefined, facts: Facts): boolean {
+  if (target !== undefined && facts.unfit?.has(target) === true) return true;
+  return !facts.shards.has(shard) || facts.quorumTransfers?.failing?.has(shard) === true;
+}
