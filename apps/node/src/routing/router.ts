@@ -95,7 +95,7 @@ export class Router {
       table: this.#table,
       features: this.#features,
       requests,
-      finisher: new Finisher(requests),
+      finisher: new Finisher(requests, this.#features),
       stats: this.transactionStats,
     };
     this.recovery = new TransactionRecovery(shared);
