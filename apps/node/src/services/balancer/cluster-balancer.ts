@@ -165,12 +165,13 @@ export class ClusterPort implements BalancerPort {
   }
 }
 
-/** The balancer in a line for people; "" when this node is not in charge. */
+/** The balancer in a line; "" when this node is not in charge. The doctor looks for `stalled: `. */
 export function describeBalancer(status: BalancerStatus): string {
   if (!status.isInCharge) return "";
   const { plan, stalls } = status;
-  const others = stalls.filter((reason) => plan?.type !== "wait" || plan.reason !== reason);
-  return [describePlan(status), ...others.map((reason) => `stalled: ${reason}`)].join("; ");
+  const isOnlyStalled = plan?.type === "wait" && stalls.includes(plan.reason);
+  const lines = stalls.map((reason) => `stalled: ${reason}`);
+  return (isOnlyStalled ? lines : [describePlan(status), ...lines]).join("; ");
 }
 
 function describePlan({ plan, failure }: BalancerStatus): string {
