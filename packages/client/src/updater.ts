@@ -51,7 +51,8 @@ export interface UpdateRequest {
   readonly ttlMs: number;
   /** Applies only if this update creates the key. */
   readonly initialTtlMs?: number | undefined;
-  readonly onWritten?: (revision: number) => void;
+  /** @param setsTtl whether any update of the same write gave the key a TTL */
+  readonly onWritten?: (revision: number, setsTtl: boolean) => void;
   /** Must not modify the bytes that it gets. */
   readonly change: (old: Value) => Promise<Value | Remove>;
 }
@@ -189,7 +190,7 @@ class KeyQueue {
         if (!open.every(isLive)) continue;
         const result = round.hasChanged ? await this.#write(round, stored) : undefined;
         if (result?.applied !== false) {
-          if (result) for (const update of open) update.onWritten?.(result.revision);
+          if (result) for (const update of open) update.onWritten?.(result.revision, Boolean(round.ttlMs));
           for (const { answer } of round.members) answer();
           return;
         }

@@ -71,12 +71,14 @@ export async function increment(
     checkCounter(codec.values, old, result.value);
     return Buffer.from(String(result.value));
   };
-  const onWritten = (revision: number): void => {
+  let hasOwnTtl = false;
+  const onWritten = (revision: number, setsTtl: boolean): void => {
     result.revision = revision;
+    hasOwnTtl = setsTtl;
   };
   const expiry = { ttlMs: options?.ttlMs ?? 0, initialTtlMs: options?.initialTtlMs };
   await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, nextOptions());
-  if (!isNew || keyspace === "" || request.ttlMs > 0) return result;
+  if (!isNew || keyspace === "" || hasOwnTtl) return result;
   // Unlike the server's increment, an update gives a new key the keyspace's default TTL.
   try {
     const place = { key: request.key, keyspace };

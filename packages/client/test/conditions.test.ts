@@ -199,6 +199,8 @@ test("a counter under a schema does not get the keyspace's default TTL", async (
   await db.increment("window", 1, { initialTtlMs: 300_000 });
   await db.increment("window");
   expect((await db.getEntry("window"))?.ttlMs).toBeLessThanOrEqual(300_000);
+  await Promise.all([db.increment("both"), db.increment("both", 1, { ttlMs: 300_000 })]);
+  expect((await db.getEntry("both"))?.ttlMs).toBeLessThanOrEqual(300_000);
 });
 
 test("under a schema for records, each increment is one write of its own", async () => {
