@@ -162,6 +162,24 @@ describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
     expect(await stored("a", "b")).toEqual([undefined, undefined]);
   });
 
+  test("a watch shows each caller's awaited transactions and puts in their order", async () => {
+    await using watch = db.watch({ prefix: "{log}" });
+    await watch.next();
+    const write = async (caller: number): Promise<void> => {
+      for (const step of [0, 2, 4]) {
+        await db.transaction((tx) => [tx.put(`far${caller}`, 0), tx.put(`{log}${caller}`, step)]);
+        await db.put(`{log}${caller}:after`, step + 1);
+      }
+    };
+    await Promise.all(range(3).map(write));
+    const seen = range(3).map((): number[] => []);
+    for await (const event of watch) {
+      if (event.type === "put") seen[Number(event.key[5])]?.push(event.value);
+      if (seen.flat().length === 18) break;
+    }
+    expect(seen).toEqual(range(3).map(() => range(6)));
+  });
+
   test("keepTtl keeps what the key has by then, and reads show it", async () => {
     const HOUR = 3_600_000;
     const keep = { initialTtlMs: 9 * HOUR };

@@ -190,7 +190,8 @@ class KeyQueue {
         if (!open.every(isLive)) continue;
         const result = round.hasChanged ? await this.#write(round, stored) : undefined;
         if (result?.applied !== false) {
-          if (result) for (const update of open) update.onWritten?.(result.revision, Boolean(round.ttlMs));
+          if (result)
+            for (const update of open) update.onWritten?.(result.revision, Boolean(round.ttlMs));
           for (const { answer } of round.members) answer();
           return;
         }
