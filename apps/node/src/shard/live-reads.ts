@@ -40,7 +40,9 @@ export class LiveReads {
     const firstMs = expiryOf(first);
     if (firstMs === Infinity) return first;
     if (freshness.type === "stale") return this.#staleKeys(first);
-    return firstMs > this.#clock.nowMs() ? first : this.confirmed(first, expiryOf, deadline, read);
+    return firstMs > this.#clock.latestMs()
+      ? first
+      : this.confirmed(first, expiryOf, deadline, read);
   }
 
   async page(
@@ -78,9 +80,9 @@ export class LiveReads {
     read: Read<Result>,
   ): Promise<Result> {
     const machine = this.#machine;
-    const dueMs = this.#clock.nowMs();
+    const dueMs = this.#clock.latestMs();
     let result = first;
-    while (expiryOf(result) <= dueMs) {
+    while (expiryOf(result) <= Math.min(dueMs, this.#clock.latestMs())) {
       const { timeoutMs, signal } = deadline.limits();
       if (timeoutMs === 0 || signal?.aborted === true) throw notExpiredYet();
       const { revision } = machine;

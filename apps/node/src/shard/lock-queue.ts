@@ -3,7 +3,8 @@
  * arrival once the keys are free. Safety does not depend on it: replicas check the locks again.
  *
  * A prepare overtakes a conflicting command only if that is stuck, so new locks starve no one. Other
- * commands take no locks and may overtake, except that plain writes of one key keep their order.
+ * commands take no locks and may overtake, except that plain writes of one key keep their order
+ * until one is stuck.
  */
 
 import { ChurnSet } from "@titan/platform";
@@ -91,7 +92,7 @@ export class LockQueue {
     return this.#claims.some(footprint, (other, isWritten) => {
       if (!isWritten || other.isSent) return isWritten;
       if (other.arrival >= arrival) return false;
-      return isPrepare ? !this.#isStuck(other) : isKeyWrite(other.body);
+      return (isPrepare || isKeyWrite(other.body)) && !this.#isStuck(other);
     });
   }
 

@@ -6,6 +6,8 @@
 import type { TxnStepResult } from "@titan/platform";
 import type { Entry, Revision, Txn } from "../model/kv/requests.js";
 
+type Usage = Readonly<Record<"keys" | "bytes", number>>;
+
 /** Holds if the shard's keys in `[from, to)` are exactly `entries`. An empty `to` means no end. */
 export interface PartRange {
   readonly from: Uint8Array;
@@ -19,6 +21,8 @@ export interface Part extends Pick<Txn, "keyspace" | "compares" | "then" | "othe
   readonly ranges: readonly PartRange[];
   /** The limit on the values that the whole transaction reads. */
   readonly responseBytes: number;
+  /** Quotas count the growth of `then` less this, which may be negative. Needs feature level 7. */
+  readonly credit?: Usage | undefined;
 }
 
 export type Branch = "then" | "otherwise";

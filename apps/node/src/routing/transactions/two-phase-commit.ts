@@ -5,6 +5,7 @@
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { randomBytes } from "../../model/random-hex.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { backoffMs } from "../../model/waiting.js";
@@ -21,6 +22,7 @@ import type { Located } from "../replication.js";
 import type { ShardRequests } from "../shard-requests.js";
 import type { Finisher } from "./finisher.js";
 import { emptyPart, hasWrites, type Plan } from "./plan.js";
+import { withQuotaCredits } from "./quota-credit.js";
 import type { TransactionStats } from "./transaction-stats.js";
 import {
   decodeMemo,
@@ -76,11 +78,12 @@ const QUOTA_RETRY = { rounds: 10, firstMs: 20, maxMs: 500 };
 
 export class TwoPhaseCommit {
   readonly #deps: CommitDeps;
-  readonly #plan: Plan;
+  #plan: Plan;
   readonly #call: CommitCall;
   /** Whether prepares run one by one in shard order, which lets them wait without deadlock. */
   #isOrdered: boolean;
   #patienceMs = FIRST_PATIENCE_MS;
+  #hasTriedCredits = false;
 
   constructor(deps: CommitDeps, plan: Plan, call: CommitCall) {
     this.#deps = deps;
@@ -113,13 +116,28 @@ export class TwoPhaseCommit {
       try {
         return await this.#attempt();
       } catch (error) {
-        if (!isContended(error) || round === rounds) throw error;
+        if (isOverQuota(error) && (await this.#addCredits())) continue;
+        if (!isContended(error) || round >= rounds) throw error;
         const pauseMs = backoffMs(this.#deps.random, round, firstMs, maxMs);
         // An attempt just before the deadline would replace this error with a timeout.
         if (deadline.leftMs < pauseMs + maxMs) throw error;
         await deadline.pause(pauseMs);
       }
     }
+  }
+
+  /** @returns whether the room that some parts free now counts for the others */
+  async #addCredits(): Promise<boolean> {
+    const { requests, view } = this.#deps;
+    if (this.#hasTriedCredits || featureLevelOf(view.map) < FEATURE_LEVELS.corrections)
+      return false;
+    this.#hasTriedCredits = true;
+    const plan = await withQuotaCredits(requests, this.#plan, this.#call.deadline);
+    if (plan === undefined) return false;
+    this.#plan = plan;
+    // The credits assume that parts are judged in shard order.
+    this.#isOrdered = true;
+    return true;
   }
 
   async #attempt(): Promise<TransactionOutcome | RetryReason> {
@@ -264,10 +282,12 @@ export class TwoPhaseCommit {
   }
 }
 
-function isContended(error: unknown): boolean {
+function isOverQuota(error: unknown): error is KvError {
   return (
-    error instanceof KvError &&
-    error.outcome === "not-applied" &&
-    error.metadata["contended"] === "true"
+    error instanceof KvError && error.outcome === "not-applied" && error.code === "QUOTA_EXCEEDED"
   );
+}
+
+function isContended(error: unknown): boolean {
+  return isOverQuota(error) && error.metadata["contended"] === "true";
 }

@@ -5,6 +5,7 @@ import type { BranchResults, Part, PartRange, Verdict, Vote } from "../transacti
 import {
   readCompare,
   readKeyspace,
+  readLastFlag,
   readList,
   readRevision,
   readStepResult,
@@ -45,6 +46,18 @@ export function readPart(reader: ByteReader): Part {
     otherwise: readSteps(reader),
     ranges: readList(reader, 3, readPartRange),
   };
+}
+
+/** It ends a command, and takes no byte if there is none. */
+export function writeCredit(writer: ByteWriter, { credit }: Part): void {
+  if (credit === undefined) return;
+  writer.flag(true);
+  writer.signed(credit.keys);
+  writer.signed(credit.bytes);
+}
+
+export function readCredit(reader: ByteReader): Pick<Part, "credit"> {
+  return readLastFlag(reader) ? { credit: { keys: reader.signed(), bytes: reader.signed() } } : {};
 }
 
 function writePartRange(writer: ByteWriter, { from, to, entries }: PartRange): void {

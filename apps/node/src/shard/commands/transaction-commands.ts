@@ -17,12 +17,14 @@ import type {
 import type { StoreCommand } from "./definition.js";
 import { readLastFlag, readList, readRevision, readStepResult, writeStepResult } from "./fields.js";
 import {
+  readCredit,
   readId,
   readKeys,
   readPart,
   readShard,
   readVerdict,
   readVote,
+  writeCredit,
   writeKeys,
   writeList,
   writePart,
@@ -49,6 +51,7 @@ const PREPARE: StoreCommand<Prepare, PrepareResult> = {
     writer.flag(body.skipIfFalse);
     writer.varint(Math.ceil(body.patienceMs));
     writePart(writer, body);
+    writeCredit(writer, body);
   },
   readBody: (reader) => ({
     type: "prepare",
@@ -58,6 +61,7 @@ const PREPARE: StoreCommand<Prepare, PrepareResult> = {
     skipIfFalse: reader.flag(),
     patienceMs: reader.varint(),
     ...readPart(reader),
+    ...readCredit(reader),
   }),
   apply: prepare,
   writeResult(writer, result) {
@@ -93,6 +97,7 @@ const DECIDE: StoreCommand<Decide, DecideResult> = {
     writer.varint(body.others.bytesIfFalse);
     writer.sizedBytes(body.memo);
     writePart(writer, body);
+    writeCredit(writer, body);
   },
   readBody: (reader) => ({
     type: "decide",
@@ -105,6 +110,7 @@ const DECIDE: StoreCommand<Decide, DecideResult> = {
     others: { hold: reader.flag(), bytesIfTrue: reader.varint(), bytesIfFalse: reader.varint() },
     memo: reader.sizedBytes(),
     ...readPart(reader),
+    ...readCredit(reader),
   }),
   apply: decide,
   writeResult(writer, result) {
