@@ -14,7 +14,6 @@
  */
 
 import { takenBytes } from "../model/kv/limits.js";
-import type { ScanEntry } from "../model/kv/requests.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import { lockTimeout } from "../shard/replica-errors.js";
 import type { ShardRange } from "../shard/shard-replica.js";
@@ -99,7 +98,7 @@ function entriesOf({ entries, nowMs }: TakeResult): MergedEntry[] {
 /** A shard with its free entries that were read but not planned yet, and its share so far. */
 interface Source {
   readonly shard: number;
-  entries: ScanEntry[];
+  entries: { readonly key: Uint8Array; readonly bytes: number; readonly isLock: boolean }[];
   unread: ShardRange | undefined;
   limit: number;
   bytes: number;
@@ -107,6 +106,8 @@ interface Source {
 
 /** Twice a shard's even share is read at once, which avoids most second reads. */
 const READ_AHEAD = 2;
+/** Each read may return a value of the largest size. */
+const PARALLEL_READS = 16;
 
 /**
  * Works out how many of the first free keys of a range each shard has. It only reads.
@@ -124,14 +125,24 @@ async function planTake(
     if (source.entries.length > 0 || source.unread === undefined) return source;
     const read = await coordinator.read(source.shard, source.unread, { ...page, freeOnly: true });
     const last = read.entries.at(-1);
-    source.entries = [...read.entries];
-    source.unread = read.isMore && last !== undefined ? behind(range, last.key) : undefined;
+    // Views would keep the values in memory, of which only the sizes are needed.
+    source.entries = read.entries.map((one) => ({
+      key: Buffer.from(one.key),
+      bytes: takenBytes(one),
+      isLock: one.revision === 0,
+    }));
+    source.unread =
+      read.isMore && last !== undefined ? behind(range, Buffer.from(last.key)) : undefined;
     return source;
   };
-  const all = shards.map((shard) =>
-    fill({ shard, entries: [], unread: range, limit: 0, bytes: 0 }),
-  );
-  const sources = (await Promise.all(all)).filter(({ entries }) => entries.length > 0);
+  const sources: Source[] = [];
+  for (let at = 0; at < shards.length; at += PARALLEL_READS) {
+    const reads = shards
+      .slice(at, at + PARALLEL_READS)
+      .map((shard) => fill({ shard, entries: [], unread: range, limit: 0, bytes: 0 }));
+    sources.push(...(await Promise.all(reads)).filter(({ entries }) => entries.length > 0));
+    coordinator.deadline.memory?.reuse?.();
+  }
   const byNextKey = ({ entries: [a] }: Source, { entries: [b] }: Source): number => {
     if (a === undefined || b === undefined) return Number(!a) - Number(!b);
     return Buffer.compare(a.key, b.key) * (range.reverse ? -1 : 1);
@@ -142,14 +153,14 @@ async function planTake(
     const [source] = sources.sort(byNextKey);
     const entry = source?.entries[0];
     // If the very first entry is too large, no shard gets a share, and its shard is asked first.
-    if (source === undefined || entry === undefined || takenBytes(entry) > roomBytes) break;
-    // This entry stands for a lock, behind which nothing is known to come next.
-    if (entry.revision === 0 && count === 0) return undefined;
-    if (entry.revision === 0) break;
+    if (source === undefined || entry === undefined || entry.bytes > roomBytes) break;
+    // Behind a lock, it is not known which key comes next.
+    if (entry.isLock && count === 0) return undefined;
+    if (entry.isLock) break;
     source.entries.shift();
     source.limit += 1;
-    source.bytes += takenBytes(entry);
-    roomBytes -= takenBytes(entry);
+    source.bytes += entry.bytes;
+    roomBytes -= entry.bytes;
     count += 1;
     if (count < limit) await fill(source);
   }

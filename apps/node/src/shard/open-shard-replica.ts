@@ -5,6 +5,7 @@ import { traced } from "../model/call-trace.js";
 import { keyspacePrefix } from "../model/kv/keyspace.js";
 import type { KvError } from "../model/kv/kv-error.js";
 import { groupOfShard } from "../model/map/cluster-map.js";
+import { takeMemory } from "../model/memory-budget.js";
 import {
   checkLimits,
   Deadline,
@@ -198,7 +199,8 @@ export class OpenShardReplica implements ShardReplica {
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      const read = (): ReadEntry[] => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs());
+      const read = (): ReadEntry[] =>
+        readKeys(this.#machine, keyspace, keys, this.#clock.nowMs(), limits.memory);
       const readUnlocked = (): ReadEntry[] | Promise<ReadEntry[]> => {
         if (!this.#lockedReads.concerns(freshness)) return read();
         const footprint = keysFootprint(keyspace, keys, false);
@@ -229,8 +231,9 @@ export class OpenShardReplica implements ShardReplica {
     const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
+      const sized = { ...size, memory: limits.memory };
       const read = (rest: ShardRange) =>
-        readPage(this.#machine, rest, size, pause, this.#clock.nowMs());
+        readPage(this.#machine, rest, sized, pause, this.#clock.nowMs());
       const page = await this.#liveReads.page(range, freshness, deadline, (rest) => {
         const nowMs = this.#clock.nowMs();
         const locked = this.#lockedReads;
@@ -254,7 +257,13 @@ export class OpenShardReplica implements ShardReplica {
     await this.#catchUp(limits);
     const read = () =>
       this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
-        this.#readStore(() => evaluate(machine.db, machine.state, part)),
+        this.#readStore(() => {
+          const found = evaluate(machine.db, machine.state, part);
+          for (const { bytes, results } of [found.ifTrue, found.ifFalse]) {
+            if (results.length > 0) takeMemory(limits.memory, bytes);
+          }
+          return found;
+        }),
       );
     const expiryOf = (found: { readonly expiresAtMs: number }) => found.expiresAtMs || Infinity;
     const vote = await this.#liveReads.confirmed(await read(), expiryOf, deadline, read);

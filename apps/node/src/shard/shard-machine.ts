@@ -57,6 +57,7 @@ interface Opened {
 
 /** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
 const MAX_WALKED_BYTES = 2048;
+const LARGE_RESULT_BYTES = 4096;
 
 export class ShardMachine implements OnDiskStateMachine {
   readonly kind = "on-disk";
@@ -68,6 +69,7 @@ export class ShardMachine implements OnDiskStateMachine {
   readonly #checksums: ShardChecksums;
   readonly #listeners = new Set<() => void>();
   #opened: Opened | undefined;
+  #isAwaited: ((index: Command["index"]) => boolean) | undefined;
   #appliedIndex = 0;
   #revision = 0;
   #nowMs = 0;
@@ -236,7 +238,11 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   /** Synchronous, unless index blocks have to be loaded or the buffer has to be written first. */
-  apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults> {
+  apply(
+    commands: readonly Command[],
+    isAwaited?: (index: Command["index"]) => boolean,
+  ): ApplyResults | Promise<ApplyResults> {
+    this.#isAwaited = isAwaited;
     const loading = this.#opened?.db.prefetch?.(commands.flatMap(({ data }) => keysNamedBy(data)));
     return loading?.then(() => this.#apply(commands)) ?? this.#apply(commands);
   }
@@ -384,7 +390,10 @@ export class ShardMachine implements OnDiskStateMachine {
       const { index, data } = commands[results.length] as Command;
       mustWrite = store.bytes >= (hasTrait(data, "walksKeys") ? MAX_WALKED_BYTES : flushBytes);
       if (mustWrite) break;
-      results.push(runner.run(index, data));
+      const result = runner.run(index, data);
+      // A replica that catches up would otherwise hold the values that a whole batch has read.
+      const isUnused = result.length > LARGE_RESULT_BYTES && this.#isAwaited?.(index) === false;
+      results.push(isUnused ? new Uint8Array(0) : result);
       mustWrite = runner.hasChecksum || state.hasFailedRead;
     }
     if (state.index !== this.#appliedIndex) store.advance(state.head);

@@ -2,6 +2,7 @@
 
 import { KvError } from "../../model/kv/kv-error.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import type { Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { backoffMs, waitFor } from "../../model/waiting.js";
 import { isLockTimeout } from "../../shard/replica-errors.js";
@@ -12,6 +13,9 @@ import type { Tried } from "../shard-routes.js";
 
 /** What a call takes beside its wait. */
 const CALL_MS = 2_000;
+/** A page ends with the revision that reaches 1 MiB. */
+const PAGE_BYTES = 2 * 1024 * 1024;
+const MEMORY_WAIT_MS = 60_000;
 const FIRST_PAUSE_MS = 20;
 const MAX_PAUSE_MS = 500;
 
@@ -59,6 +63,7 @@ export class HistoryReader {
 
   /**
    * The changes after `from`, waiting up to `waitMs` for one; "compacted" if no replica has them.
+   * @param memory is reserved for the answer; the caller resizes it
    * @returns undefined when `signal` has fired
    */
   async read(
@@ -66,11 +71,18 @@ export class HistoryReader {
     from: number,
     waitMs: number,
     signal: AbortSignal,
+    memory?: Reservation,
   ): Promise<ShardHistory | undefined> {
     const limits = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {
+      const turn = memory?.reserve(PAGE_BYTES, { timeoutMs: MEMORY_WAIT_MS, signal });
+      if (turn !== undefined && (await Promise.allSettled([turn]))[0].status === "rejected") {
+        await this.#pause(round, signal);
+        continue;
+      }
       const answer = await this.#ask({ shard, from, waitMs }, limits);
       if (answer !== undefined) return answer;
+      memory?.resize(0);
       await this.#pause(round, signal);
     }
     return undefined;

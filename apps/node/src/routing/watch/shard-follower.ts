@@ -4,6 +4,7 @@
  * shard's history, for as long as that remembers it.
  */
 
+import type { Reservation } from "../../model/memory-budget.js";
 import {
   type ShardChange,
   type ShardHistory,
@@ -20,6 +21,7 @@ interface ShardFollowerDeps {
   /** Whether a change is of a key that the watch covers. */
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
+  readonly memory?: Reservation | undefined;
   /** The shard holds none of the watch's keys, and is followed only to keep its position current. */
   readonly isBystander: boolean;
   /** Called when there is something to take, or the follower has begun. */
@@ -38,6 +40,7 @@ export class ShardFollower implements FeedMember {
   #at: number | undefined;
   #held: ShardHistory | undefined;
   #heldBytes = 0;
+  readonly #memory: Reservation | undefined;
   #hasBegun = false;
   #feed: HistoryFeed | undefined;
   #wake: () => void = () => undefined;
@@ -48,6 +51,7 @@ export class ShardFollower implements FeedMember {
     this.shard = shard;
     this.#at = from;
     this.#deps = deps;
+    this.#memory = deps.memory?.part();
   }
 
   get isBystander(): boolean {
@@ -78,6 +82,7 @@ export class ShardFollower implements FeedMember {
     if (this.#held?.type !== "changes") return;
     this.#at = this.#held.progress;
     this.#held = undefined;
+    this.#memory?.resize(0);
     this.#wake();
   }
 
@@ -102,11 +107,12 @@ export class ShardFollower implements FeedMember {
       // After leaving a feed it reads alone, because a new feed would stop at the same revision.
       if (this.#hasBegun && !isBehind && (await this.#followFeed())) waitMs = 0;
       if (signal.aborted) return;
-      const read = await reader.read(this.shard, this.at, waitMs, signal);
+      const read = await reader.read(this.shard, this.at, waitMs, signal, this.#memory);
       if (read === undefined) return;
       const answer = untilGone(read, (change) => this.#needsValue(change));
       if (answer.type === "compacted" && this.isBystander) {
         this.#at = answer.oldest;
+        this.#memory?.resize(0);
         continue;
       }
       if (answer.type === "compacted") {
@@ -118,6 +124,8 @@ export class ShardFollower implements FeedMember {
       const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
       if (changes.length === 0) this.#at = answer.progress;
       else this.#hold({ ...answer, changes });
+      // The changes may be views of the whole page.
+      this.#memory?.resize(changes.length === 0 ? 0 : bytesOf(answer.changes));
       this.#begin();
       await this.#taken(signal);
     }
@@ -127,15 +135,19 @@ export class ShardFollower implements FeedMember {
     const held = this.#held;
     // Outside the feed, it finds out by itself how much of the history is left.
     if (changes.some((change) => change.isValueGone && this.#needsValue(change))) return false;
+    const bytes = (held === undefined ? 0 : this.#heldBytes) + bytesOf(changes);
+    if (this.#memory?.hasRoom(bytes) === false) return false;
     if (held === undefined) {
       this.#at = this.progress;
+      this.#memory?.resize(bytes);
       this.#hold({ type: "changes", changes, progress });
       return true;
     }
     const isFull = held.type !== "changes" || held.changes.length >= HELD.changes;
     if (isFull || this.#heldBytes >= HELD.bytes) return false;
     this.#held = { type: "changes", changes: [...held.changes, ...changes], progress };
-    this.#heldBytes += bytesOf(changes);
+    this.#heldBytes = bytes;
+    this.#memory?.resize(bytes);
     return true;
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { isWithin, type KeyBounds } from "@titan/platform";
+import type { Reservation } from "../../model/memory-budget.js";
 import { endOf, type Timers, waitFor } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
 import { spanOf } from "../../shard/state/lock-index.js";
@@ -22,6 +23,8 @@ export interface WatchRequest extends KeyBounds {
   readonly progressIntervalMs: number;
   /** The values of changes are not needed. @default false */
   readonly keysOnly?: boolean;
+  /** Changes that wait to be taken are reserved as parts of it. */
+  readonly memory?: Reservation | undefined;
 }
 
 /** Events are in order within each shard. */
@@ -76,6 +79,7 @@ export class ShardWatch {
       feeds: deps.feeds,
       range,
       keysOnly,
+      memory: request.memory,
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
       onNews: (follower: ShardFollower) => {
