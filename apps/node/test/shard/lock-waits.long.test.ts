@@ -161,7 +161,7 @@ test("the second pass of a read detects changes, expiry and pending writes", asy
   expect(await isValidAfter(put("p", "1"), prepare([get("a")]))).toBe(true);
   expect(await isValidAfter(put("b", "1"), remove("b"))).toBe(false);
   expect(await isValidAfter(put("n", "1"), remove("n"))).toBe(false);
-  await world.put("b", "1", 3);
+  await world.put("b", "1", 6);
   expect(await isValidAfter(put("z", "1"), put("z", "2"))).toBe(false);
   await world.run(50);
   expect(await isValidAfter()).toBe(true);
@@ -175,6 +175,15 @@ test("a watch from now starts after the writes of prepared parts", async () => {
   await world.run(20);
   await world.run1(finish(vote));
   expect(await world.settled(now)).toMatchObject({ progress: leader.appliedIndex });
+});
+
+test("a batch that waits for an overdue part delays no write to its other keys", async () => {
+  const stuck = await world.run1(prepare([put("b", "1")], { patienceMs: 50 }));
+  const batch = send({ type: "batch", keyspace: 1, operations: [put("b", "2"), put("c", "2")] });
+  await world.settled(send(put("c", "3"), { timeoutMs: 1_000 }));
+  await world.run1(finish(stuck));
+  await world.settled(batch);
+  expect(await world.get(leader, "c")).toBe("2");
 });
 
 test("a command that waits for an overdue part delays no transaction on other keys", async () => {
