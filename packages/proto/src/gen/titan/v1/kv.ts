@@ -550,8 +550,8 @@ export interface ScanRequest {
   /** Keys per page at most. 0: the server's choice. Pages are also bounded in bytes. */
   pageSize: number;
   /**
-   * How fresh the answer must be. Absent: linearizable. Each shard's part of a page is one state of that
-   * shard, which may lack a concurrent cross-shard transaction and yet show a later write.
+   * How fresh the answer must be. Absent: linearizable. Within one hash tag, a page is one state of its
+   * shard. Otherwise it may show only part of a concurrent transaction.
    */
   read:
     | ReadOptions
