@@ -6,6 +6,7 @@
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
 import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
@@ -57,16 +58,26 @@ export function listQuorum(
     const asked = reachable([...new Set(requirements.flatMap(({ nodes }) => nodes))]);
     const tally = new Tally(requirements, asked, clock, deadline.leftMs);
     const pages: RecordPage[] = [];
+    const { memory } = deadline;
+    let isShort = false;
     for (const node of asked) {
+      const scope = { timeoutMs: Math.max(1, deadline.leftMs), memory };
       epochs
-        .call(node, "quorumList", epochs.current, body, { timeoutMs: Math.max(1, deadline.leftMs) })
+        .call(node, "quorumList", epochs.current, body, scope)
         .then((response) => {
+          if (tally.isSettled) return;
+          // This node's own page has taken its memory already.
+          const isLarge = node !== parts.self && response.length > 2 * request.page.maxBytes;
+          isShort ||= isLarge && memory?.take(response.length) === false;
+          if (isShort) throw noMemory();
           pages.push(decodePage(response));
           tally.succeed(node);
         })
         .catch((error: unknown) => tally.fail(node, error));
     }
-    await tally.done;
+    await tally.done.catch((error: unknown) => {
+      throw isShort ? noMemory() : error;
+    });
     return mergePages(pages, request.range.reverse);
   });
 }
@@ -88,7 +99,7 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self, store } = parts;
-  epochs.serve("quorumList", async (_from, body) => {
+  epochs.serve("quorumList", async (_from, body, { memory }) => {
     const { range, page, shards } = decodeRequest(body);
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
@@ -103,6 +114,8 @@ export function serveLists(parts: QuorumParts): void {
       const own = local.read(recordKey(range.keyspace, key));
       const record = page.keysOnly ? withoutValues(own) : own;
       checkRecordSize(record);
+      const bytes = sizeOfRecord(record);
+      if (bytes > maxBytes) takeMemory(memory, bytes);
       writer.flag(true);
       writer.sizedBytes(key);
       writeRecord(writer, record);

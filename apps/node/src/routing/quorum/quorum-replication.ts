@@ -32,6 +32,7 @@ import type { VersionedCalls } from "./versioned-calls.js";
 
 const NO_REVISION = toRevision(0);
 const MAX_CONCURRENT_WRITES = 1000;
+const FIRST_KEY = { maxKeys: 1, maxBytes: 1024, keysOnly: true };
 const DELETE_PAGE = { maxKeys: 1000, maxBytes: 1024 * 1024, keysOnly: true };
 
 export class QuorumReplication implements Replication {
@@ -105,11 +106,11 @@ export class QuorumReplication implements Replication {
       shard: this.#onlyShard(request),
       r: readLevelOf(level),
     };
-    const fetch: FetchPage = async (range) => {
+    const fetch: FetchPage = async (range, { memory, isPeek = false }) => {
       const page = await this.#calls.list(
         this.#keyspace(request.keyspace),
-        { ...list, range },
-        scope,
+        { ...list, range, ...(isPeek && { page: FIRST_KEY }) },
+        { ...scope, memory },
       );
       const entries = page.entries.map((versions) => ({
         ...newestOf(versions),
@@ -118,7 +119,7 @@ export class QuorumReplication implements Replication {
       }));
       return { ...page, entries, shardRevision: NO_REVISION };
     };
-    return mergeScan(toShardRange(request), [fetch], { limit, pageKeys, pageBytes });
+    return mergeScan(toShardRange(request), [fetch], { limit, pageKeys, pageBytes }, scope);
   }
 
   txn(_body: unknown, call: WriteCall): Promise<never> {
@@ -168,6 +169,7 @@ export class QuorumReplication implements Replication {
     const pending = [...items];
     for (let width = MAX_CONCURRENT_WRITES; pending.length > 0; ) {
       const scope = deadline.limits();
+      scope.memory?.reuse?.();
       const overloaded: Item[] = [];
       const attempt = (item: Item): Promise<Versions> =>
         write(item, scope).catch((error: unknown) => {

@@ -3,6 +3,7 @@
 import { EMPTY, merge, mergeContexts, remove, type VersionVector, write } from "@titan/versions";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import { takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { withUnknownOutcome } from "../attempts.js";
 import { isStaleEpoch } from "./epochs.js";
@@ -144,6 +145,8 @@ export async function writeQuorum(
         const isRetry = after.siblings.some((sibling) => isSameWrite(sibling.value, value));
         if (!isRetry) after = write(after, seen, actor, value);
       }
+      // The write holds the stored values until they are replaced on disk and sent on.
+      takeMemory(deadline.memory, valueBytesOf(before));
       if (request.values.length > 0 && after !== before) admit(parts, request, before, after);
       return after;
     },
