@@ -82,12 +82,18 @@ export class QuorumReplication implements Replication {
     const shard = this.#onlyShard(request);
     const list = { range, page: DELETE_PAGE, shard, r, w, isForDeletion: true };
     const { entries, isMore } = await this.#calls.list(keyspace, list, limits);
-    await this.#writeAll(
-      entries,
-      call,
-      ({ key, context }, scope) => this.#calls.delete(keyspace, { key, context, r, w }, scope),
-      { isIdempotent: true },
-    );
+    let deleted = 0;
+    const remove = async ({ key, context }: Versions, scope: RequestScope): Promise<Versions> => {
+      const versions = await this.#calls.delete(keyspace, { key, context, r, w }, scope);
+      deleted += 1;
+      return versions;
+    };
+    await this.#writeAll(entries, call, remove, { isIdempotent: true }).catch((cause: unknown) => {
+      if (deleted === 0 || !(cause instanceof KvError)) throw cause;
+      const { code, message } = cause;
+      const metadata = { ...cause.metadata, deleted: String(deleted) };
+      throw new KvError({ code, message, metadata, outcome: "unknown" }, { cause });
+    });
     const last = isMore ? entries.at(-1) : undefined;
     return {
       deleted: entries.length,
