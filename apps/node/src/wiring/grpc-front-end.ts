@@ -81,6 +81,8 @@ export class GrpcFrontEnd {
   readonly health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
   /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
   isFounding: boolean;
+  /** Is told of each Hello before it is answered. */
+  onHello: ((request: HelloRequest) => void) | undefined;
   webConsole: WebConsole | undefined;
   readonly #settings: PlacedSettings;
   readonly #deps: GrpcFrontEndDeps;
@@ -286,8 +288,11 @@ export class GrpcFrontEnd {
     let pipelined: PipelinedShards | undefined;
     const shards = () => (pipelined ??= this.#open && { kvCalls, router: this.router });
     const founders = identity.member === undefined && peers.length > 1 ? peers : [];
-    const hello = (request: HelloRequest) =>
-      answerHello(request, this.self, this.isFounding ? founders : [], this.#open?.map.current);
+    const hello = (request: HelloRequest) => {
+      this.onHello?.(request);
+      const offered = this.isFounding ? founders : [];
+      return answerHello(request, this.self, offered, this.#open?.map.current);
+    };
     const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
     return {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),
