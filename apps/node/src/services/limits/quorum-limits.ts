@@ -3,12 +3,13 @@
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { QuorumDeps } from "../../routing/quorum/quorum-parts.js";
+import type { ReserveQuota } from "../../routing/quorum/write-quota.js";
 import { memoryFull } from "../../shard/replica-errors.js";
 import type { Quotas } from "./quotas.js";
 
 interface QuorumLimitsDeps {
   readonly clock: Pick<Clock, "monotonicMs">;
-  readonly quotas: () => Pick<Quotas, "admitQuorumWrite">;
+  readonly quotas: () => Pick<Quotas, "admitQuorumWrite" | "reserveQuorumWrite">;
   /** Whether a holder of the key has no memory for more keys. */
   readonly isMemoryFull: (storeKey: Uint8Array) => boolean;
   readonly isDiskLow: () => boolean;
@@ -19,7 +20,9 @@ const DISK_CHECK_MS = 100;
 const DISK_LOW =
   "a replica of the key is low on disk space (--min-free-bytes): delete keys, or free space on that node";
 
-export function quorumLimits(deps: QuorumLimitsDeps): Pick<QuorumDeps, "admit" | "refusal"> {
+export function quorumLimits(
+  deps: QuorumLimitsDeps,
+): Pick<QuorumDeps, "admit" | "refusal"> & { readonly reserveQuota: ReserveQuota } {
   let isDiskLow = false;
   let checkedMs = -Infinity;
   return {
@@ -27,6 +30,7 @@ export function quorumLimits(deps: QuorumLimitsDeps): Pick<QuorumDeps, "admit" |
       if (growth.keys > 0 && deps.isMemoryFull(storeKey)) throw memoryFull();
       deps.quotas().admitQuorumWrite(storeKey, growth);
     },
+    reserveQuota: (...write) => deps.quotas().reserveQuorumWrite(...write),
     refusal: () => {
       const nowMs = deps.clock.monotonicMs();
       if (nowMs - checkedMs >= DISK_CHECK_MS) {

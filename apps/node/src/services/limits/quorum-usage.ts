@@ -54,6 +54,10 @@ export class QuorumUsage {
     return count && { keys, bytes, cursor: count.cursor };
   }
 
+  shardOf(storeKey: Uint8Array): number {
+    return this.#quorum.placement.table.shardOf(userKeyOf(storeKey));
+  }
+
   reserved(keyspace: number): Readonly<Usage> {
     return this.#counts.get(keyspace)?.reserved ?? NO_USAGE;
   }

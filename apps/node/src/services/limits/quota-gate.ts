@@ -3,6 +3,7 @@
  *
  * A write reserves its growth until it is answered. It is refused only if applied data leaves no
  * room for it. If reservations are in the way it waits, because those writes may add nothing.
+ * An overwrite counts on the room of the old value, so if that shrinks first, it reserves more.
  *
  * Other nodes admit writes at the same time. Between two exchanges of usage, each may admit a small
  * allowance, and the allowances together bound the overshoot. For more, a node announces its intent
@@ -53,6 +54,8 @@ interface QuotaGateDeps {
 interface Need extends Usage {
   /** The keys whose room the write may free, or use for other keys. */
   readonly freed: readonly string[];
+  /** How much more it adds if its keys are removed before it is applied. */
+  readonly reused: Usage;
 }
 
 interface Waiter {
@@ -74,6 +77,11 @@ export class QuotaGate {
   #unannounced = NO_USAGE;
   /** How many writes in flight may free each key. Others must not count on its room as well. */
   readonly #freed = new Map<string, number>();
+  /** The writes in flight that count on the room of old values, and the sum of that room. */
+  readonly #overwrites = new Map<Need, GatedWrite>();
+  #reused = NO_USAGE;
+  /** The part of `#reused` that may be free by now, as of the last recount. */
+  #lost = NO_USAGE;
   /** By shard, in order of arrival. The limits on concurrent calls bound them. */
   readonly #waiting = new Map<number, Set<Waiter>>();
   #round = 0;
@@ -84,13 +92,15 @@ export class QuotaGate {
   }
 
   get claims(): Claims {
-    return { reserved: this.#reserved, intent: this.#intent };
+    this.#recount(this.#intent);
+    return { reserved: add(this.#reserved, this.#lost), intent: this.#intent };
   }
 
   /** Sends the writes of a shard in order. Rejects with `QUOTA_EXCEEDED` or `TIMED_OUT`. */
   admit(write: GatedWrite): Promise<Uint8Array> {
     if (!this.#waiting.has(write.shard)) {
       const need = this.#needOf(write);
+      if (need.keys + need.bytes > 0) this.#recount(add(need, this.#intent));
       const room = subtract(this.#room(Infinity), this.#intent);
       if (!excess(need, room) && !excess(need, this.#allowance())) {
         this.#unannounced = add(this.#unannounced, need);
@@ -123,6 +133,7 @@ export class QuotaGate {
 
   /** The growth of the waiting writes that fit if the nodes with higher numbers give way. */
   #wanted(): Usage {
+    this.#recount();
     const room = this.#room(this.#deps.self);
     let wanted = NO_USAGE;
     for (const line of this.#waiting.values()) {
@@ -138,6 +149,7 @@ export class QuotaGate {
   /** @returns whether any write has stopped waiting */
   #decideAll(): boolean {
     let hasProgress = false;
+    this.#recount();
     for (const [shard, line] of this.#waiting) {
       let isBlocked = false;
       for (const waiter of line) {
@@ -176,12 +188,37 @@ export class QuotaGate {
       return this.#freed.has(name) ? 0 : this.#deps.sizeOf(write.shard, key);
     });
     const freed = names.length > 1 || bytes < 0 ? names : [];
-    return { keys: Math.max(0, keys), bytes: Math.max(0, bytes), freed };
+    const need = positive({ keys, bytes });
+    return {
+      ...need,
+      freed,
+      reused: positive(
+        subtract(
+          write.growth(() => 0),
+          need,
+        ),
+      ),
+    };
+  }
+
+  /**
+   * Finds out how much room the overwrites in flight have lost. That reads their keys, so it assumes
+   * the worst instead if plenty of room is left beside that and `wanted`.
+   */
+  #recount(wanted?: Usage): void {
+    this.#lost = this.#reused;
+    if (this.#overwrites.size === 0) return;
+    if (wanted && !excess(add(wanted, this.#reused), this.#room(Infinity))) return;
+    this.#lost = NO_USAGE;
+    for (const [need, write] of this.#overwrites) {
+      const growth = write.growth((key) => this.#deps.sizeOf(write.shard, key));
+      this.#lost = add(this.#lost, positive(subtract(growth, need)));
+    }
   }
 
   /** What is left beside all reservations, and the intents of the nodes below a number. */
   #room(below: number): Usage {
-    let taken = add(this.#deps.used(), this.#reserved);
+    let taken = add(this.#deps.used(), add(this.#reserved, this.#lost));
     for (const [node, { reserved, intent }] of this.peers) {
       taken = add(taken, node < below ? add(reserved, intent) : reserved);
     }
@@ -197,15 +234,18 @@ export class QuotaGate {
 
   async #send(write: GatedWrite, need: Need, limits: RequestScope): Promise<Uint8Array> {
     this.#reserve(need, 1);
+    if (need.reused.keys + need.reused.bytes > 0) this.#overwrites.set(need, write);
     try {
       return await write.send(limits);
     } finally {
       this.#reserve(need, -1);
+      this.#overwrites.delete(need);
     }
   }
 
   #reserve(need: Need, change: 1 | -1): void {
     this.#reserved = (change > 0 ? add : subtract)(this.#reserved, need);
+    this.#reused = (change > 0 ? add : subtract)(this.#reused, need.reused);
     for (const name of need.freed) {
       const count = (this.#freed.get(name) ?? 0) + change;
       if (count === 0) this.#freed.delete(name);
@@ -217,6 +257,10 @@ export class QuotaGate {
 /** A unit in which a write adds more than there is room for. */
 export function excess(growth: Usage, room: Usage): keyof Usage | undefined {
   return UNITS.find((unit) => growth[unit] > Math.max(0, room[unit]));
+}
+
+function positive({ keys, bytes }: Usage): Usage {
+  return { keys: Math.max(0, keys), bytes: Math.max(0, bytes) };
 }
 
 export function add(a: Usage, b: Usage): Usage {

@@ -11,6 +11,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { MapKeyspace, MapShard, Quota } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { keyspaceOfRecord } from "../../routing/quorum/store-keys.js";
+import type { ReserveQuota } from "../../routing/quorum/write-quota.js";
 import { type CommandBody, decodeCommand, keyWriteIn } from "../../shard/commands/command-codec.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
@@ -50,6 +51,8 @@ interface Limited {
   readonly rate: KeyspaceRate;
   /** The newest count that peers have reported for each shard. */
   readonly samples: Map<number, Sample>;
+  /** The counts of the peers that answer. Quorum replicas have no index to tell the newest by. */
+  readonly peerSamples: Map<number, readonly Sample[]>;
   /** The calls per second at each peer that answers. */
   readonly demands: Map<number, number>;
 }
@@ -140,8 +143,19 @@ export class Quotas {
     return new KvError({ code, message, metadata: { ...metadata, contended: "true" } });
   }
 
+  /** Waits until a put to a quorum keyspace has room; see {@link QuotaGate.admit}. */
+  readonly reserveQuorumWrite: ReserveQuota = (storeKey, growth, limits) => {
+    const limited = this.#byNumber.get(keyspaceOfRecord(storeKey));
+    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return undefined;
+    const shard = this.#deps.quorumUsage.shardOf(storeKey);
+    return new Promise((resolve, reject) => {
+      const send = () => new Promise<Uint8Array>((end) => resolve(() => end(storeKey)));
+      limited.gate.admit({ shard, limits, growth, send }).catch(reject);
+    });
+  };
+
   /**
-   * Admits a put to a quorum keyspace by what this node knows, since it must not wait for others.
+   * Checks a put to a quorum keyspace again as it is stored, since its key may have changed.
    * @throws KvError `QUOTA_EXCEEDED`
    */
   admitQuorumWrite(storeKey: Uint8Array, growth: Usage): void {
@@ -216,7 +230,12 @@ export class Quotas {
       exchange: () => this.refresh(this.#silent),
       refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
     });
-    const counts = { rate: new KeyspaceRate(), samples: new Map(), demands: new Map() };
+    const counts = {
+      rate: new KeyspaceRate(),
+      samples: new Map(),
+      peerSamples: new Map(),
+      demands: new Map(),
+    };
     const limited: Limited = {
       name,
       number,
@@ -285,7 +304,8 @@ export class Quotas {
   }
 
   #learn(peer: number, report: Report): void {
-    for (const { demands, gate } of this.#byNumber.values()) {
+    for (const { demands, gate, peerSamples } of this.#byNumber.values()) {
+      peerSamples.delete(peer);
       demands.delete(peer);
       gate.peers.delete(peer);
     }
@@ -294,6 +314,12 @@ export class Quotas {
       if (limited === undefined) continue;
       limited.demands.set(peer, demand);
       if (claims !== undefined) limited.gate.peers.set(peer, claims);
+      if (limited.isQuorum) {
+        limited.peerSamples.set(peer, samples);
+        for (const sample of largestSamples(limited.peerSamples))
+          limited.samples.set(sample.shard, sample);
+        continue;
+      }
       for (const sample of samples) {
         const knownIndex = limited.samples.get(sample.shard)?.index ?? 0;
         if (sample.index >= knownIndex) limited.samples.set(sample.shard, sample);
@@ -313,6 +339,17 @@ export class Quotas {
       }),
     }));
   }
+}
+
+/** A replica that was asked before a write reached it must not hide the write. */
+function largestSamples(byPeer: Limited["peerSamples"]): Iterable<Sample> {
+  const largest = new Map<number, Sample>();
+  for (const sample of [...byPeer.values()].flat()) {
+    const { keys, bytes } = largest.get(sample.shard) ?? sample;
+    const most = { keys: Math.max(keys, sample.keys), bytes: Math.max(bytes, sample.bytes) };
+    largest.set(sample.shard, { ...sample, ...most });
+  }
+  return largest.values();
 }
 
 function limitOf({ maxKeys = 0, maxBytes = 0 }: Partial<Quota> = {}): Usage {
