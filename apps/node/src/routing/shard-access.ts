@@ -223,8 +223,12 @@ export function servePeers(
 /** The caller asks again for the keys that an answer leaves out. */
 function upToAnswerSize(memory: ReadMemory | undefined): ReadMemory {
   let total = 0;
+  let last = -1;
   return {
-    take(bytes) {
+    take(bytes, at) {
+      // The keys are read again after an expiry.
+      if (at !== undefined && at <= last) total = 0;
+      last = at ?? last;
       if (total >= ANSWER_BYTES) return false;
       total += bytes;
       return memory?.take(bytes) !== false;

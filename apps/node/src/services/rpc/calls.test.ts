@@ -1,5 +1,6 @@
 import { type CallContext, Metadata } from "nice-grpc";
 import { expect, test } from "vitest";
+import { KvError } from "../../model/kv/kv-error.js";
 import { silentLogger } from "../../model/logger.js";
 import { Admission } from "./admission.js";
 import { Calls } from "./calls.js";
@@ -46,4 +47,20 @@ test("a stream whose client went away fails, is freed, and is no defect", async 
   await expect(pages.next()).rejects.toMatchObject({ name: "AbortError" });
   expect(await pages.next()).toEqual({ done: true, value: undefined });
   expect([admission.requests, freed, incidents]).toEqual([0, ["pages"], []]);
+});
+
+test("memory pressure refuses writes of keys, but no administrative write", async () => {
+  const admission = new Admission({ concurrentRequests: 4, concurrentScans: 4, requestBytes: 100 });
+  admission.memory = {
+    pace() {
+      throw new KvError({ code: "OVERLOADED", message: "near the limit" });
+    },
+  };
+  const deps = { logger: silentLogger, nextIncident: () => "", onStoreFailed: () => {} };
+  const calls = new Calls(admission, new RpcErrors(deps));
+  const context = { metadata: Metadata(), trailer: Metadata() } as CallContext;
+  const serve = async () => "done";
+  const put = calls.unary({ kind: "write", weigh: () => 1, serve }, 1_000);
+  await expect(put({}, context)).rejects.toThrow("near the limit");
+  expect(await calls.write(serve)({}, context)).toBe("done");
 });
