@@ -34,6 +34,8 @@ export interface GatedWrite {
   readonly limits: RequestScope;
   /** What it adds at most. It asks `sizeOf` for each key that it writes. */
   growth(sizeOf: (key: Uint8Array) => number): Usage;
+  /** Another shard may use the room that it frees, so `growth` does not show that. */
+  readonly isPartOfMove?: boolean;
   send(limits: RequestScope): Promise<Uint8Array>;
 }
 
@@ -187,18 +189,10 @@ export class QuotaGate {
       names.push(name);
       return this.#freed.has(name) ? 0 : this.#deps.sizeOf(write.shard, key);
     });
-    const freed = names.length > 1 || bytes < 0 ? names : [];
+    const freed = names.length > 1 || bytes < 0 || write.isPartOfMove ? names : [];
     const need = positive({ keys, bytes });
-    return {
-      ...need,
-      freed,
-      reused: positive(
-        subtract(
-          write.growth(() => 0),
-          need,
-        ),
-      ),
-    };
+    const withoutOldValues = write.growth(() => 0);
+    return { ...need, freed, reused: positive(subtract(withoutOldValues, need)) };
   }
 
   /**

@@ -121,9 +121,14 @@ export class Quotas {
     const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
     const limited = this.#byNumber.get(keyspace);
     if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
-    const result = limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
-    if (given.type !== "prepare" && given.type !== "decide") return result;
-    return result.catch((error: unknown) => {
+    const write = { shard, limits, send, growth: growthOf(body) };
+    if (given.type !== "prepare" && given.type !== "decide") return limited.gate.admit(write);
+    const { then, credit } = given;
+    const credited = credit && {
+      growth: (sizeOf: (key: Uint8Array) => number) => subtract(growthBy(then, sizeOf), credit),
+      isPartOfMove: true,
+    };
+    return limited.gate.admit({ ...write, ...credited }).catch((error: unknown) => {
       throw this.#markContended(error, keyspace, given.id);
     });
   }
