@@ -33,8 +33,10 @@ export async function awaitRepair(cluster: SimCluster): Promise<void> {
 export async function checkLoneNode(cluster: SimCluster): Promise<void> {
   const { nodes, scenario, time, world } = cluster;
   if (nodes.length > scenario.settings.replicationFactor) return;
-  const node = world.dice.pick(nodes);
-  const client = new SimClient(cluster, `at ${node.id}`, { endpoints: [node.address] });
+  // A store that the reboot finds damaged refuses reads until the others have refilled it.
+  const node = world.dice.pick(nodes.filter((one) => one !== cluster.victim));
+  const endpoints = [node.address];
+  const client = new SimClient(cluster, `at ${node.id}`, { endpoints, discovery: false });
   const options = { consistency: "one" } as const;
   const writer = new SimClient(cluster, "writer");
   await runClient(writer, () =>
