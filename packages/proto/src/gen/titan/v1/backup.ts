@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
-import type { QuorumSettings } from "./cluster.js";
+import type { GetStatusResponse, QuorumSettings } from "./cluster.js";
 import type { KeyValue } from "./kv.js";
 
 export const protobufPackage = "titan.v1";
@@ -29,7 +29,15 @@ export interface ShardPin {
     | number
     | undefined;
   /** Set if it was taken with `stale`. */
-  stale?: boolean | undefined;
+  stale?:
+    | boolean
+    | undefined;
+  /** Set if the backup's cut could not be written. A lost pin then cannot be replaced. */
+  unrecorded?:
+    | boolean
+    | undefined;
+  /** Answers a probe: whether the shard has a prepared transaction. */
+  hasPrepared?: boolean | undefined;
 }
 
 /** A keyspace at the time of a backup. */
@@ -49,7 +57,11 @@ export interface ShardToPin {
   /** The number of the shard. */
   shard: number;
   /** Between nodes: the `last_commit` that the pin must have, or 0 for none. */
-  lastCommit?: number | undefined;
+  lastCommit?:
+    | number
+    | undefined;
+  /** Between nodes, from feature level 7: reports the shard's state, and keeps no snapshot. */
+  probe?: boolean | undefined;
 }
 
 /** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
@@ -62,6 +74,8 @@ export interface PinShardsRequest {
   stale: boolean;
   /** A node to use only if no other will do, or 0. */
   avoidNode: number;
+  /** Accepts `unrecorded` pins, so that the call also succeeds when disks are full. */
+  allowUnrecorded?: boolean | undefined;
 }
 
 /** The pins that were taken. */
@@ -134,7 +148,40 @@ export interface RestoreEntriesRequest {
    */
   entries: KeyValue[];
   /** First raises the revision of every shard to at least this. At most 8 * 10^15. */
-  revisionFloor?: number | undefined;
+  revisionFloor?:
+    | number
+    | undefined;
+  /**
+   * The time from which the times to live count, in milliseconds since the Unix epoch. The node
+   * subtracts what has passed by its clock, and skips expired entries. Unset: they count from now.
+   */
+  asOfMs?:
+    | number
+    | undefined;
+  /** Asks for `capacity` in the response. */
+  withCapacity?: boolean | undefined;
+}
+
+/** What one node can store. */
+export interface NodeCapacity {
+  /** The number of the node. */
+  node: number;
+  /** Its status, without `cluster`. */
+  status:
+    | GetStatusResponse
+    | undefined;
+  /** Its --min-free-bytes. */
+  minFreeBytes: number;
+}
+
+/** What a restore needs to know of the whole cluster. */
+export interface ClusterCapacity {
+  /** The nodes that answered. */
+  nodes: NodeCapacity[];
+  /** The responding node's clock, in milliseconds since the Unix epoch. */
+  wallMs: number;
+  /** Whether a restore's progress keyspace is exempt from the maximum number of keyspaces. */
+  exemptsProgress: boolean;
 }
 
 /** All entries were written. */
@@ -147,7 +194,15 @@ export interface RestoreEntriesResponse {
    * The maximum size of a key with all its siblings, which may exceed that of a batch.
    * Absent if the node's release has no quorum keyspaces.
    */
-  maxSiblingBytes?: number | undefined;
+  maxSiblingBytes?:
+    | number
+    | undefined;
+  /** Set if it was asked for, except by older releases. */
+  capacity?:
+    | ClusterCapacity
+    | undefined;
+  /** The entries that were skipped because of `as_of_ms`. */
+  expired?: number | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

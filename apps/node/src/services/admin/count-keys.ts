@@ -1,0 +1,37 @@
+/** Counts the keys of a keyspace that is about to be dropped, for the audit log. */
+
+import { Deadline } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
+import { LINEARIZABLE } from "../../routing/replication.js";
+import type { Router } from "../../routing/router.js";
+
+/** A large keyspace or a failed shard must not hold up the drop. */
+const MAX_COUNT_MS = 1_000;
+const NOTHING = new Uint8Array(0);
+const ALL_KEYS = { prefix: NOTHING, start: NOTHING, end: NOTHING, cursor: NOTHING };
+
+export interface KeyCount {
+  readonly keys: number;
+  /** False if there may be more. */
+  readonly isExact: boolean;
+}
+
+/** Never rejects. */
+export async function countKeys(
+  { router, clock }: { readonly router: Router; readonly clock: Timers },
+  name: string,
+): Promise<KeyCount> {
+  const deadline = new Deadline(clock, { timeoutMs: MAX_COUNT_MS });
+  let keys = 0;
+  try {
+    const keyspace = router.keyspace(name).number;
+    const scan = { ...ALL_KEYS, keyspace, keysOnly: true, reverse: false, limit: 0, pageSize: 0 };
+    for await (const { entries } of router.scan(scan, LINEARIZABLE, deadline.limits())) {
+      keys += entries.length;
+      if (deadline.leftMs <= 0) return { keys, isExact: false };
+    }
+    return { keys, isExact: true };
+  } catch {
+    return { keys, isExact: false };
+  }
+}
