@@ -232,6 +232,10 @@ describe("a move that cannot finish", () => {
       return Promise.resolve(cluster.facts());
     };
   };
+  const neverOpens: Fault = (cluster, port, isBroken) => {
+    const unopened = () => new Set([...cluster.shards.keys()].filter(isBroken));
+    port.look = () => Promise.resolve({ ...cluster.facts(), unopened: unopened() });
+  };
   const stepFails: Fault = (cluster, port, isBroken) => {
     port.perform = async (step) => {
       if (step.type === "add-learner" && isBroken(step.shard)) throw new Error("refused");
@@ -260,6 +264,7 @@ describe("a move that cannot finish", () => {
 
   test.each([
     ["node 4 is 5000 entries behind", neverCatchesUp, 45_000],
+    ["node node4 has not opened its new replica", neverOpens, 20_000],
     ["refused", stepFails, 20_000],
     ["damaged", copyFails, 20_000],
   ])("lets the others pass, stays visible, and ends with its cause: %s", async (why, fault, ms) => {
@@ -275,7 +280,7 @@ describe("a move that cannot finish", () => {
     expect(holdersOfNode1(cluster)).toEqual([0]);
     expect(cluster.map.shards[0]?.move).toEqual({ add: 4, remove: 1 });
     expect(lines.join("\n")).toMatch(new RegExp(`begin move: shard 3.*; stalled: shard 0: ${why}`));
-    expect(describeBalancer(balancer.status())).toContain(why);
+    expect(describeBalancer(balancer.status())).toContain(`stalled: shard 0: ${why}`);
     isBroken = false;
     await advance(20_000);
     expect(cluster.map.nodes[0]?.state).toBe("left");

@@ -132,9 +132,7 @@ export class Balancer {
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
     const stalls = this.#stalledMoves.judge(facts, this.#port.monotonicMs());
     const judged = { ...facts, ...stalls, settling: this.#settling() };
-    this.#stalls = movesUnderWay(judged, this.#options).flatMap(({ isStalled, plan }) =>
-      isStalled && plan.type === "wait" ? [plan.reason] : [],
-    );
+    this.#stalls = this.#describeStalls(judged);
     const plan = this.#decide(judged);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
@@ -147,8 +145,8 @@ export class Balancer {
       await this.#port.perform(step);
     } catch (error) {
       this.#defersLeaders = step.type === "transfer-leaders";
-      this.#stalledMoves.failed(step, reasonOf(error), this.#port.monotonicMs());
       const isEarly = this.#port.isPassing?.(error) === true;
+      this.#stalledMoves.failed(step, reasonOf(error), isEarly, this.#port.monotonicMs());
       this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
       const isFailure = !isEarly || this.#earlySteps >= MOST_EARLY_STEPS;
       this.#failure = isFailure ? reasonOf(error) : undefined;
@@ -174,6 +172,15 @@ export class Balancer {
     }
     const step = this.#leaders?.next(facts, nowMs);
     return step === undefined ? planNext(facts, this.#options) : { type: "step", step };
+  }
+
+  #describeStalls(facts: ClusterFacts): readonly string[] {
+    return movesUnderWay(facts, this.#options).flatMap(({ shard, isStalled, plan }) => {
+      if (!isStalled) return [];
+      if (plan.type === "wait") return [plan.reason];
+      const failure = this.#stalledMoves.lastFailure(shard);
+      return failure === undefined ? [] : [`shard ${shard}: ${failure}`];
+    });
   }
 
   #settling(): ReadonlySet<number> {

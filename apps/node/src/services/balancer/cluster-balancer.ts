@@ -77,6 +77,7 @@ export class ClusterPort implements BalancerPort {
       reachable,
       silentMs,
       unfit,
+      unopened: unopenedOf(map.current, byNode),
       quorumTransfers,
       placement: reports.leaderPlacement,
       leaderReports: new Map([...byNode].map(([node, { leaders }]) => [node, leaders])),
@@ -203,6 +204,14 @@ export function commonLevel(
 ): number | undefined {
   const levels = presentNodes(map).map(({ number }) => reports.get(number)?.featureLevel);
   return levels.includes(undefined) ? undefined : Math.min(...levels.map((level) => level ?? 0));
+}
+
+function unopenedOf(map: ClusterMap, reports: ReadonlyMap<number, NodeReport>): Set<number> {
+  const unopened = map.shards.filter(
+    ({ shard, move }) =>
+      move?.add !== undefined && !reports.get(move.add)?.shards.some((one) => one.shard === shard),
+  );
+  return new Set(unopened.map(({ shard }) => shard));
 }
 
 /** Each shard's group as its leader reports it. Of two leaders, that of the later term counts. */

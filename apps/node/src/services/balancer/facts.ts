@@ -30,6 +30,8 @@ export interface ClusterFacts extends TransferFacts {
   readonly commonLevel: number | undefined;
   /** The nodes that should not lead, because their disks are full or slow. @default none */
   readonly unfit?: ReadonlySet<number>;
+  /** The moving shards whose new holder has not opened its replica. @default none */
+  readonly unopened?: ReadonlySet<number>;
   /** @default "even" */
   readonly placement?: LeaderPlacement;
   /** By node. Older releases send none. */

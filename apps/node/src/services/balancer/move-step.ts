@@ -2,7 +2,7 @@
  * A move goes: learner, caught up, quorum data copied, one joint change, map. Its progress is read
  * from the nodes and never remembered, so a new balancer goes on where the last one stopped.
  */
-import type { MapShard, ShardMove } from "../../model/map/cluster-map.js";
+import { type MapShard, nodeOf, type ShardMove } from "../../model/map/cluster-map.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
 import { pendingCopy } from "./quorum-gates.js";
 
@@ -22,6 +22,9 @@ export function moveStep(
   if (add !== undefined && !group.voters.includes(add)) {
     if (!group.learners.includes(add))
       return step({ type: "add-learner", shard: shard.shard, node: add });
+    if (facts.unopened?.has(shard.shard) === true) {
+      return wait(shard, `node ${nodeOf(facts.map, add)?.id} has not opened its new replica`);
+    }
     const lag = group.lag.get(add);
     if (lag === undefined || lag > options.caughtUpLag) {
       return wait(shard, `node ${add} is ${lag ?? "far"} entries behind`);

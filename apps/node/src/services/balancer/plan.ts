@@ -61,7 +61,7 @@ export function movesUnderWay(facts: ClusterFacts, options: PlanOptions) {
   return facts.map.shards.flatMap((place) => {
     if (place.move === undefined) return [];
     const isStalled = facts.stalled?.has(place.shard) === true;
-    return [{ isStalled, plan: moveStep(place, place.move, facts, options) }];
+    return [{ shard: place.shard, isStalled, plan: moveStep(place, place.move, facts, options) }];
   });
 }
 

@@ -38,7 +38,7 @@ export class StalledMoves {
         continue;
       }
       const progress = this.#progressOf(shard, nowMs);
-      if (isFailing(shard, move.add, facts)) progress.failures += 1;
+      if (isFailing(shard, facts)) progress.failures += 1;
       progress.stall ??= this.#stallOf(progress, nowMs);
       if (progress.stall === undefined) continue;
       stalled.add(shard);
@@ -48,11 +48,17 @@ export class StalledMoves {
     return { stalled, postponed };
   }
 
-  failed(step: Step, reason: string, nowMs: number): void {
+  /** @param isEarly whether the step only came too early, as it does during a healthy copy */
+  failed(step: Step, reason: string, isEarly: boolean, nowMs: number): void {
     const progress = "shard" in step ? this.#moves.get(step.shard) : undefined;
     if (progress === undefined) return;
-    progress.failures += 1;
+    if (!isEarly) progress.failures += 1;
     progress.failedStep = { atMs: nowMs, reason };
+  }
+
+  /** Why the last failed step of a shard's move failed. */
+  lastFailure(shard: number): string | undefined {
+    return this.#moves.get(shard)?.failedStep?.reason;
   }
 
   clear(): void {
@@ -74,7 +80,6 @@ export class StalledMoves {
   }
 }
 
-function isFailing(shard: number, target: number | undefined, facts: Facts): boolean {
-  if (target !== undefined && facts.unfit?.has(target) === true) return true;
-  return !facts.shards.has(shard) || facts.quorumTransfers?.failing?.has(shard) === true;
+function isFailing(shard: number, { shards, unopened, quorumTransfers }: Facts): boolean {
+  return !shards.has(shard) || [unopened, quorumTransfers?.failing].some((set) => set?.has(shard));
 }
