@@ -154,6 +154,17 @@ test("a node that is cut off is used without delay if no other can be reached", 
   }
 });
 
+test("a shard that a partition leaves with the minority is still reached there", async () => {
+  const { server, client, world, within } = await start();
+  Object.assign(world, { members: [1, 2, 3, 4, 5], epoch: 2 });
+  world.cutOff.add("n1").add("n2");
+  await server.advance(5_000);
+  await within(1, client.put("k", "v"));
+  await within(1, client.view({ keyspace: "carts" }).put("k", "v"));
+  await within(1, client.admin.createKeyspace("more"));
+  expect(world.sent).toEqual(["put n1", "put n1", "createKeyspace n3"]);
+});
+
 test("a watch moves from a frozen node long before its progress is due", async () => {
   const { server, client, world, within } = await start();
   const watch = client.watch({ key: "k" });

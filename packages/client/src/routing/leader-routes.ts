@@ -65,13 +65,18 @@ export class LeaderRoutes {
   current(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
     const leader = key === undefined ? undefined : this.#topology.leaderOf(key)?.address;
     const isFit = leader !== undefined && !besides.includes(leader);
-    return (isFit ? this.#pool.routeIfUp(leader) : undefined) ?? this.#pool.current(besides);
+    const route = isFit ? this.#pool.routeIfUp(leader) : undefined;
+    return route ?? this.#stranded(key, besides) ?? this.#pool.current(besides);
   }
 
   /** As {@link current}, for a key of a quorum keyspace. */
   currentReplica(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
     const replicas = key === undefined ? [] : this.#topology.replicasOf(key);
-    return this.replicas.current(replicas, besides) ?? this.#pool.current(besides);
+    return (
+      this.#stranded(key, besides) ??
+      this.replicas.current(replicas, besides) ??
+      this.#pool.current(besides)
+    );
   }
 
   /** Notes that the client is in use, even if no call of it has ended yet. */
@@ -105,6 +110,11 @@ export class LeaderRoutes {
   close(): void {
     this.#poll?.stop();
     for (const request of this.#requests) request.abort();
+  }
+
+  #stranded(key: Uint8Array | undefined, besides: readonly string[]): Route | undefined {
+    if (key === undefined || !this.health.hasFailedNodes) return undefined;
+    return this.health.strandedRoute(this.#topology.replicasOf(key), besides);
   }
 
   #learn(address: string, map: GetClusterMapResponse): void {

@@ -40,6 +40,8 @@ export class NodeHealth {
   #standIn: Promise<void> | undefined;
   #recheckAtMs = Number.NEGATIVE_INFINITY;
   #probeMs = 0;
+  /** The addresses that the majority has lost, by its latest report. */
+  #failed: readonly string[] = [];
 
   /** @param send sends a probe within a bounded time, and passes its answer to {@link report} */
   constructor(pool: EndpointPool, clock: Clock, send: (route: Route) => Promise<void>) {
@@ -68,6 +70,24 @@ export class NodeHealth {
     return (await this.#probe(route).ended) && route.link.health === "fit";
   }
 
+  get hasFailedNodes(): boolean {
+    return this.#failed.length > 0;
+  }
+
+  /** Finds a replica of a shard that a partition has left with the minority of the nodes. */
+  strandedRoute(replicas: readonly string[], besides: readonly string[]): Route | undefined {
+    const all = [...new Set(replicas)];
+    const lost = all.filter((address) => this.#failed.includes(address));
+    if (2 * lost.length <= all.length) return undefined;
+    for (const address of lost) {
+      const link = besides.includes(address) ? undefined : this.#pool.find(address);
+      const connection = link?.up();
+      if (connection === undefined) link?.connectMeanwhile();
+      else if (link?.health === "cut-off") return { link, connection };
+    }
+    return undefined;
+  }
+
   /** Takes what the node at `address` says about itself and the others. */
   report(address: string, health: ClusterHealth | undefined): void {
     this.isReported ||= health !== undefined;
@@ -75,6 +95,7 @@ export class NodeHealth {
     if (own !== undefined) this.#mark(own, health?.cutOff === true ? "cut-off" : "fit");
     // A node that is cut off takes the healthy ones for dead.
     if (health === undefined || health.cutOff) return;
+    this.#failed = health.failed;
     for (const failed of health.failed) {
       const link = this.#pool.find(failed);
       if (link?.health === "fit" && link.up() !== undefined) this.#mark(link, "unresponsive");
