@@ -9,8 +9,10 @@ import type {
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import type { MapCommand } from "../../model/map/map-command.js";
+import type { Router } from "../../routing/router.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, admitNode, leave, transferLeader } from "../admin/cluster-admin.js";
+import { countKeys } from "../admin/count-keys.js";
 import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
 import { removePredecessor } from "../admin/replace-member.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
@@ -23,7 +25,7 @@ interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
   readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
-  readonly cluster: () => ClusterParts;
+  readonly cluster: () => ClusterParts & { readonly router: Router };
   readonly dialer: ClusterDialer;
   /** Ends the calls that wait for a newer map. */
   readonly stopping: AbortSignal;
@@ -52,7 +54,12 @@ export function createClusterService(
       await createQuorumKeyspace(cluster(), { name, defaultTtlMs, ...quorum, ...levels });
       return {};
     }),
-    dropKeyspace: calls.write(({ name }) => change({ type: "drop-keyspace", name })),
+    dropKeyspace: calls.write(async ({ name }) => {
+      const count = await countKeys(cluster(), name);
+      await change({ type: "drop-keyspace", name });
+      // Only the audit log sees the count.
+      return count;
+    }),
     getClusterMap: calls.write(async ({ knownEpoch, waitMs, probe }) => {
       const { map, clock } = cluster();
       if (waitMs > 0)

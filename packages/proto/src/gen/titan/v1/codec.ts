@@ -6031,6 +6031,8 @@ function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>):
   if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
   if ($m.lastCommit != null) { $w.uint64(48, $m.lastCommit); }
   if ($m.stale != null) { $w.bool(56, $m.stale); }
+  if ($m.unrecorded != null) { $w.bool(64, $m.unrecorded); }
+  if ($m.hasPrepared != null) { $w.bool(72, $m.hasPrepared); }
 }
 
 function readShardPin($r: WireReader, $end: number): backup.ShardPin {
@@ -6041,6 +6043,8 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
   let keys: backup.ShardPin["keys"] = 0;
   let lastCommit: backup.ShardPin["lastCommit"] = undefined;
   let stale: backup.ShardPin["stale"] = undefined;
+  let unrecorded: backup.ShardPin["unrecorded"] = undefined;
+  let hasPrepared: backup.ShardPin["hasPrepared"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6065,12 +6069,18 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
       case 56:
         stale = $r.bool();
         break;
+      case 64:
+        unrecorded = $r.bool();
+        break;
+      case 72:
+        hasPrepared = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale };
+  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale, unrecorded, hasPrepared };
 }
 
 function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.ShardPin {
@@ -6082,6 +6092,8 @@ function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.Shard
     keys: $m.keys ?? 0,
     lastCommit: $m.lastCommit ?? undefined,
     stale: $m.stale ?? undefined,
+    unrecorded: $m.unrecorded ?? undefined,
+    hasPrepared: $m.hasPrepared ?? undefined,
   };
 }
 
@@ -6146,11 +6158,13 @@ export const PinnedKeyspace = /* @__PURE__ */ messageType<backup.PinnedKeyspace,
 function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPin>): void {
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
   if ($m.lastCommit != null) { $w.uint64(16, $m.lastCommit); }
+  if ($m.probe != null) { $w.bool(24, $m.probe); }
 }
 
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let shard: backup.ShardToPin["shard"] = 0;
   let lastCommit: backup.ShardToPin["lastCommit"] = undefined;
+  let probe: backup.ShardToPin["probe"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6160,18 +6174,22 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
       case 16:
         lastCommit = $r.safeUint64();
         break;
+      case 24:
+        probe = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, lastCommit };
+  return { shard, lastCommit, probe };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
   return {
     shard: $m.shard ?? 0,
     lastCommit: $m.lastCommit ?? undefined,
+    probe: $m.probe ?? undefined,
   };
 }
 
@@ -6190,6 +6208,7 @@ function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.Pin
   }
   if ($m.stale != null && !($m.stale === false)) $w.bool(24, $m.stale);
   if ($m.avoidNode != null && !($m.avoidNode === 0)) $w.uint32(32, $m.avoidNode);
+  if ($m.allowUnrecorded != null) { $w.bool(40, $m.allowUnrecorded); }
 }
 
 function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsRequest {
@@ -6197,6 +6216,7 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
   let shards: backup.PinShardsRequest["shards"] = [];
   let stale: backup.PinShardsRequest["stale"] = false;
   let avoidNode: backup.PinShardsRequest["avoidNode"] = 0;
+  let allowUnrecorded: backup.PinShardsRequest["allowUnrecorded"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6212,12 +6232,15 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
       case 32:
         avoidNode = $r.uint32();
         break;
+      case 40:
+        allowUnrecorded = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, shards, stale, avoidNode };
+  return { backupId, shards, stale, avoidNode, allowUnrecorded };
 }
 
 function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest>): backup.PinShardsRequest {
@@ -6226,6 +6249,7 @@ function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest
     shards: $m.shards?.map(completeShardToPin) ?? [],
     stale: $m.stale ?? false,
     avoidNode: $m.avoidNode ?? 0,
+    allowUnrecorded: $m.allowUnrecorded ?? undefined,
   };
 }
 
@@ -6519,12 +6543,16 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
     for (const $element of $m.entries) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
+  if ($m.asOfMs != null) { $w.uint64(32, $m.asOfMs); }
+  if ($m.withCapacity != null) { $w.bool(40, $m.withCapacity); }
 }
 
 function readRestoreEntriesRequest($r: WireReader, $end: number): backup.RestoreEntriesRequest {
   let keyspace: backup.RestoreEntriesRequest["keyspace"] = "";
   let entries: backup.RestoreEntriesRequest["entries"] = [];
   let revisionFloor: backup.RestoreEntriesRequest["revisionFloor"] = undefined;
+  let asOfMs: backup.RestoreEntriesRequest["asOfMs"] = undefined;
+  let withCapacity: backup.RestoreEntriesRequest["withCapacity"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6537,12 +6565,18 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
       case 24:
         revisionFloor = $r.safeUint64();
         break;
+      case 32:
+        asOfMs = $r.safeUint64();
+        break;
+      case 40:
+        withCapacity = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspace, entries, revisionFloor };
+  return { keyspace, entries, revisionFloor, asOfMs, withCapacity };
 }
 
 function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
@@ -6550,6 +6584,8 @@ function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntr
     keyspace: $m.keyspace ?? "",
     entries: $m.entries?.map(completeKeyValue) ?? [],
     revisionFloor: $m.revisionFloor ?? undefined,
+    asOfMs: $m.asOfMs ?? undefined,
+    withCapacity: $m.withCapacity ?? undefined,
   };
 }
 
@@ -6560,14 +6596,111 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
   readRestoreEntriesRequest,
 );
 
+function writeNodeCapacity($w: WireWriter, $m: backup.DeepPartial<backup.NodeCapacity>): void {
+  if ($m.node != null && !($m.node === 0)) $w.uint32(8, $m.node);
+  if ($m.status != null) { $w.open(18); writeGetStatusResponse($w, $m.status); $w.close(); }
+  if ($m.minFreeBytes != null && !($m.minFreeBytes === 0)) $w.uint64(24, $m.minFreeBytes);
+}
+
+function readNodeCapacity($r: WireReader, $end: number): backup.NodeCapacity {
+  let node: backup.NodeCapacity["node"] = 0;
+  let status: backup.NodeCapacity["status"] = undefined;
+  let minFreeBytes: backup.NodeCapacity["minFreeBytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        node = $r.uint32();
+        break;
+      case 18:
+        status = readGetStatusResponse($r, $r.nestedEnd());
+        break;
+      case 24:
+        minFreeBytes = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { node, status, minFreeBytes };
+}
+
+function completeNodeCapacity($m: backup.DeepPartial<backup.NodeCapacity>): backup.NodeCapacity {
+  return {
+    node: $m.node ?? 0,
+    status: $m.status == null ? undefined : completeGetStatusResponse($m.status),
+    minFreeBytes: $m.minFreeBytes ?? 0,
+  };
+}
+
+export type NodeCapacity = backup.NodeCapacity;
+export const NodeCapacity = /* @__PURE__ */ messageType<backup.NodeCapacity, backup.DeepPartial<backup.NodeCapacity>>(
+  completeNodeCapacity,
+  writeNodeCapacity,
+  readNodeCapacity,
+);
+
+function writeClusterCapacity($w: WireWriter, $m: backup.DeepPartial<backup.ClusterCapacity>): void {
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { $w.open(10); writeNodeCapacity($w, $element); $w.close(); }
+  }
+  if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(16, $m.wallMs);
+  if ($m.exemptsProgress != null && !($m.exemptsProgress === false)) $w.bool(24, $m.exemptsProgress);
+}
+
+function readClusterCapacity($r: WireReader, $end: number): backup.ClusterCapacity {
+  let nodes: backup.ClusterCapacity["nodes"] = [];
+  let wallMs: backup.ClusterCapacity["wallMs"] = 0;
+  let exemptsProgress: backup.ClusterCapacity["exemptsProgress"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(nodes, readNodeCapacity($r, $r.nestedEnd()));
+        break;
+      case 16:
+        wallMs = $r.safeUint64();
+        break;
+      case 24:
+        exemptsProgress = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodes, wallMs, exemptsProgress };
+}
+
+function completeClusterCapacity($m: backup.DeepPartial<backup.ClusterCapacity>): backup.ClusterCapacity {
+  return {
+    nodes: $m.nodes?.map(completeNodeCapacity) ?? [],
+    wallMs: $m.wallMs ?? 0,
+    exemptsProgress: $m.exemptsProgress ?? false,
+  };
+}
+
+export type ClusterCapacity = backup.ClusterCapacity;
+export const ClusterCapacity = /* @__PURE__ */ messageType<backup.ClusterCapacity, backup.DeepPartial<backup.ClusterCapacity>>(
+  completeClusterCapacity,
+  writeClusterCapacity,
+  readClusterCapacity,
+);
+
 function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
   if ($m.revisionsRaised != null) { $w.bool(8, $m.revisionsRaised); }
   if ($m.maxSiblingBytes != null) { $w.uint64(16, $m.maxSiblingBytes); }
+  if ($m.capacity != null) { $w.open(26); writeClusterCapacity($w, $m.capacity); $w.close(); }
+  if ($m.expired != null) { $w.uint32(32, $m.expired); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
   let revisionsRaised: backup.RestoreEntriesResponse["revisionsRaised"] = undefined;
   let maxSiblingBytes: backup.RestoreEntriesResponse["maxSiblingBytes"] = undefined;
+  let capacity: backup.RestoreEntriesResponse["capacity"] = undefined;
+  let expired: backup.RestoreEntriesResponse["expired"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6577,18 +6710,26 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
       case 16:
         maxSiblingBytes = $r.safeUint64();
         break;
+      case 26:
+        capacity = readClusterCapacity($r, $r.nestedEnd());
+        break;
+      case 32:
+        expired = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised, maxSiblingBytes };
+  return { revisionsRaised, maxSiblingBytes, capacity, expired };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
   return {
     revisionsRaised: $m.revisionsRaised ?? undefined,
     maxSiblingBytes: $m.maxSiblingBytes ?? undefined,
+    capacity: $m.capacity == null ? undefined : completeClusterCapacity($m.capacity),
+    expired: $m.expired ?? undefined,
   };
 }
 
