@@ -47,6 +47,8 @@ const DELIMITERS = [",", ";", "\t", "|"];
 /** The header is searched within these bounds. */
 const HEAD_LENGTH = 64 * 1024;
 const HEAD_LINES = 100;
+/** The parser holds empty lines until the next row. A spreadsheet has half as many rows. */
+const MAX_EMPTY_LINES = 2 ** 21;
 const EXPIRY_COLUMNS = ["ttlms", "expiresatms"];
 /** Excludes 60.000, whose point may separate thousands. */
 const EXPIRY_CELL = /^(\d+(\.0|(\.\d+)?e\+?\d+)?)?$/i;
@@ -238,16 +240,21 @@ async function* rowsOf(
     throw new InputError(`a quoted cell is not closed; ${QUOTE_ADVICE}`, { line: pendingLine() });
   }
   let pendingBytes = 0;
+  let emptyBefore = 0;
   let skip = title.join("").length;
   for await (const chunk of text) {
     const rest = chunk.slice(skip);
     skip -= chunk.length - rest.length;
     const error = await new Promise((resolve) => void parser.write(rest, resolve));
+    emptyBefore = parsed.at(-1)?.skipped ?? emptyBefore;
     pendingBytes = parsed.length > 0 ? 0 : pendingBytes + Buffer.byteLength(rest);
     yield* drain(error);
     const line = pendingLine();
     if ((parser as unknown as ParserState).state.record.length > MAX_FIELDS) {
       throw new InputError(`the row has more than ${MAX_FIELDS} cells`, { line });
+    }
+    if (parser.info.empty_lines - emptyBefore > MAX_EMPTY_LINES) {
+      throw new InputError(`more than ${MAX_EMPTY_LINES} lines in a row are empty`, { line });
     }
     await limit.check(pendingBytes, 0, line);
   }

@@ -29,10 +29,7 @@ export class RecordLimit {
     const limit = await this.#maxValueBytes();
     // Hexadecimal digits and doubled quotes take two bytes for one.
     if (bytes - padding <= 2 * limit + SLACK_BYTES) return;
-    throw new InputError(
-      `the record is too large for the maximum value size of ${limit} bytes; look for a missing ` +
-        "quote or bracket, or raise the server's --max-value-bytes",
-      { line },
-    );
+    const reason = `the record is too large for the maximum value size of ${limit} bytes`;
+    throw new InputError(`${reason}; split the value, or look for a missing quote`, { line });
   }
 }
