@@ -46,38 +46,48 @@ export interface Failure {
 const START_A_SERVER =
   "Is it running? `npm start` in Titan's folder starts a server on 127.0.0.1:7420; select another with " +
   "--endpoint host:port or TITAN_ENDPOINTS.";
-const CHECK_FIRST =
-  "The write may or may not have been applied: check with `titan get` before you retry.";
+const CHECK_ADDRESS =
+  "Is it running? Check the address (`titan settings` shows where it comes from) and the network.";
+const ASK_DOCTOR = "The node answered, but cannot serve this call. `titan doctor` shows why.";
+
+/** The command that shows whether a write was applied, where that is not `get`. */
+const CHECK_BY_COMMAND: Readonly<Record<string, string>> = {
+  keyspace: "keyspaces",
+  quota: "quotas",
+  leave: "members",
+  transfer: "shards",
+  balancer: "status",
+  user: "user list",
+  role: "role list",
+  token: "token list",
+  access: "whoami",
+  take: "scan",
+};
 
 const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
   KEY_TOO_LARGE: "Use a shorter key; `titan status` shows the limit.",
   VALUE_TOO_LARGE: "Use a smaller value, or raise the server's limit; `titan status` shows it.",
   BATCH_TOO_LARGE: "Split the batch; `titan status` shows the limits.",
   NOT_A_COUNTER: "increment requires a value that is a decimal integer within ±(2^53 - 1).",
-  DISK_FULL: "Free space on the server's disk. Reads are still served.",
+  DISK_FULL: "Free space on the server's disk. Reads and `titan backup` still work.",
+  KEYSPACE_UNKNOWN: "`titan keyspaces` lists them; `titan keyspace create <name>` creates one.",
   STORE_FAILED:
     "The server's disk failed a write. Check the server's log and disk, then restart it.",
-  CORRUPT:
-    "A record on the server's disk is damaged. Stop the server, keep a copy, and check its log.",
-  NOT_IMPLEMENTED: "This server does not support the operation.",
+  CORRUPT: "A record on the server's disk is damaged. `titan doctor` shows how to replace it.",
+  NOT_IMPLEMENTED: "This server does not support the operation; upgrade every node.",
   OVERLOADED: "The server is overloaded. Retry shortly.",
   INTERNAL: "This is a bug in the server; its log has the details.",
   REQUEST_TOO_LARGE: "Send a smaller request; `titan status` shows the limits.",
   INDEX_FULL: "Delete keys that are not needed. Writes to existing keys still succeed.",
   READ_FAILED: "The server's disk failed a read. Check the server's log and disk.",
   QUORUM_UNAVAILABLE:
-    "`titan members` shows which nodes are down; --consistency one needs only one replica.",
+    "`titan members` shows which nodes are down; a lower --consistency needs fewer replicas.",
   NOT_QUORUM_KEYSPACE:
     "Select one with --keyspace; `titan keyspace create <name> --quorum` creates one.",
   CONTEXT_INVALID: "Use the context that `titan get --siblings` prints for this key.",
   TOO_MANY_SIBLINGS:
     "Read them with `titan get --siblings`, and put one value with that --context.",
   NOT_SERVING: "The server is starting or stopping. Retry shortly.",
-};
-
-const ADVICE_BY_CODE: Readonly<Partial<Record<ClientErrorCode, string>>> = {
-  CLIENT_UNAVAILABLE: START_A_SERVER,
-  CLIENT_TIMEOUT: "Try again, or allow more time with --timeout 30s.",
 };
 
 const UNAVAILABLE_CODES = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
@@ -92,14 +102,17 @@ export function isClientError(error: unknown): error is ClientError {
   );
 }
 
-/** @param endpoints are the servers that the failed command talked to */
-export function failureOf(error: unknown, endpoints: readonly string[]): Failure {
+/**
+ * @param endpoints are the servers that the failed command talked to
+ * @param command is its name
+ */
+export function failureOf(error: unknown, endpoints: readonly string[], command = ""): Failure {
   const message = messageOf(error);
   if (error instanceof LockFailure) {
     const { code, advice, outcome, exitCode } = error.details;
     return { code, message, advice, outcome, reason: undefined, exitCode };
   }
-  if (isClientError(error)) return clientFailure(error, endpoints);
+  if (isClientError(error)) return clientFailure(error, endpoints, command);
   if (error instanceof StoppedMidway) return midwayFailure(error, endpoints);
   if (error instanceof OutputFailed) {
     // The command may have been a write that was done before its result could be printed.
@@ -148,13 +161,34 @@ function midwayFailure({ cause, soFar }: StoppedMidway, endpoints: readonly stri
   };
 }
 
-function clientFailure(error: ClientError, endpoints: readonly string[]): Failure {
-  const { code, outcome, reason } = error;
-  const usual =
-    (reason === undefined ? undefined : ADVICE_BY_REASON[reason]) ?? ADVICE_BY_CODE[code];
+function adviceOf(
+  error: ClientError,
+  endpoints: readonly string[],
+  command: string,
+): string | undefined {
+  const { code, outcome, reason, message } = error;
+  if (outcome === "unknown") {
+    const check = CHECK_BY_COMMAND[command] ?? "get";
+    return `The write may or may not have been applied: check with \`titan ${check}\` before you retry.`;
+  }
   // Failures of TLS carry their own advice.
-  const isTls = /\bTLS\b/.test(error.message);
-  const advice = outcome === "unknown" ? CHECK_FIRST : isTls ? undefined : usual;
+  if (/\bTLS\b/.test(message)) return undefined;
+  if (message.includes("--max-hint-bytes")) {
+    return "Start the nodes that `titan members` shows as down, so that their hints are delivered.";
+  }
+  if (reason !== undefined && reason in ADVICE_BY_REASON) return ADVICE_BY_REASON[reason];
+  if (code === "CLIENT_TIMEOUT") {
+    return "Try again with a longer --timeout. If that does not help, `titan doctor` shows why.";
+  }
+  if (code !== "CLIENT_UNAVAILABLE") return undefined;
+  if (reason !== undefined) return ASK_DOCTOR;
+  const isLocal = endpoints.some((one) => /^(\w+:\/\/)?(127\.|localhost\b|\[::1\])/.test(one));
+  return isLocal ? START_A_SERVER : CHECK_ADDRESS;
+}
+
+function clientFailure(error: ClientError, endpoints: readonly string[], command: string): Failure {
+  const { code, outcome, reason } = error;
+  const advice = adviceOf(error, endpoints, command);
   const message = UNAVAILABLE_CODES.has(code) ? withEndpoints(error, endpoints) : error.message;
   return { code, message, advice, outcome, reason, exitCode: exitCodeOf(error) };
 }

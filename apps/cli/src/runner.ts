@@ -62,7 +62,9 @@ export class Runner {
       return await this.end(exitCode ?? EXIT.ok, settings);
     } catch (error) {
       const isUsage = error instanceof UsageError || error instanceof InputError;
-      return this.fail(isUsage ? new UsageError(error.message, { usage }) : error, settings, place);
+      const command = /^(?:titan )?(\S+)/.exec(usage)?.[1]?.toLowerCase();
+      const reason = isUsage ? new UsageError(error.message, { usage }) : error;
+      return this.fail(reason, settings, place, command);
     }
   }
 
@@ -88,13 +90,13 @@ export class Runner {
   }
 
   /** Prints why something failed, and returns the exit code for it. */
-  async fail(reason: unknown, settings: Settings, place = ""): Promise<ExitCode> {
+  async fail(reason: unknown, settings: Settings, place = "", command = ""): Promise<ExitCode> {
     await this.#streams.out.flush().catch(() => {});
     const broken = this.#streams.out.failure;
     const needsAll = reason instanceof StoppedMidway && reason.soFar.needsWholeOutput === true;
     if (broken instanceof OutputClosed && !needsAll) return this.end(EXIT.ok, settings);
     const error = broken === undefined ? reason : new OutputFailed(broken);
-    const failure = failureOf(error, settings.endpoints);
+    const failure = failureOf(error, settings.endpoints, command);
     await this.#printer(settings).failure({ ...failure, message: `${place}${failure.message}` });
     return failure.exitCode;
   }

@@ -231,3 +231,21 @@ describe("output that cannot be written", () => {
     expect(stderr).toContain("cannot write the output: ENOSPC");
   });
 });
+
+test.each([
+  ["get k", { reason: "NO_LEADER" }, "`titan doctor`"],
+  ["get k --endpoint db.example:7420", {}, "Check the address"],
+  ["keyspace drop jobs", { outcome: "unknown" }, "check with `titan keyspaces`"],
+  ["put k v", { reason: "DISK_FULL", message: "at --max-hint-bytes" }, "Start the nodes"],
+] as const)("the advice for %s fits %j", async (line, fields, advice) => {
+  const client = testClient();
+  const usual = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "no" } as const;
+  client.failures.push({ ...usual, ...fields });
+  expect((await titan(line.split(" "), { client })).stderr).toContain(advice);
+});
+
+test("an empty prefix, as from an unset variable, deletes nothing", async () => {
+  const { code, stderr, client } = await titan(["delete", "--prefix", ""]);
+  expect([code, client.methods]).toEqual([2, []]);
+  expect(stderr).toContain("would delete every key");
+});
