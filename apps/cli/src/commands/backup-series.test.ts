@@ -1,25 +1,46 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { BackupManifest } from "@titan/client/backup";
+import { BackupError, type BackupManifest } from "@titan/client/backup";
 import { expect, onTestFinished, test } from "vitest";
-import { addToSeries } from "./backup-series.js";
+import { addToSeries, noteDependent } from "./backup-series.js";
 
 const nameOf = (day: number): string => `titan-2026010${day}T030000000Z`;
 
+/** The manifests of these backups also say whether they have users, and are damaged. */
 function series(keep: number) {
   const directory = mkdtempSync(join(tmpdir(), "titan-series-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const add = (day: number, fields: object = {}) =>
-    addToSeries(directory, keep, async (path) => {
-      mkdirSync(path);
-      if (fields instanceof Error) throw fields;
-      const startedAt = `2026-01-0${day}T03:00:00.000Z`;
-      const manifest = { clusterId: "a", selection: {}, startedAt, ...fields } as BackupManifest;
-      writeFileSync(join(path, "manifest.json"), JSON.stringify(manifest));
-      return manifest;
+  const warnings: string[] = [];
+  let revision = 0;
+  const write = (path: string, day: number, fields: object = {}): void => {
+    mkdirSync(path, { recursive: true });
+    if (fields instanceof Error) throw fields;
+    const manifest = {
+      id: `id${day}`,
+      baseId: null,
+      clusterId: "a",
+      selection: {},
+      startedAt: `2026-01-0${day}T03:00:00.000Z`,
+      keyspaces: [{ name: "default" }],
+      shards: [{ revision: ++revision }],
+    };
+    writeFileSync(join(path, "manifest.json"), JSON.stringify({ ...manifest, ...fields }));
+  };
+  const inspect = async (path: string) => {
+    const manifest = JSON.parse(
+      readFileSync(join(path, "manifest.json"), "utf8"),
+    ) as BackupManifest;
+    if ("isDamaged" in manifest) throw new BackupError("BACKUP_CORRUPT", "it is damaged");
+    return { manifest, hasAccess: !("noAccess" in manifest) };
+  };
+  const add = (day: number, fields?: object) =>
+    addToSeries(directory, keep, {
+      create: async (path) => write(path, day, fields),
+      inspect,
+      warn: async (text) => void warnings.push(text),
     });
-  return { directory, add, list: () => readdirSync(directory).sort() };
+  return { directory, add, write, warnings, list: () => readdirSync(directory).sort() };
 }
 
 test("only the oldest backups of the same cluster and selection are removed", async () => {
@@ -38,4 +59,58 @@ test("a failed backup removes nothing, and a new one is kept after the clock wen
   expect(list()).toContain(nameOf(5));
   await add(4);
   expect(list()).toEqual([nameOf(4)]);
+});
+
+test("a backup that is dated in the future ages like any other", async () => {
+  const { add, list } = series(2);
+  for (const day of [9, 1, 2]) await add(day);
+  expect(list()).toEqual([1, 2].map(nameOf));
+});
+
+test("backups without users displace only each other", async () => {
+  const { add, list } = series(2);
+  for (const day of [1, 2]) await add(day);
+  for (const day of [3, 4, 5]) await add(day, { noAccess: true });
+  expect(list()).toEqual([1, 2, 4, 5].map(nameOf));
+  for (const day of [6, 7]) await add(day);
+  expect(list()).toEqual([6, 7].map(nameOf));
+});
+
+test.each([{ isDamaged: true }, { stale: true }, { baseId: "other" }])(
+  "a backup with %j is neither counted nor removed",
+  async (fields) => {
+    const { directory, add, write, list } = series(2);
+    await add(1);
+    write(join(directory, nameOf(2)), 2, fields);
+    await add(3);
+    expect(list()).toEqual([1, 2, 3].map(nameOf));
+    await add(4);
+    expect(list()).toEqual([2, 3, 4].map(nameOf));
+  },
+);
+
+test.each([
+  [{ keyspaces: [{ name: "shop" }] }, 'no newer backup has keyspace "default"'],
+  [{ incomplete: ["default"] }, 'may lack writes of keyspace "default"'],
+])("the last backup before those with %j stays", async (fields, warning) => {
+  const { add, list, warnings } = series(1);
+  for (const day of [1, 2]) await add(day);
+  for (const day of [3, 4]) await add(day, fields);
+  expect(list()).toEqual([2, 4].map(nameOf));
+  expect(warnings.at(-1)).toContain(warning);
+});
+
+test("a base stays as long as an incremental backup builds on it", async () => {
+  const { directory, add, write, list } = series(1);
+  const elsewhere = join(series(1).directory, "tue");
+  await add(1);
+  write(join(directory, "mon"), 8, { baseId: "id1" });
+  const { path } = await add(2);
+  write(elsewhere, 9, { baseId: "id2" });
+  await noteDependent(path, "9".repeat(32), elsewhere);
+  await add(3);
+  expect(list()).toEqual(["mon", ...[1, 2, 3].map(nameOf)]);
+  rmSync(elsewhere, { recursive: true });
+  await add(4);
+  expect(list()).toEqual(["mon", ...[1, 4].map(nameOf)]);
 });

@@ -1,36 +1,44 @@
-/** A directory of dated backups, of which only the newest are kept. */
+/**
+ * A directory of dated backups. An old one is removed only when the new one is durable, and only if
+ * verified backups that stay can do all that it could.
+ */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { basename, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { BackupManifest } from "@titan/client/backup";
-import { NodeFileSystem, reasonOf, syncNames } from "@titan/platform";
+import type { BackupContents, BackupManifest } from "@titan/client/backup";
+import { NodeFileSystem, posixCode, reasonOf, syncNames } from "@titan/platform";
 import { UsageError } from "../errors.js";
-
-type Identity = Pick<BackupManifest, "clusterId" | "selection" | "startedAt">;
 
 const COMPLETE = /^titan-\d{8}T\d{9}Z$/;
 const PARTIAL = /^titan-[\da-f-]{36}\.partial$/;
+/** A file in a dated backup, with the path of an incremental backup that builds on it. */
+const DEPENDENT = /^needed-by-[\da-f]{32}$/;
 const TREE = { recursive: true, force: true };
 
-/**
- * Old backups are removed only once the new one is durable, and only those of the same cluster and
- * selection: the backups of a reinstalled, empty cluster must not displace those that restore it.
- * @param create writes and verifies a backup
- */
-export async function addToSeries<Manifest extends Identity>(
+export interface SeriesSteps {
+  create(path: string): Promise<unknown>;
+  /** Verifies a backup with the current key. */
+  inspect(path: string): Promise<BackupContents>;
+  warn(text: string): Promise<void>;
+}
+
+interface Dated {
+  readonly path: string;
+  readonly manifest: BackupManifest;
+}
+
+export async function addToSeries(
   directory: string,
   keep: number,
-  create: (path: string) => Promise<Manifest>,
-): Promise<{ manifest: Manifest; path: string; removed: string[] }> {
+  steps: SeriesSteps,
+): Promise<Dated & { removed: string[] }> {
   const names = await mkdir(directory, { recursive: true, mode: 0o700 })
     .then(() => readdir(directory))
     .catch((cause: unknown) => {
       throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
     });
-  const pathsOf = (pattern: RegExp): string[] =>
-    names.filter((name) => pattern.test(name)).map((name) => join(directory, name));
   const newPartial = (): string => join(directory, `titan-${randomUUID()}.partial`);
   // Renaming first means that no crash or concurrent run leaves half a backup under a dated name.
   const remove = async (old: string): Promise<void> => {
@@ -38,27 +46,119 @@ export async function addToSeries<Manifest extends Identity>(
     await rename(old, doomed);
     await rm(doomed, TREE);
   };
-  for (const abandoned of pathsOf(PARTIAL)) await remove(abandoned);
+  for (const name of names) if (PARTIAL.test(name)) await remove(join(directory, name));
   const partial = newPartial();
-  const manifest = await create(partial);
+  await steps.create(partial);
+  const newest = await steps.inspect(partial);
+  const { manifest } = newest;
   const path = join(directory, `titan-${manifest.startedAt.replaceAll(/[-:.]/g, "")}`);
   await rename(partial, path);
   await syncNames(new NodeFileSystem(), directory);
-  const earlier: string[] = [];
-  for (const other of pathsOf(COMPLETE).sort().reverse()) {
-    if (await isSameSeries(other, manifest)) earlier.push(other);
+  const others: Dated[] = [];
+  for (const other of names.map((name) => join(directory, name))) {
+    const found = await manifestOf(other);
+    if (found !== undefined) others.push({ path: other, manifest: found });
   }
-  const removed = earlier.slice(keep - 1);
+  const removed = await findObsolete(newest, others, keep, steps);
   for (const old of removed) await remove(old);
   return { manifest, path, removed };
 }
 
-/** A backup with an unreadable manifest is neither counted nor removed. */
-async function isSameSeries(path: string, { clusterId, selection }: Identity): Promise<boolean> {
+/** Keeps `base` in its series for as long as `path` exists. It does nothing for other bases. */
+export async function noteDependent(base: string, id: string, path: string): Promise<void> {
+  const directory = resolve(base.replace(/manifest\.json$/, ""));
+  if (!COMPLETE.test(basename(directory))) return;
+  await writeFile(join(directory, `needed-by-${id}`), resolve(path), { flush: true });
+}
+
+async function findObsolete(
+  newest: BackupContents,
+  others: readonly Dated[],
+  keep: number,
+  steps: SeriesSteps,
+): Promise<string[]> {
+  const series = others.filter((one) => isSameSeries(one, newest.manifest)).sort(newestFirst);
+  if (series.length < keep) return [];
+  const kept = [newest];
+  const obsolete: string[] = [];
+  for (const { path } of series) {
+    const old = await steps.inspect(path).catch(async (error: unknown) => {
+      if ((error as Error).name !== "BackupError") throw error;
+      await steps.warn(`${path} is neither counted nor removed: ${reasonOf(error)}`);
+    });
+    if (old === undefined) continue;
+    const successors = kept.filter(({ hasAccess }) => hasAccess || !old.hasAccess);
+    if (successors.length >= keep) {
+      const need = uniqueContent(old, successors) ?? (await dependentOf(path, old, others));
+      if (need === undefined) {
+        obsolete.push(path);
+        continue;
+      }
+      await steps.warn(`${path} is kept, because ${need}; delete it once it is not needed`);
+    }
+    kept.push(old);
+  }
+  return obsolete;
+}
+
+/** The backups of a reinstalled, empty cluster must not displace those that restore it. */
+function isSameSeries(
+  { path, manifest }: Dated,
+  { clusterId, selection }: BackupManifest,
+): boolean {
+  return (
+    COMPLETE.test(basename(path)) &&
+    manifest.clusterId === clusterId &&
+    isDeepStrictEqual(manifest.selection, selection) &&
+    manifest.baseId === null &&
+    !manifest.stale
+  );
+}
+
+/** Revisions give the right order also after the clock went back. */
+function newestFirst(a: Dated, b: Dated): number {
+  const leads = a.manifest.shards.map(({ revision }, at) =>
+    Math.sign((b.manifest.shards[at]?.revision ?? 0) - revision),
+  );
+  return leads.reduce((sum, lead) => sum + lead, 0) || (a.path < b.path ? 1 : -1);
+}
+
+function uniqueContent(old: BackupContents, kept: readonly BackupContents[]): string | undefined {
+  for (const { name } of old.manifest.keyspaces) {
+    const holders = kept.filter(({ manifest }) => manifest.keyspaces.some((k) => k.name === name));
+    if (holders.length === 0) return `no newer backup has keyspace "${name}"`;
+    const isWhole = ({ manifest }: BackupContents) => !manifest.incomplete?.includes(name);
+    if (isWhole(old) && !holders.some(isWhole)) {
+      return `the newer backups may lack writes of keyspace "${name}"`;
+    }
+  }
+  return undefined;
+}
+
+async function dependentOf(
+  path: string,
+  { manifest: { id } }: BackupContents,
+  others: readonly Dated[],
+): Promise<string | undefined> {
+  const paths = others.filter(({ manifest }) => manifest.baseId === id).map((one) => one.path);
+  for (const name of (await readdir(path)).filter((one) => DEPENDENT.test(one))) {
+    const dependent = await readFile(join(path, name), "utf8");
+    const isGone = await stat(dependent).then(
+      () => false,
+      (error: unknown) => posixCode(error) === "ENOENT",
+    );
+    if (!isGone) paths.push(dependent);
+  }
+  return paths[0] && `the incremental backup ${paths[0]} builds on it`;
+}
+
+/** The manifest in a directory, or one that `--manifest` wrote, if it is readable. */
+async function manifestOf(path: string): Promise<BackupManifest | undefined> {
   try {
-    const other = JSON.parse(await readFile(join(path, "manifest.json"), "utf8")) as Identity;
-    return other.clusterId === clusterId && isDeepStrictEqual(other.selection, selection);
+    const file = path.endsWith(".json") ? path : join(path, "manifest.json");
+    const manifest = JSON.parse(await readFile(file, "utf8")) as BackupManifest;
+    return Array.isArray(manifest.shards) ? manifest : undefined;
   } catch {
-    return false;
+    return undefined;
   }
 }

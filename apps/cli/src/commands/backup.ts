@@ -3,14 +3,14 @@
 import { Buffer } from "node:buffer";
 import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
 import { type Command, Option } from "commander";
-import { StoppedMidway, UsageError } from "../errors.js";
+import { messageOf, StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
 import { toRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import { addToSeries } from "./backup-series.js";
+import { addToSeries, noteDependent } from "./backup-series.js";
 
 /** These include the global options, which are absent unless they were given. */
 interface TransferFlags {
@@ -32,6 +32,7 @@ interface BackupFlags extends TransferFlags {
 
 interface RestoreFlags extends TransferFlags {
   readonly ttl?: "deadline" | "remaining";
+  readonly minToken?: number;
 }
 
 export function registerBackup(program: CliCommand): void {
@@ -121,7 +122,7 @@ async function createBackup(
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
   } catch (error) {
-    throw stopped(error, keys, isStream || flags.keep !== undefined);
+    throw stopped(error, keys, isStream || flags.keep !== undefined, flags);
   } finally {
     await file?.discard();
   }
@@ -131,6 +132,12 @@ async function createBackup(
 async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
   const { print } = context;
   const manifest = await createBackup(context, path, flags);
+  const dependent = path === "-" ? flags.manifest : path;
+  if (flags.base !== undefined && dependent !== undefined) {
+    await noteDependent(flags.base, manifest.id, dependent).catch((error: unknown) =>
+      print.warn(`--keep may remove the base of this backup: ${messageOf(error)}`),
+    );
+  }
   const text = summarize(manifest);
   await print.flushWarnings(true);
   await (path === "-" ? print.aside(text, manifest) : print.done(text, manifest));
@@ -142,11 +149,12 @@ async function runSeries(
   keep: number,
   flags: BackupFlags,
 ): Ending {
-  const { verifyBackup } = await import("@titan/client/backup");
+  const { inspectBackup } = await import("@titan/client/backup");
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
-  const { manifest, path, removed } = await addToSeries(directory, keep, async (partial) => {
-    await createBackup(context, partial, flags);
-    return verifyBackup(partial, options);
+  const { manifest, path, removed } = await addToSeries(directory, keep, {
+    create: (partial) => createBackup(context, partial, flags),
+    inspect: (one) => inspectBackup(one, options),
+    warn: (text) => context.print.warn(text),
   });
   const lines = [`path       ${path}`, ...removed.map((old) => `removed    ${old}`)];
   await context.print.done([summarize(manifest), ...lines].join("\n  "), manifest);
@@ -158,10 +166,20 @@ function summarize(manifest: BackupManifest): string {
   return `Backed up ${amount}${describe(manifest)}`;
 }
 
-const NO_MAJORITY =
-  "Check the cluster with `titan doctor`. If its majority is lost, --stale saves what is left.";
+function noMajority({ stale, keep }: BackupFlags): string {
+  const check = "Check the cluster with `titan doctor`.";
+  const flag = keep === undefined ? "--stale" : "--stale in place of --keep, with a new directory,";
+  return stale
+    ? check
+    : `${check} If it has no majority or no disk space, ${flag} saves what is left.`;
+}
 
-function stopped(cause: unknown, keys: number | undefined, mustRestart: boolean): unknown {
+function stopped(
+  cause: unknown,
+  keys: number | undefined,
+  mustRestart: boolean,
+  flags: BackupFlags,
+): unknown {
   const isFromNode = isClientError(cause) && cause.endpoint !== undefined;
   if (keys === undefined && !isFromNode && !mustRestart) return cause;
   const next = mustRestart ? "the output is not a complete backup" : "continue with --resume";
@@ -169,7 +187,7 @@ function stopped(cause: unknown, keys: number | undefined, mustRestart: boolean)
     text: keys === undefined ? "no backup was made" : `${keyCount(keys)} had been read, ${next}`,
     counts: { keys: keys ?? 0 },
     outcome: "not-applied",
-    advice: isFromNode ? NO_MAJORITY : undefined,
+    advice: isFromNode ? noMajority(flags) : undefined,
     needsWholeOutput: true,
   });
 }
@@ -197,9 +215,15 @@ export function registerRestore(program: CliCommand): void {
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
     .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
+    .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
   command.run((context, paths: string[]) => runRestore(context, paths, command.optsWithGlobals()));
+}
+
+function parseToken(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) < 8e15) return Number(text);
+  throw new UsageError(`--min-token takes a fencing token, a whole number, not '${text}'`);
 }
 
 const RESTORE_HELP = `
@@ -217,7 +241,11 @@ Examples:
 async function runRestore(context: CommandContext, paths: string[], flags: RestoreFlags): Ending {
   const { restore } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
-  const options = { ...(await transferOptions(flags, context)), ttl: flags.ttl };
+  const options = {
+    ...(await transferOptions(flags, context)),
+    ttl: flags.ttl,
+    minToken: flags.minToken,
+  };
   const result = await withProgress(context, (onProgress) =>
     restore(context.client, sources, { ...options, onProgress }),
   ).catch((error: unknown) => {
@@ -327,6 +355,9 @@ function describe(manifest: BackupManifest): string {
   if (quorum.length > 0)
     lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
   if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
+  if (manifest.incomplete !== undefined) {
+    lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);
+  }
   if (missingShards.length > 0) {
     lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);
   }

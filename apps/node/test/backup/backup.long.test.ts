@@ -171,7 +171,7 @@ test("quotas, users, roles and tokens come back", async () => {
   expect(await target.access.list()).toEqual(await source.access.list());
 });
 
-test("a restore that runs out of space on a node continues once there is some", async () => {
+test("a restore is refused until a node has room above its reserve", async () => {
   const source = await single();
   await source.put("k", "v");
   await backup(source, at("space"));
@@ -190,8 +190,9 @@ test("a restore that runs out of space on a node continues once there is some", 
   };
 
   await expect(restoreWith(1024 ** 4)).rejects.toMatchObject({
-    reason: "DISK_FULL",
-    outcome: "unknown",
+    code: "BACKUP_MISMATCH",
+    message: expect.stringContaining("has 0 above --min-free-bytes"),
+    outcome: "not-applied",
   });
   expect(await restoreWith(1)).toEqual({ "default:k": "v" });
 });

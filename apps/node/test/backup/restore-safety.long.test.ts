@@ -139,6 +139,32 @@ test("fencing tokens exceed all earlier ones, whichever backup is restored", asy
   expect(await fencingToken(behind)).toBeGreaterThan(await fencingToken(client));
 });
 
+test("fencing tokens follow the latest clock, or the token that is given", async () => {
+  const source = (await start()).client;
+  await backup(source, at("b"));
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  const aheadMs = 3_600_000;
+  cluster.setWallClock(aheadMs);
+  const least = (Date.now() + aheadMs) * 1000;
+  await restore(cluster.client(), at("b"));
+  expect(await fencingToken(cluster.client())).toBeGreaterThan(least);
+  await restore(source, at("b"), { minToken: 7e15 });
+  expect(await fencingToken(source)).toBeGreaterThan(7e15);
+});
+
+test("a write that reaches its node late does not extend a deadline", async () => {
+  const source = (await start()).client;
+  await source.put("short", "v", { ttlMs: 3_600_000 });
+  await source.put("long", "v", { ttlMs: 3 * 3_600_000 });
+  await backup(source, at("b"));
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1 });
+  cluster.setWallClock(2 * 3_600_000);
+  const client = cluster.client();
+  expect(await restore(client, at("b"))).toMatchObject({ keys: 1, expired: 1 });
+  expect(await client.get("short")).toBeUndefined();
+  expect((await client.getEntry("long"))?.ttlMs).toBeLessThanOrEqual(3_600_000);
+});
+
 test("a mirror follows a live cluster through a partial restore", async () => {
   const { client } = await start({ shards: 2 });
   await client.put("a/1", "v");

@@ -218,6 +218,11 @@ test("a backup merges all replicas, and warns when some are down", async () => {
   await source.stop("n3");
   await backup(client, path("two"), options);
   expect(onWarning.mock.calls).toEqual([[expect.stringContaining('"carts" are unreachable')]]);
+  expect(await verifyBackup(path("two"))).toMatchObject({ incomplete: ["carts"] });
+  expect(await verifyBackup(path("three"))).not.toHaveProperty("incomplete");
+  await expect(restore(client, path("rare"), { prefix: "rarer" })).rejects.toThrow(
+    'n3 is not responding and may have keys of quorum keyspace "carts"',
+  );
   await source.crash("n2");
   await client.quorum("carts").put("cart:4", "alone", { consistency: "one" });
   await backup(client, path("one"), { ...options, stale: true });

@@ -7,6 +7,7 @@ import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { ClusterCalls, readSettings } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { Frames } from "./frames.js";
+import { awaitHints } from "./hints.js";
 import { type BackupManifest, type BackupPlan, checkManifest } from "./manifest.js";
 import {
   type BackupClient,
@@ -18,7 +19,7 @@ import {
   toSelection,
 } from "./options.js";
 import { isSnapshotLost, Pins } from "./pins.js";
-import { BackupWriter, SPLIT_TRANSACTIONS } from "./records.js";
+import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "./records.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
 import { verifyBackup } from "./verify.js";
@@ -117,6 +118,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
           "the cluster is encrypted at rest, but this backup is not: use --encryption-key-file",
         );
       }
+      await checkHints(job, plan);
       await writer.append({ type: "start", plan, settings });
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
@@ -124,6 +126,9 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
     } else pins.current = shards.length;
     const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
     for (; pins.current < shards.length; pins.current += 1) await copyShard(copy);
+    for (const name of writer.tally.incomplete) {
+      if (!copy.partlyRead.has(name)) await options.onWarning?.(incompleteWarning(name));
+    }
     if (writer.tally.maySplitTransactions) await options.onWarning?.(SPLIT_TRANSACTIONS);
     return await writer.finish(plan);
   } catch (error) {
@@ -202,7 +207,15 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
   return undefined;
 }
 
-async function warnOfUnreadReplicas({ partlyRead, options }: Copy, name: string): Promise<void> {
+async function checkHints({ calls, writer }: Job, plan: BackupPlan): Promise<void> {
+  const sloppy = plan.keyspaces.filter(({ quorum }) => quorum?.sloppy);
+  if (sloppy.length === 0 || (await awaitHints(calls))) return;
+  for (const { name } of sloppy) writer.tally.incomplete.add(name);
+}
+
+async function warnOfUnreadReplicas(copy: Copy, name: string): Promise<void> {
+  const { partlyRead, writer, options } = copy;
+  writer.tally.incomplete.add(name);
   if (partlyRead.has(name)) return;
   partlyRead.add(name);
   await options.onWarning?.(

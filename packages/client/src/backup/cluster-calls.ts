@@ -60,10 +60,14 @@ export class ClusterCalls {
       } catch (error) {
         if (!hasReason(error, "KEYSPACE_UNKNOWN") || this.clock.monotonicMs() > endMs) throw error;
       }
-      await new Promise<void>((resolve) => {
-        this.clock.schedule(KEYSPACE_RETRY_MS, resolve);
-      });
+      await this.sleep(KEYSPACE_RETRY_MS);
     }
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.clock.schedule(ms, resolve);
+    });
   }
 }
 

@@ -16,10 +16,13 @@ export function hasValues({ revision, versions }: KeyValue, sinceRevision: numbe
 /** The entry to restore `ageMs` after the backup; undefined if all its values have expired. */
 export function aged(entry: KeyValue, ageMs: number): KeyValue | undefined {
   const { key, value, ttlMs, versions } = entry;
-  if (ttlMs !== undefined && ttlMs <= ageMs) return undefined;
+  // A value that had expired but was not yet removed is saved with one millisecond.
+  const isLive = (leftMs: number | undefined) =>
+    leftMs === undefined || leftMs > Math.max(1, ageMs);
+  if (!isLive(ttlMs)) return undefined;
   if (versions === undefined) return { key, value, revision: 0, ttlMs: ttlMs && ttlMs - ageMs };
   const siblings = versions.siblings
-    .filter((one) => one.ttlMs === undefined || one.ttlMs > ageMs)
+    .filter((one) => isLive(one.ttlMs))
     .map((one) => ({ ...one, ttlMs: one.ttlMs && one.ttlMs - ageMs }));
   const count = siblings.length;
   return count === 0 ? undefined : { ...entry, versions: { count, siblings } };

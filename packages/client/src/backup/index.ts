@@ -4,6 +4,7 @@ export { BackupError, type BackupErrorCode, isBackupError } from "./errors.js";
 export type { BackupKeyspace, BackupManifest, BackupShard } from "./manifest.js";
 export type {
   BackupClient,
+  BackupContents,
   BackupEntry,
   BackupOptions,
   BackupProgress,
@@ -14,4 +15,4 @@ export type {
   VerifyOptions,
 } from "./options.js";
 export { restore } from "./restore.js";
-export { readBackup, verifyBackup } from "./verify.js";
+export { inspectBackup, readBackup, verifyBackup } from "./verify.js";

@@ -54,6 +54,8 @@ export interface BackupManifest extends BackupPlan, BackupCounts {
   readonly shards: readonly BackupShard[];
   /** The shards of which a stale backup found no replica. */
   readonly missingShards: readonly number[];
+  /** Quorum keyspaces that may lack acknowledged writes, because replicas or hints were not read. */
+  readonly incomplete?: readonly string[];
   /** The header of the data in base64, against which an encryption key can be checked. */
   readonly header: string;
   /** The end of the chain of SHA-256 checksums over all data. */

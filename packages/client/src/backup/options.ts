@@ -68,6 +68,8 @@ export interface RestoreOptions extends TransferOptions {
    * `"remaining"`, they get the time that they had left at the backup. @default "deadline"
    */
   readonly ttl?: "deadline" | "remaining" | undefined;
+  /** New fencing tokens exceed this one, whatever the clocks say. @default none */
+  readonly minToken?: number | undefined;
 }
 
 export interface RestoreResult {
@@ -83,6 +85,12 @@ export interface RestoreResult {
   readonly accessMode?: string | undefined;
   /** What was not restored, or is less protected than in the original cluster. */
   readonly warnings?: readonly string[];
+}
+
+export interface BackupContents {
+  readonly manifest: BackupManifest;
+  /** Whether the backup has users and roles, which the unencrypted manifest does not reveal. */
+  readonly hasAccess: boolean;
 }
 
 /** A key as a backup shows it. Shard and revision are those of the original cluster. */

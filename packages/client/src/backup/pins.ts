@@ -1,7 +1,7 @@
 /** The snapshots that the nodes hold for one backup. */
 
 import type { ShardPin } from "@titan/proto";
-import { type ClientError, isClientError } from "../errors.js";
+import { ClientError, isClientError } from "../errors.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { BackupError } from "./errors.js";
 import type { BackupKeyspace } from "./manifest.js";
@@ -44,7 +44,7 @@ export class Pins {
     const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
     const shards = all.slice(this.current).filter((shard) => !this.#pins.has(shard));
     const request = { backupId, shards: shards.map((shard) => ({ shard })), stale, avoidNode };
-    const answer = await this.#calls.read("pinShards", request);
+    const answer = await this.#calls.read("pinShards", { ...request, allowUnrecorded: true });
     for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
     const missing = shards.filter((shard) => !this.#pins.has(shard));
     if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
@@ -62,6 +62,15 @@ export class Pins {
     lost?: ShardPin | undefined;
     begun?: ShardPin | undefined;
   }): Promise<void> {
+    if ((lost ?? begun)?.unrecorded === true) {
+      throw new ClientError({
+        code: "CLIENT_FAILED_PRECONDITION",
+        outcome: "not-applied",
+        message:
+          "the snapshots that were taken on full disks cannot be replaced: start a new backup",
+        metadata: { snapshot: "lost" },
+      });
+    }
     const { pins } = await this.#renew();
     this.#pins.clear();
     const isBegun = ({ shard, node }: ShardPin): number =>

@@ -24,15 +24,23 @@ export interface PageRecord {
   readonly entries: KeyValue[];
 }
 
-export type BackupRecord =
+export type BackupRecord = (
   | StartRecord
   /** Begins a shard, and voids its earlier pages. Without a pin, the shard is missing. */
   | { readonly type: "shard"; readonly shard: number; readonly pin: ShardPin | undefined }
   | PageRecord
-  | { readonly type: "end"; readonly manifest: BackupManifest };
+  | { readonly type: "end"; readonly manifest: BackupManifest }
+) & {
+  /** The manifest's `incomplete` so far, so that it survives an interruption. */
+  readonly incomplete?: readonly string[] | undefined;
+};
 
 export const SPLIT_TRANSACTIONS =
   "this stale backup may contain only part of a cross-shard transaction: check related keys after restoring it";
+
+export function incompleteWarning(keyspace: string): string {
+  return `this backup may lack acknowledged writes of quorum keyspace "${keyspace}", because a node was unreachable or hints were undelivered`;
+}
 
 const NEWLINE = 0x0a;
 
@@ -82,9 +90,11 @@ export class Tally {
   manifest: BackupManifest | undefined;
   /** The tallies by shard number. Only the last one can be unfinished. */
   readonly shards: ShardTally[] = [];
+  readonly incomplete: Set<string> = new Set();
   #sections = 0;
 
   add(record: BackupRecord): void {
+    for (const name of record.incomplete ?? []) this.incomplete.add(name);
     if (record.type === "start") this.start = record;
     else if (record.type === "end") this.manifest = record.manifest;
     else if (record.type === "page") this.#addPage(record);
@@ -166,7 +176,9 @@ export class BackupWriter {
       }
       await this.#sink.write(this.#frames.header);
     }
-    await this.#sink.write(await this.#frames.encode(encodeRecord(record)));
+    await this.#sink.write(
+      await this.#frames.encode(encodeRecord({ ...record, ...this.#incomplete() })),
+    );
     this.tally.add(record);
   }
 
@@ -175,6 +187,11 @@ export class BackupWriter {
     if (this.tally.manifest === undefined) await this.append({ type: "end", manifest });
     await this.#sink.finish(manifest);
     return manifest;
+  }
+
+  #incomplete(): { incomplete?: string[] } {
+    const { incomplete } = this.tally;
+    return incomplete.size === 0 ? {} : { incomplete: [...incomplete].sort() };
   }
 
   #manifest(plan: BackupPlan): BackupManifest {
@@ -192,6 +209,7 @@ export class BackupWriter {
       ...this.tally.totals(),
       shards,
       missingShards: this.tally.shards.flatMap(({ pin }, shard) => (pin ? [] : shard)),
+      ...this.#incomplete(),
       header: this.#frames.header.toString("base64"),
       dataChecksum: this.#frames.checksum.toString("hex"),
     };

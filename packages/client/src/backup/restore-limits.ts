@@ -1,6 +1,11 @@
 /** Checks that what a restore is about to write fits the limits of the cluster. */
 
-import type { GetStatusResponse, KeyspaceQuota, RestoreEntriesRequest } from "@titan/proto";
+import type {
+  GetStatusResponse,
+  KeyspaceQuota,
+  NodeCapacity,
+  RestoreEntriesRequest,
+} from "@titan/proto";
 import { sizeOf } from "./entries.js";
 import { mismatch } from "./errors.js";
 
@@ -8,6 +13,8 @@ import { mismatch } from "./errors.js";
 const INDEX = { slotBytes: 64, inlineBytes: 14 };
 /** A key with a time to live or in a quorum keyspace has a second, longer entry in the index. */
 const SECOND_KEY_BYTES = 11;
+/** What a key takes on disk beside its bytes and those of its value. */
+const RECORD_BYTES = 32;
 
 type Usage = Record<"keys" | "bytes", { all: number; added: number }>;
 
@@ -16,29 +23,38 @@ interface Demand {
   readonly keyspaces: Map<string, Usage>;
   indexBytes: number;
   bytes: number;
+  keys: number;
 }
 
 interface Capacity {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
   readonly maxSiblingBytes?: number;
+  /** Without them, only the node that gave `status` is checked. */
+  readonly nodes?: readonly NodeCapacity[] | undefined;
 }
 
 /**
  * @param batches all that remains to be written
  * @param mayExist how many of the first batches an interrupted run may have written already
+ * @returns warnings about what could not be checked, or is tight
  * @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low
  */
 export async function checkLimits(
   batches: AsyncIterable<RestoreEntriesRequest>,
   mayExist: number,
-  { status, quotas, maxSiblingBytes = 0 }: Capacity,
-): Promise<void> {
+  { status, quotas, maxSiblingBytes = 0, nodes = [] }: Capacity,
+): Promise<string[]> {
   const demand = await measure(batches, mayExist);
+  const node = status.cluster?.nodeNumber ?? 0;
+  const known = nodes.some((one) => one.node === node)
+    ? nodes
+    : [{ node, status, minFreeBytes: 0 }, ...nodes];
+  const warnings = [...unchecked(status, known)];
   const problems = [
-    ...sizeProblems(demand, status),
+    ...sizeProblems(demand, known),
     ...quotaProblems(demand, quotas),
-    ...spaceProblems(demand, status),
+    ...known.flatMap((one) => [...spaceProblems(demand, status, one, warnings)]),
   ];
   const { siblingBytes } = demand.largest;
   if (siblingBytes > maxSiblingBytes) {
@@ -46,7 +62,7 @@ export async function checkLimits(
       `the largest key with its siblings has ${siblingBytes} bytes, so raise --max-batch-bytes to that on every node`,
     );
   }
-  if (problems.length === 0) return;
+  if (problems.length === 0) return warnings;
   throw mismatch(`the backup does not fit this cluster: ${problems.join("; ")}`);
 }
 
@@ -55,7 +71,7 @@ async function measure(
   mayExist: number,
 ): Promise<Demand> {
   const largest = { keyBytes: 0, valueBytes: 0, batchBytes: 0, siblingBytes: 0 };
-  const demand: Demand = { largest, keyspaces: new Map(), indexBytes: 0, bytes: 0 };
+  const demand: Demand = { largest, keyspaces: new Map(), indexBytes: 0, bytes: 0, keys: 0 };
   let count = 0;
   for await (const { keyspace, entries } of batches) {
     count += 1;
@@ -79,6 +95,7 @@ async function measure(
       usage.keys.added += 1;
       usage.bytes.added += bytes;
       demand.bytes += bytes;
+      demand.keys += 1;
       demand.indexBytes += indexBytes(key.length);
       if (ttlMs === undefined && versions === undefined) continue;
       demand.indexBytes += indexBytes(key.length + SECOND_KEY_BYTES);
@@ -97,10 +114,23 @@ const SIZE_LIMITS = [
   ["batchBytes", "key with its value", "--max-batch-bytes"],
 ] as const;
 
-function* sizeProblems({ largest }: Demand, { limits }: GetStatusResponse): Generator<string> {
+function* unchecked(
+  { cluster }: GetStatusResponse,
+  known: readonly NodeCapacity[],
+): Generator<string> {
+  const others = cluster?.nodes?.filter(
+    ({ node }) => !known.some((one) => one.node === node?.number),
+  );
+  if (!others?.length) return;
+  const names = others.map(({ node }) => node?.nodeId).join(", ");
+  yield `the limits and free space of these nodes could not be checked: ${names}`;
+}
+
+function* sizeProblems({ largest }: Demand, nodes: readonly NodeCapacity[]): Generator<string> {
   for (const [field, what, flag] of SIZE_LIMITS) {
-    if (limits === undefined || largest[field] <= limits[field]) continue;
-    yield `the largest ${what} has ${largest[field]} bytes, so raise ${flag} from ${limits[field]} on every node`;
+    const limit = Math.min(...nodes.map(({ status }) => status?.limits?.[field] ?? Infinity));
+    if (largest[field] <= limit) continue;
+    yield `the largest ${what} has ${largest[field]} bytes, so raise ${flag} from ${limit} on every node`;
   }
 }
 
@@ -123,19 +153,29 @@ function* quotaProblems(demand: Demand, quotas: readonly KeyspaceQuota[]): Gener
 /** Assumes that keys spread evenly over the shards. */
 function* spaceProblems(
   demand: Demand,
-  { store, cluster, nodeId }: GetStatusResponse,
+  { cluster }: GetStatusResponse,
+  { node, status, minFreeBytes }: NodeCapacity,
+  warnings: string[],
 ): Generator<string> {
+  const { store, nodeId } = status ?? {};
   if (store === undefined || cluster === undefined || demand.bytes === 0) return;
   const own = cluster.shards.filter(({ replicas }) =>
-    replicas.some(({ nodeNumber }) => nodeNumber === cluster.nodeNumber),
+    replicas.some(({ nodeNumber }) => nodeNumber === node),
   );
+  if (own.length === 0) return;
   const share = own.length / cluster.shards.length;
   const memory = store.keyMemoryBytes + Math.ceil(demand.indexBytes * share);
   if (store.index === undefined && memory > store.maxKeyMemoryBytes) {
     yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes}, add nodes or use --index disk`;
   }
-  const disk = Math.ceil(demand.bytes * share);
-  if (disk > store.diskFreeBytes) {
-    yield `node ${nodeId} needs at least ${disk} bytes of disk space and has ${store.diskFreeBytes}`;
+  const disk = Math.ceil((demand.bytes + demand.keys * RECORD_BYTES) * share);
+  const room = Math.max(0, store.diskFreeBytes - minFreeBytes);
+  const has = `${room}${minFreeBytes > 0 ? " above --min-free-bytes" : ""}`;
+  if (disk > room) {
+    yield `node ${nodeId} needs at least ${disk} bytes of disk space and has ${has}, so free some or add nodes`;
+  } else if (2 * disk > room) {
+    warnings.push(
+      `with its log, node ${nodeId} may need up to ${2 * disk} bytes of disk space and has ${has}: if the restore stops, free some and continue with --resume`,
+    );
   }
 }

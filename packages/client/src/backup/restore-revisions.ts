@@ -4,6 +4,7 @@
  * million writes per second, so all of them are below the current time in microseconds.
  */
 
+import type { GetStatusResponse } from "@titan/proto";
 import type { ClusterCalls } from "./cluster-calls.js";
 import type { BackupManifest } from "./manifest.js";
 
@@ -11,19 +12,33 @@ const REVISIONS_PER_MS = 1_000;
 /** The allowance for writes after the backup, where the clock is of no use. */
 const FALLBACK_GAP = 2 ** 40;
 const ADVICE = "reset the highest token that each fenced resource remembers";
+/** The clocks of the old cluster may be this far ahead without a warning. */
+const TOLERANCE_MS = 60_000;
+/** The server's limit on revisions, less one. */
+export const MAX_MIN_TOKEN: number = 8e15 - 1;
+
+/** The latest time on any node. One clock that is behind must not lower the tokens. */
+export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): number {
+  const offsets = cluster?.nodes.map(({ clockOffsetMs }) => clockOffsetMs) ?? [];
+  return ownMs + Math.max(0, ...offsets);
+}
 
 /** May be repeated. @returns a warning if tokens can still go back */
 export async function raiseRevisions(
   calls: ClusterCalls,
-  { shards }: BackupManifest,
+  { shards, startedAt }: BackupManifest,
+  { nodeTimeMs, minToken }: { readonly nodeTimeMs: number; readonly minToken: number | undefined },
 ): Promise<string | undefined> {
   const highest = Math.max(0, ...shards.map(({ revision }) => revision));
-  const byClock = calls.wallMs() * REVISIONS_PER_MS;
-  const revisionFloor = byClock > highest ? byClock : highest + FALLBACK_GAP;
+  const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
+  const byClock = nowMs * REVISIONS_PER_MS;
+  const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;
+  const revisionFloor = Math.max(estimate, (minToken ?? 0) + 1);
   const answer = await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
   if (answer.revisionsRaised !== true) {
     return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
   }
-  if (byClock > highest) return undefined;
-  return `this machine's clock is behind that of an earlier restore: if this backup was restored before, fencing tokens may repeat, so ${ADVICE}`;
+  const isBehind = byClock <= highest || nowMs + TOLERANCE_MS < Date.parse(startedAt);
+  if (!isBehind || minToken !== undefined) return undefined;
+  return `every clock is behind that of the backup or of an earlier restore: if this cluster's data was restored before, fencing tokens may repeat, so ${ADVICE}`;
 }

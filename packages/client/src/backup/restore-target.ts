@@ -27,6 +27,7 @@ export interface Checkpoint {
 interface Support {
   readonly status?: GetStatusResponse;
   readonly supportsQuorum?: boolean | undefined;
+  readonly exemptsProgress?: boolean | undefined;
 }
 
 export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
@@ -65,15 +66,19 @@ export class RestoreTarget {
         unfinished === this.#name
           ? "this restore is running or was interrupted: continue it with --resume"
           : "a restore of another backup or with other options is unfinished: resume it, or " +
-            `delete its keys and drop the keyspace ${unfinished}`;
+            `drop the keyspace ${unfinished} to abandon it, which leaves the keys that it wrote`;
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
     // At the keyspace's own R, a listing could miss keys that the restore would then replace.
-    const level = support.status?.cluster?.nodes.every(({ reachable }) => reachable)
-      ? "all"
-      : "quorum";
+    const down = unreachableHolder(support.status);
+    const level = down === undefined ? "all" : "quorum";
     for (const { name, defaultTtlMs, quorum } of keyspaces) {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
+      if (!isResumed && saved && quorum && down !== undefined) {
+        throw mismatch(
+          `node ${down} is not responding and may have keys of quorum keyspace "${name}": start it, remove it with \`titan leave ${down} --force\` if it is lost, or choose other keyspaces with --keyspace`,
+        );
+      }
       if (!isResumed && (saved || this.#plan.isWholeCluster))
         await this.#checkEmpty(name, quorum && level);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
@@ -87,10 +92,11 @@ export class RestoreTarget {
       else this.#compareKind(saved, present);
     }
     const names = [...keyspaces, ...this.#plan.keyspaces].map(({ name }) => name);
-    const { size } = new Set([this.#name, ...names]);
+    const size = new Set([this.#name, ...names]).size - (support.exemptsProgress ? 1 : 0);
     if (size > MAX_KEYSPACES) {
+      const progress = support.exemptsProgress ? "" : ", including one for its progress";
       throw mismatch(
-        `the restore needs ${size} keyspaces, including one for its progress, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
+        `the restore needs ${size} keyspaces${progress}, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
       );
     }
     return isResumed ? this.#load() : undefined;
@@ -111,7 +117,7 @@ export class RestoreTarget {
     if ((quorum === undefined) !== (present.quorum === undefined)) {
       const kind = quorum === undefined ? "Raft" : "quorum";
       throw mismatch(
-        `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it`,
+        `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it if it has no keys that you need, or restore into another cluster`,
       );
     }
     if (isDeepStrictEqual({ ...quorum }, { ...present.quorum })) return;
@@ -149,6 +155,13 @@ export class RestoreTarget {
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
   }
+}
+
+function unreachableHolder(status: GetStatusResponse | undefined): string | undefined {
+  const { nodes = [], shards = [] } = status?.cluster ?? {};
+  const holders = new Set(shards.flatMap(({ replicas }) => replicas.map((one) => one.nodeNumber)));
+  return nodes.find(({ node, reachable }) => !reachable && holders.has(node?.number ?? 0))?.node
+    ?.nodeId;
 }
 
 function checkCreatable(

@@ -1,7 +1,12 @@
 /** Restores a backup. It writes each key's final value only, so any write may be repeated. */
 
 import { checkOptions } from "@titan/platform";
-import type { GetStatusResponse, KeyValue, RestoreEntriesRequest } from "@titan/proto";
+import type {
+  ClusterCapacity,
+  GetStatusResponse,
+  KeyValue,
+  RestoreEntriesRequest,
+} from "@titan/proto";
 import { asUncertain } from "../call/outcomes.js";
 import { ClusterCalls, quotasOf, restoreQuotas } from "./cluster-calls.js";
 import { aged, sizeOf } from "./entries.js";
@@ -17,7 +22,7 @@ import {
   TRANSFER_OPTIONS,
   toSelection,
 } from "./options.js";
-import { SPLIT_TRANSACTIONS } from "./records.js";
+import { incompleteWarning, SPLIT_TRANSACTIONS } from "./records.js";
 import { checkLimits } from "./restore-limits.js";
 import {
   type AccessPlan,
@@ -25,11 +30,11 @@ import {
   protectionWarnings,
   restoreAccess,
 } from "./restore-protection.js";
-import { raiseRevisions } from "./restore-revisions.js";
+import { latestNodeTime, MAX_MIN_TOKEN, raiseRevisions } from "./restore-revisions.js";
 import { type Checkpoint, NO_PROGRESS, type RestorePlan, RestoreTarget } from "./restore-target.js";
 import { type Chain, openChain } from "./verify.js";
 
-const OPTIONS = { ...TRANSFER_OPTIONS, ttl: true } as const;
+const OPTIONS = { ...TRANSFER_OPTIONS, ttl: true, minToken: true } as const;
 const BATCH_BYTES = 512 * 1024;
 const BATCH_KEYS = 2048;
 const BATCHES_IN_FLIGHT = 4;
@@ -42,6 +47,7 @@ interface Job {
   readonly target: RestoreTarget;
   readonly options: RestoreOptions;
   readonly status: GetStatusResponse;
+  readonly capacity: ClusterCapacity | undefined;
   readonly resumed: Readonly<Checkpoint> | undefined;
 }
 
@@ -66,20 +72,26 @@ export async function restore(
   if (![undefined, "deadline", "remaining"].includes(options.ttl)) {
     throw new TypeError('ttl must be "deadline" or "remaining"');
   }
+  const { minToken = 0 } = options;
+  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN) {
+    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
+  }
   const calls = new ClusterCalls(client, options);
   const chain = await openChain(sources, options);
   try {
     const plan = planOf(chain.manifest, options);
     const target = new RestoreTarget(calls, plan);
     // An empty write shows that the node can restore and that the caller may.
-    const { maxSiblingBytes = 0 } = await calls.read("restoreEntries", {
+    const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", {
       keyspace: "",
       entries: [],
+      withCapacity: true,
     });
     const status = await calls.read("getStatus", {});
     const supportsQuorum = maxSiblingBytes > 0;
-    const resumed = await target.check(options.resume === true, { status, supportsQuorum });
-    const job = { calls, chain, plan, target, options, status, resumed };
+    const support = { status, supportsQuorum, exemptsProgress: capacity?.exemptsProgress };
+    const resumed = await target.check(options.resume === true, support);
+    const job = { calls, chain, plan, target, options, status, capacity, resumed };
     const prepared = await prepare(job, maxSiblingBytes);
     return await run(job, prepared).catch((error: unknown) => {
       throw partlyRestored(error);
@@ -114,8 +126,9 @@ async function prepare(job: Job, maxSiblingBytes: number): Promise<Prepared> {
   });
   const { quotas } = await calls.read("listQuotas", {});
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
-  await checkLimits(previewBatches(job), mayExist, { status, quotas, maxSiblingBytes });
+  const limits = { status, quotas, maxSiblingBytes, nodes: job.capacity?.nodes };
   const warnings = [
+    ...(await checkLimits(previewBatches(job), mayExist, limits)),
     ...access.warnings,
     ...protectionWarnings(chain.settings, status),
     ...target.warnings,
@@ -147,6 +160,9 @@ function* omissions({ chain, plan }: Job): Generator<string> {
   if (left.length > 0) {
     yield `these keyspaces are not restored: ${left.map(({ name }) => name).join(", ")}`;
   }
+  for (const { name } of plan.keyspaces) {
+    if (chain.manifest.incomplete?.includes(name)) yield incompleteWarning(name);
+  }
   if (plan.prefix.length === 0) return;
   for (const quota of quotasOf(chain.settings.quotas, plan.keyspaces)) {
     if (quota.maxBytes + quota.maxKeys + quota.maxRate === 0) continue;
@@ -159,7 +175,10 @@ async function run(job: Job, { access, warnings }: Prepared): Promise<RestoreRes
   const { manifest } = chain;
   // An open cluster is closed first. Otherwise users come last, which keeps applications out.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
-  const fencing = await raiseRevisions(calls, manifest);
+  const fencing = await raiseRevisions(calls, manifest, {
+    nodeTimeMs: latestNodeTime(status, job.capacity?.wallMs),
+    minToken: options.minToken,
+  });
   if (fencing !== undefined) {
     warnings.push(fencing);
     await options.onWarning?.(fencing);
@@ -179,11 +198,21 @@ async function run(job: Job, { access, warnings }: Prepared): Promise<RestoreRes
 
 async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
   const { calls, target } = job;
-  const inFlight: Promise<Checkpoint>[] = [];
+  const inFlight: Promise<Checkpoint & { readonly late: number }>[] = [];
   let written = 0;
+  /** Keys that expired on their way to the node. */
+  let late = 0;
+  const corrected = (one: Checkpoint): Checkpoint => ({
+    position: one.position,
+    bytes: one.bytes,
+    keys: one.keys - late,
+    expired: one.expired + late,
+  });
   const settleOldest = async (): Promise<void> => {
-    const reached = await inFlight.shift();
-    if (reached === undefined) return;
+    const oldest = await inFlight.shift();
+    if (oldest === undefined) return;
+    late += oldest.late;
+    const reached = corrected(oldest);
     written += 1;
     if (written % BATCHES_PER_CHECKPOINT === 0) await target.save(reached);
     await report(job, "restore", reached);
@@ -191,11 +220,14 @@ async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
   try {
     for await (const batch of batches(job, progress)) {
       const reached = { ...progress };
-      const write = calls.write("restoreEntries", batch).then(() => reached);
+      const write = calls
+        .write("restoreEntries", batch)
+        .then(({ expired = 0 }) => ({ ...reached, late: expired }));
       write.catch(() => {});
       if (inFlight.push(write) >= BATCHES_IN_FLIGHT) await settleOldest();
     }
     while (inFlight.length > 0) await settleOldest();
+    Object.assign(progress, corrected(progress));
   } finally {
     await Promise.allSettled(inFlight);
   }
@@ -217,13 +249,15 @@ async function* batches({ calls, chain, plan, status }: Job, progress: Checkpoin
       progress.position += left.length;
       continue;
     }
-    const ageMs = plan.ttl === "deadline" ? Math.max(0, calls.wallMs() - page.pin.pinnedAtMs) : 0;
+    const { pinnedAtMs } = page.pin;
+    const asOfMs = plan.ttl === "deadline" ? Math.max(calls.wallMs(), pinnedAtMs) : undefined;
+    const ageMs = (asOfMs ?? pinnedAtMs) - pinnedAtMs;
     let entries: KeyValue[] = [];
     let bytes = 0;
     for (const saved of left) {
       const size = sizeOf(saved);
       if (entries.length >= maxKeys || (entries.length > 0 && bytes + size > maxBytes)) {
-        yield { keyspace, entries };
+        yield { keyspace, entries, asOfMs };
         entries = [];
         bytes = 0;
       }
@@ -239,7 +273,7 @@ async function* batches({ calls, chain, plan, status }: Job, progress: Checkpoin
       progress.keys += 1;
       progress.bytes += size;
     }
-    if (entries.length > 0) yield { keyspace, entries };
+    if (entries.length > 0) yield { keyspace, entries, asOfMs };
   }
 }
 

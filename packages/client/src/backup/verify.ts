@@ -14,6 +14,7 @@ import { corrupt, mismatch } from "./errors.js";
 import { Frames, HEADER_BYTES } from "./frames.js";
 import { type BackupManifest, checkManifest } from "./manifest.js";
 import {
+  type BackupContents,
   type BackupEntry,
   type BackupSource,
   VERIFY_OPTIONS,
@@ -55,9 +56,19 @@ export async function verifyBackup(
     await chain.close();
     return chain.manifest;
   }
-  const source = await openSource(sources as BackupSource, false);
+  return (await inspectBackup(sources as BackupSource, options)).manifest;
+}
+
+/** Checks every byte of one backup, and says what it holds. @throws BackupError */
+export async function inspectBackup(
+  from: BackupSource,
+  options: VerifyOptions = {},
+): Promise<BackupContents> {
+  checkOptions(options, VERIFY_OPTIONS, "inspectBackup()");
+  const source = await openSource(from, false);
   try {
-    return (await verifySource(source, options)).manifest;
+    const { manifest, settings } = await verifySource(source, options);
+    return { manifest, hasAccess: settings.access !== "" };
   } finally {
     await source.close();
   }

@@ -4,9 +4,13 @@
  * All shards are polled until two successive rounds give the same last commits and the second finds
  * nothing prepared. A transaction in that cut was decided before the second round began, so all its
  * parts are applied. The gate only lets this happen under load: safety depends on no timeout.
+ *
+ * Gates and the record of a cut are log entries. On full disks the shards are only read instead,
+ * which succeeds because they then accept few transactions.
  */
 
 import type { Random } from "@titan/platform";
+import type { ShardPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
 import { randomHex } from "../../model/random-hex.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
@@ -20,6 +24,9 @@ export type Cut = readonly number[];
 
 /** Pins every shard at the cut. */
 type PinAll = (cut: Cut, limits: RequestScope) => Promise<void>;
+
+/** Reads a shard's state linearizably. */
+type Probe = (shard: number, limits: RequestScope) => Promise<ShardPin>;
 
 /** Stores the cuts of recent backups, so that any node can replace a lost pin. */
 const REGISTER_SHARD = 0;
@@ -43,8 +50,23 @@ export class BackupCuts {
   }
 
   /** @returns an empty cut if none is recorded */
-  find(backupId: string, limits: RequestScope): Promise<Cut> {
-    return this.#record(backupId, [], limits);
+  async find(backupId: string, limits: RequestScope): Promise<Cut> {
+    try {
+      return await this.#record(backupId, [], limits);
+    } catch (error) {
+      throw error instanceof KvError && error.code === "DISK_FULL" ? cutLost() : error;
+    }
+  }
+
+  /** Writes nothing. @returns undefined if transactions are under way */
+  async observe(probe: Probe, limits: RequestScope): Promise<Cut | undefined> {
+    const deadline = new Deadline(this.#clock, limits);
+    const round = () =>
+      Promise.all(this.#view.map.shards.map(({ shard }) => probe(shard, deadline.limits())));
+    const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
+    const isQuiet = (one: ShardPin) =>
+      one.hasPrepared === false && one.lastCommit === cut[one.shard];
+    return (await round()).every(isQuiet) ? cut : undefined;
   }
 
   /** @returns the recorded cut, which is another one if a retry of this call was faster */
@@ -56,7 +78,7 @@ export class BackupCuts {
     for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
       await Promise.all(this.#setGates(gateId, 0, deadline.limits()));
-      const recorded = await this.find(backupId, deadline.limits());
+      const recorded = await this.#record(backupId, [], deadline.limits());
       if (recorded.length > 0) return recorded;
       try {
         const cut = await this.#pinBehindGates(gateId, pinAll, deadline.limits(holdMs));

@@ -2,6 +2,7 @@
 
 import type {
   BackupServiceImplementation,
+  KeyValue,
   PinShardsRequest,
   ReadPinRequest,
   RenewPinsRequest,
@@ -9,6 +10,7 @@ import type {
 } from "@titan/proto";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
@@ -17,12 +19,16 @@ import type { Calls } from "../rpc/calls.js";
 import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
+import { areDisksFull, nodeCapacities } from "./node-capacities.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
 
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
 
-type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router; pins: ClusterPins };
+type Parts = Pick<Cluster, "map" | "meta" | "calls" | "clock" | "clusterClock"> & {
+  router: Router;
+  pins: ClusterPins;
+};
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
 export function createBackupService(
@@ -45,6 +51,7 @@ export function createBackupService(
   const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => ({
     ...(await restoreEntries(parts(), request, limits)),
     maxSiblingBytes,
+    capacity: request.withCapacity ? await capacityOf(parts(), settings, limits) : undefined,
   });
   return {
     pinShards: read(0, async (request: PinShardsRequest, limits) => {
@@ -56,7 +63,9 @@ export function createBackupService(
       );
       // An outdated map may not show that the cluster has cross-shard transactions.
       if (!request.stale) await meta.refresh({ timeoutMs });
-      const taken = await pins.pin(request, limits);
+      const taken = await pins.pin(request, limits, () =>
+        areDisksFull(parts(), settings.minFreeBytes),
+      );
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
       const keyspaces = map.current.keyspaces.map((keyspace) => ({
@@ -85,17 +94,42 @@ export function createBackupService(
   };
 }
 
+async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: RequestScope) {
+  return {
+    nodes: await nodeCapacities(parts, settings.minFreeBytes, timeoutMs),
+    wallMs: Math.floor(parts.clock.wallMs()),
+    exemptsProgress: featureLevelOf(parts.map.current) >= FEATURE_LEVELS.corrections,
+  };
+}
+
+/** Takes the time that a request has spent in queues and retries off its times to live. */
+function unexpired({ entries, asOfMs }: RestoreEntriesRequest, nowMs: number): KeyValue[] {
+  if (asOfMs === undefined || nowMs <= asOfMs) return entries;
+  const lateMs = Math.ceil(nowMs - asOfMs);
+  const age = <Item extends { readonly ttlMs?: number | undefined }>(item: Item): Item[] => {
+    if (item.ttlMs === undefined) return [item];
+    return item.ttlMs > lateMs ? [{ ...item, ttlMs: item.ttlMs - lateMs }] : [];
+  };
+  return entries.flatMap((entry) => {
+    if (entry.versions === undefined) return age(entry);
+    const siblings = entry.versions.siblings.flatMap(age);
+    const count = siblings.length;
+    return count === 0 ? [] : { ...entry, versions: { count, siblings } };
+  });
+}
+
 async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limits: RequestScope) {
   const { router } = parts;
-  const { entries, revisionFloor } = request;
+  const { revisionFloor } = request;
   const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
   const isQuorum = keyspace.quorum !== undefined;
-  if (entries.some(({ versions }) => (versions?.siblings[0] !== undefined) !== isQuorum)) {
+  if (request.entries.some(({ versions }) => (versions?.siblings[0] !== undefined) !== isQuorum)) {
     const kind = isQuorum ? "quorum" : "Raft";
     throw invalidField("entries", `are not from a ${kind} keyspace, but "${keyspace.name}" is one`);
   }
   const revisionsRaised =
     revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
+  const entries = unexpired(request, parts.clock.wallMs());
   if (isQuorum) await restoreSiblings(parts, keyspace, entries, limits);
   else {
     const puts = entries.map(({ key, value, ttlMs = 0 }) => {
@@ -103,7 +137,7 @@ async function restoreEntries(parts: Parts, request: RestoreEntriesRequest, limi
     });
     await router.batch(puts, true, { keyspace, writeId: undefined, limits });
   }
-  return { revisionsRaised };
+  return { revisionsRaised, expired: request.entries.length - entries.length };
 }
 
 function bytesOf({ entries }: RestoreEntriesRequest): number {

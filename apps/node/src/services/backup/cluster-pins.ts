@@ -81,19 +81,34 @@ export class ClusterPins {
     this.#clock = clock;
   }
 
-  async pin(request: PinShardsRequest, limits: RequestScope): Promise<ShardPin[]> {
+  async pin(
+    request: PinShardsRequest,
+    limits: RequestScope,
+    areDisksFull: () => Promise<boolean>,
+  ): Promise<ShardPin[]> {
     const shards = [...new Set(request.shards.map(({ shard }) => shard))];
     if (request.stale) {
       const pins = shards.map((shard) => this.#pinNewest(shard, request, limits.timeoutMs));
       return (await Promise.all(pins)).filter((pin) => pin !== undefined);
     }
     const deadline = new Deadline(this.#clock, limits);
-    const cut =
-      this.#hasTransactions && shards.length === this.#view.map.shards.length
-        ? await this.#takeCut(request, limits)
-        : await this.#findCut(request.backupId, limits);
-    const wanted = shards.map((shard) => ({ shard, lastCommit: cut[shard] }));
-    return Promise.all(wanted.map((one) => this.#pinCurrent(one, request, deadline.leftMs)));
+    const pinAt = (cut: Cut): Promise<ShardPin[]> =>
+      Promise.all(
+        shards.map((shard) =>
+          this.#pinCurrent({ shard, lastCommit: cut[shard] }, request, deadline.leftMs),
+        ),
+      );
+    if (!this.#hasTransactions || shards.length < this.#view.map.shards.length) {
+      return pinAt(await this.#findCut(request.backupId, limits));
+    }
+    const canProbe = featureLevelOf(this.#view.map) >= FEATURE_LEVELS.corrections;
+    if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
+      const probe = (shard: number, { timeoutMs }: RequestScope) =>
+        this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
+      const cut = await this.#cuts.observe(probe, deadline.limits());
+      if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
+    }
+    return pinAt(await this.#takeCut(request, deadline.limits()));
   }
 
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {

@@ -10,7 +10,7 @@ import { noReplica } from "../../routing/shard-access.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
-import { readShardHead } from "../../shard/state/system-keys.js";
+import { PREPARED_PREFIX, readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
 import { cutLost } from "./backup-cuts.js";
@@ -69,6 +69,7 @@ export class LocalPins {
   ): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
     const { shard } = wanted;
+    if (wanted.probe === true) return this.#probe(shard, limits);
     const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
     const held = (): ShardPin | undefined => {
       const earlier = this.#pinsOf(id, shard).find(
@@ -140,6 +141,19 @@ export class LocalPins {
 
   releaseAll(): void {
     for (const id of this.#leases.keys()) this.#release(id);
+  }
+
+  async #probe(shard: number, limits: RequestScope): Promise<ShardPin> {
+    const replica = this.#deps.replica(shard);
+    if (replica === undefined) throw noReplica(shard);
+    const { view } = await replica.pin({ type: "linearizable" }, limits);
+    try {
+      const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
+      const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };
+      return { shard, node: this.#deps.self, revision: 0, pinnedAtMs: 0, keys: 0, ...state };
+    } finally {
+      view.release();
+    }
   }
 
   #pinsOf(id: string, shard: number | undefined): Pinned[] {

@@ -1,0 +1,28 @@
+/**
+ * A sloppy quorum can acknowledge a write that exists only as hints, which a backup cannot list. So
+ * a backup first waits for their delivery.
+ */
+
+import type { ClusterCalls } from "./cluster-calls.js";
+
+const MAX_WAIT_MS = 5_000;
+const POLL_MS = 250;
+
+/** @returns whether all hints from before the call have been delivered */
+export async function awaitHints(calls: ClusterCalls): Promise<boolean> {
+  const endMs = calls.clock.monotonicMs() + MAX_WAIT_MS;
+  // A node that has been without hints once holds only later ones.
+  const drained = new Set<string | undefined>();
+  for (;;) {
+    const nodes = (await calls.read("getStatus", {})).cluster?.nodes ?? [];
+    for (const { node, reachable, quorum } of nodes) {
+      if (reachable && (quorum?.hints ?? 0) === 0) drained.add(node?.nodeId);
+    }
+    const pending = nodes.filter(({ node }) => !drained.has(node?.nodeId));
+    if (pending.length === 0) return true;
+    // While a node is down, its hints and those for it stay.
+    if (pending.some(({ reachable }) => !reachable) || calls.clock.monotonicMs() >= endMs)
+      return false;
+    await calls.sleep(POLL_MS);
+  }
+}
