@@ -91,7 +91,12 @@ async function rig() {
     const timer = setTimeout(callback, ms);
     return () => clearTimeout(timer);
   };
-  const logger = { ...silentLogger, warn: (fields: object) => void warnings.push(fields) };
+  const infos: object[] = [];
+  const logger = {
+    ...silentLogger,
+    warn: (fields: object) => void warnings.push(fields),
+    info: (fields: object) => void infos.push(fields),
+  };
   const authorizer = new Authorizer(
     { clock: { schedule }, logger, tls: undefined },
     { rootToken: undefined, maxStalenessMs: 10_000, savedMap: undefined },
@@ -108,7 +113,7 @@ async function rig() {
     new CheckedCaller(authorizer, {
       metadata: Metadata({ authorization: `Bearer ${token}` }),
     } as CallContext);
-  return { apply, change, addUser, caller, meta, warnings };
+  return { apply, change, addUser, caller, meta, infos, warnings };
 }
 
 test("a node that is behind catches up before it refuses a token", async () => {
@@ -169,6 +174,27 @@ test("a flood of denials is counted rather than logged", async () => {
   );
   await vi.advanceTimersByTimeAsync(1_000);
   expect(warnings.slice(100)).toEqual([{ audit: "omitted", count: 200 }]);
+});
+
+test("each step of a bulk delete is logged with its user, range and counts", async () => {
+  const { caller, infos } = await rig();
+  const none = Buffer.of();
+  const range = { prefix: Buffer.from("a/"), start: Buffer.of(0xff), end: none };
+  const step = async (cursor: Buffer, code: string, result: object) => {
+    const [boss, request] = [caller("boss"), { keyspace: "", range, cursor }];
+    await boss.authorize("deleteRange", request);
+    boss.audit("deleteRange", request, code, result);
+  };
+  const failure = { reason: "TIMED_OUT", metadata: { outcome: "unknown", deleted: "2" } };
+  await step(none, "OK", { deleted: 5, cursor: Buffer.of(1) });
+  await step(Buffer.of(1), "TIMED_OUT", failure);
+  await step(Buffer.of(1), "OK", { deleted: 1, cursor: none });
+  const target = { keyspace: "default", range: { prefix: "a/", start: { hex: "ff" } } };
+  expect(infos).toMatchObject([
+    { audit: "bulk-delete", user: "boss", ...target, deleted: 5, outcome: "continues" },
+    { code: "TIMED_OUT", deleted: 2, total: 7, outcome: "unknown" },
+    { deleted: 1, total: 8, outcome: "done" },
+  ]);
 });
 
 test("a node warns only if it is exposed and unprotected", () => {

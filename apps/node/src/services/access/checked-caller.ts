@@ -7,6 +7,7 @@ import type { JoinRequest } from "@titan/proto";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { ROOT_USER } from "../../model/map/access-state.js";
+import type { KeyCount } from "../admin/count-keys.js";
 import type { Caller, MethodName, RequestContext } from "../rpc/calls.js";
 import type { AuditEntry } from "./audit-log.js";
 import type { Authorizer } from "./authorizer.js";
@@ -105,9 +106,17 @@ export class CheckedCaller implements Caller {
     });
   }
 
-  audit(method: MethodName, request: unknown, code: string): void {
-    if (!this.#wasAllowed || RULES[method].isAudited !== true) return;
-    this.#authorizer.audit.administered(this.#entry(method, code), request);
+  audit(method: MethodName, request: unknown, code: string, result?: unknown): void {
+    if (!this.#wasAllowed) return;
+    const { audit } = this.#authorizer;
+    if (method === "deleteRange") {
+      // With access control off, nothing has looked at the credentials yet.
+      if (this.#policy === undefined) this.authenticate();
+      audit.deletedRange(this.#entry(method, code), request as never, result as never);
+    } else if (RULES[method].isAudited === true) {
+      const dropped = method === "dropKeyspace" && code === "OK" ? (result as KeyCount) : undefined;
+      audit.administered(this.#entry(method, code), request, dropped);
+    }
   }
 
   #trustsRules({ worksCutOff, keyspaceOf }: UserRule<unknown>, request: unknown): boolean {
