@@ -108,6 +108,27 @@ test.concurrent("a dropped keyspace keeps no key of a transaction that finishes 
   );
 });
 
+test.concurrent("a key can move between shards in a full keyspace, but only to one place", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
+  const client = cluster.client();
+  const [low, high] = pair(cluster);
+  await client.put(low, "v");
+  await client.quotas.set("default", { maxKeys: 1, maxBytes: low.length + 5 });
+  await cluster.until("it is counted", async () => (await client.quotas.list())[0]?.usedKeys === 1);
+  const move = (from: string, to: string) =>
+    client.batch([{ type: "delete", key: from }, ...puts([to])]);
+  await move(low, high);
+  await client.transaction(async (tx) => {
+    tx.put(low, (await tx.get(high))!);
+    tx.delete(high);
+  });
+  const targets = ["a", "b", "c"].map((prefix) => keyOn(cluster, 1, prefix));
+  const ends = await Promise.allSettled(targets.map((target) => move(low, target)));
+  const reasons = ends.flatMap((end) => (end.status === "rejected" ? end.reason : []));
+  expect(reasons).toMatchObject([{ reason: "QUOTA_EXCEEDED" }, { reason: "QUOTA_EXCEEDED" }]);
+  expect((await client.getMany([low, high, ...targets])).filter(Boolean)).toEqual(["v"]);
+});
+
 test.concurrent("quotas and access rules refuse a whole transaction", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 2 });
   const client = cluster.client();
@@ -149,6 +170,11 @@ test.concurrent("quotas and access rules refuse a whole transaction", async () =
     await expect(
       app.transaction((tx) => {
         for (const key of keys) tx.delete(key);
+      }),
+    ).rejects.toMatchObject(denied);
+    await expect(
+      app.transaction((tx) => {
+        for (const key of keys) tx.put(key, "x", { keepTtl: true });
       }),
     ).rejects.toMatchObject(denied);
   }

@@ -25,13 +25,13 @@ const RETRY_MS = 50;
 
 export class Finisher {
   readonly #requests: ShardRequests;
-  readonly #features: FeatureGate | undefined;
+  readonly #features: FeatureGate;
   /** By shard, so that one without a majority takes no room from the others. */
   readonly #queues = new Map<number, FinishQueue>();
   readonly #running = new Set<Promise<unknown>>();
   #resolving = 0;
 
-  constructor(requests: ShardRequests, features?: FeatureGate) {
+  constructor(requests: ShardRequests, features: FeatureGate) {
     this.#requests = requests;
     this.#features = features;
   }
@@ -116,7 +116,7 @@ export class Finisher {
   }
 
   get #mayRecord(): boolean {
-    return this.#features?.has(FEATURE_LEVELS.corrections) === true;
+    return this.#features.has(FEATURE_LEVELS.corrections);
   }
 
   /** Repeats a finish until the deadline. After that it is left to the background. */
