@@ -247,6 +247,20 @@ it("has no store statistics after a failed sync", async () => {
   expect(node.quorum.store.stats()).toBeUndefined();
 });
 
+it("does not report a damaged record as absent while its other copy is unreachable", async () => {
+  const world = await QuorumNodes.start({ maxHintBytes: 1 });
+  world.isolated = [3];
+  await world.node(1).put("k", "precious");
+  world.isolated = [2];
+  damage(world, 1, "precious");
+  for (let minutes = 0; minutes < 2; minutes += 1) {
+    await expect(world.node(1).get("k")).rejects.toThrow(/awaits repair/);
+    await world.pass(61_000);
+  }
+  world.isolated = [];
+  expect(await world.node(1).values("k")).toEqual(["precious"]);
+});
+
 it("repairs a damaged record instead of reporting it as absent", async () => {
   const world = await QuorumNodes.start();
   await world.node(1).put("k", "precious", { w: 3 });

@@ -10,7 +10,7 @@ import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js
 import { keyspaceOfRecord } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
-/** For this long, or until it is repaired, a damaged record is not reported as absent. */
+/** A damaged record is reported as absent only after the other holders have had this long to repair it. */
 const DAMAGE_MEMORY_MS = 60_000;
 const MAX_DAMAGED_KEYS = 1024;
 
@@ -22,6 +22,7 @@ export class LocalReplica {
   readonly #parts: LocalParts;
   readonly #hints: HintStore;
   readonly #disk: SyncedStore;
+  /** Infinity until a read finds all holders reachable. */
   readonly #damagedUntil = new Map<string, number>();
 
   constructor(parts: LocalParts, hints: HintStore, disk: SyncedStore) {
@@ -30,8 +31,13 @@ export class LocalReplica {
     this.#disk = disk;
     parts.store.onDamage((storeKey) => {
       parts.stats.damagedRecords += 1;
-      if (this.#damagedUntil.size >= MAX_DAMAGED_KEYS) this.#damagedUntil.clear();
-      this.#damagedUntil.set(toMapKey(storeKey), parts.clock.monotonicMs() + DAMAGE_MEMORY_MS);
+      const [oldest = ""] = this.#damagedUntil.keys();
+      if (this.#damagedUntil.size >= MAX_DAMAGED_KEYS) this.#damagedUntil.delete(oldest);
+      this.#damagedUntil.set(toMapKey(storeKey), Infinity);
+    });
+    parts.store.onChange((storeKey, _before, after) => {
+      if (after !== undefined && this.#damagedUntil.size > 0)
+        this.#damagedUntil.delete(toMapKey(storeKey));
     });
   }
 
@@ -46,7 +52,7 @@ export class LocalReplica {
 
   /** A node that is not a holder answers from its hints. */
   read(storeKey: Uint8Array): QuorumRecord {
-    const { placement, salvage, self, store, clock } = this.#parts;
+    const { placement, salvage, self, store } = this.#parts;
     const { shard, holders } = placement.of(storeKey);
     if (!holders.includes(self)) {
       return holders.reduce<QuorumRecord>(
@@ -57,8 +63,7 @@ export class LocalReplica {
     salvage.assertComplete(shard);
     const record = store.latest(storeKey);
     if (record !== undefined) return record;
-    if ((this.#damagedUntil.get(toMapKey(storeKey)) ?? -Infinity) < clock.monotonicMs())
-      return EMPTY;
+    if (!this.#awaitsRepair(toMapKey(storeKey), holders)) return EMPTY;
     throw new KvError({
       code: "CORRUPT",
       message: "a replica of the key is damaged and awaits repair",
@@ -92,6 +97,19 @@ export class LocalReplica {
       stats.hintsRefused += 1;
       throw error;
     }
+  }
+
+  #awaitsRepair(name: string, holders: readonly number[]): boolean {
+    const { calls, clock, self } = this.#parts;
+    const untilMs = this.#damagedUntil.get(name) ?? -Infinity;
+    const nowMs = clock.monotonicMs();
+    if (untilMs < nowMs) return false;
+    const canRepair = holders.every((node) => node === self || calls.isReachable(node));
+    this.#damagedUntil.set(
+      name,
+      canRepair ? Math.min(untilMs, nowMs + DAMAGE_MEMORY_MS) : Infinity,
+    );
+    return true;
   }
 
   assertHolder(storeKey: Uint8Array): void {
