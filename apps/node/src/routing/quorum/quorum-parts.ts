@@ -11,6 +11,7 @@ import type { RecordStore } from "./record-store.js";
 import type { ReplicaCalls } from "./replica-calls.js";
 import type { Salvage } from "./salvage.js";
 import type { QuorumEngine } from "./synced-store.js";
+import type { ReserveQuota } from "./write-quota.js";
 
 export interface QuorumDeps extends EpochsDeps {
   readonly self: number;
@@ -29,6 +30,7 @@ export interface QuorumDeps extends EpochsDeps {
   readonly onRequest?: (shard: number) => void;
   /** Runs on the holder that assigns the dot, before a put. @throws KvError to refuse it */
   readonly admit?: (storeKey: Uint8Array, growth: { keys: number; bytes: number }) => void;
+  readonly reserveQuota?: ReserveQuota;
   /** Why this node cannot store that many more bytes, if it cannot. */
   readonly refusal?: (bytes: number) => KvError | undefined;
 }

@@ -20,6 +20,7 @@ import {
   Tally,
   unmet,
 } from "./tally.js";
+import { growthOfWrite } from "./write-quota.js";
 
 export interface QuorumWrite {
   readonly storeKey: Uint8Array;
@@ -28,6 +29,8 @@ export interface QuorumWrite {
   /** None for a delete, and several for a restore. */
   readonly values: readonly QuorumValue[];
   readonly levels: QuorumSettings;
+  /** Collects the attempts to store the write on its holders. */
+  readonly copies?: Promise<void>[];
 }
 
 export interface WriteResult {
@@ -40,6 +43,7 @@ class WriteRound {
   readonly #parts: QuorumParts;
   readonly #storeKey: Uint8Array;
   readonly #epoch: number;
+  readonly #copies: Promise<void>[] | undefined;
   readonly #holders: readonly number[];
   readonly #requirements: readonly Requirement[];
   /** The holders that are reachable or have a fallback. */
@@ -48,11 +52,12 @@ class WriteRound {
   readonly #fallbacks: number[];
 
   /** @throws KvError if too few nodes are reachable */
-  constructor(parts: QuorumParts, { storeKey, levels }: QuorumWrite) {
+  constructor(parts: QuorumParts, { storeKey, levels, copies }: QuorumWrite) {
     const { calls, placement } = parts;
     const place = placement.of(storeKey);
     this.#parts = parts;
     this.#storeKey = storeKey;
+    this.#copies = copies;
     this.#epoch = parts.epochs.current;
     this.#holders = place.holders;
     this.#requirements = requirementsOf(place, levels.w, levels.r);
@@ -84,6 +89,7 @@ class WriteRound {
           : peers.replicate(holder, this.#epoch, this.#storeKey, record, {
               isDeferred: deferred.includes(holder),
             });
+      this.#copies?.push(stored);
       stored.then(
         () => {
           if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
@@ -121,7 +127,27 @@ class WriteRound {
   }
 }
 
-export async function writeQuorum(
+export function writeQuorum(
+  parts: QuorumParts,
+  request: QuorumWrite,
+  deadline: Deadline,
+): Promise<WriteResult> {
+  const growth = () => growthOfWrite(parts.store, request);
+  const isPut = request.values.length > 0;
+  const room = isPut
+    ? parts.reserveQuota?.(request.storeKey, growth, deadline.limits())
+    : undefined;
+  if (room === undefined) return runWrite(parts, request, deadline);
+  return room.then((release) => {
+    const copies: Promise<void>[] = [];
+    // A holder counts its own copies, so the room stays reserved until all have the write.
+    return runWrite(parts, { ...request, copies }, deadline).finally(() => {
+      void Promise.allSettled(copies).then(release);
+    });
+  });
+}
+
+async function runWrite(
   parts: QuorumParts,
   request: QuorumWrite,
   deadline: Deadline,
