@@ -27,7 +27,15 @@ import {
 } from "@titan/proto";
 import { afterCall, ClientError, notApplied } from "./errors.js";
 import { asCondition } from "./expectations.js";
-import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
+import {
+  copyOf,
+  type Key,
+  type KeysOption,
+  keyFromBytes,
+  keyToBytes,
+  NO_BYTES,
+  toLatin1,
+} from "./keys.js";
 import { checkInteger, checkOptional } from "./options.js";
 import { isQuorumLevel } from "./quorum/options.js";
 import type {
@@ -174,7 +182,7 @@ export class MessageCodec<V, K extends Key> {
       : request;
     const expectations = parseCondition(casCondition(checked, context), context);
     const named = (request.expected as { readonly key?: Key }).key;
-    if (named !== undefined && !isSameKey({ key: named }, { key })) {
+    if (named !== undefined && nameOf(named) !== nameOf(key)) {
       throw new TypeError("expected is the entry of another key");
     }
     const message: CompareAndSetRequest = {
@@ -217,9 +225,14 @@ export class MessageCodec<V, K extends Key> {
       then: convertEach(then, "then", operation),
       otherwise: convertEach(otherwise, "otherwise", operation),
     };
+    let written: Map<string, unknown> | undefined;
     const parse = (given: TxnCompare<V>): KeyCondition[] => {
-      const isWritten = (value: string): boolean =>
-        then.some((one) => one.type === "put" && one.value === value && isSameKey(one, given));
+      const isWritten = (value: string): boolean => {
+        written ??= new Map(
+          then.flatMap((one) => (one.type === "put" ? [[nameOf(one.key), one.value]] : [])),
+        );
+        return written.get(nameOf(given.key)) === value;
+      };
       const condition = asCondition(given, this.values, isWritten);
       return parseCondition(condition, this.#conditionContext).map((one) => ({
         ...one,
@@ -299,8 +312,8 @@ export class MessageCodec<V, K extends Key> {
   }
 }
 
-function isSameKey(a: { readonly key: Key }, b: { readonly key: Key }): boolean {
-  return Buffer.compare(keyToBytes(a.key), keyToBytes(b.key)) === 0;
+function nameOf(key: Key): string {
+  return toLatin1(keyToBytes(key));
 }
 
 function revisionsOf({ results, shard }: TxnResponse): Pick<TxnResult<unknown>, "revisions"> {
