@@ -35,9 +35,11 @@ test.each(["get", "scan", "inspect"])(
     const world = newWorld();
     await world.found(3);
     const leader = await world.leader();
-    await world.put("a", "brief", 1_000);
+    // The leader pauses after it has removed the first key, so the second is due for a moment.
+    await world.put("first", "brief", 100);
+    await world.put("a", "brief", 105);
     const [before] = await world.settled(read(leader, "a", LINEARIZABLE));
-    world.clock.advance(before!.entry!.expiresAtMs! - before!.nowMs);
+    await world.run(before!.entry!.expiresAtMs! - before!.nowMs);
     const found = async () => {
       if (call === "get") return (await read(leader, "a", LINEARIZABLE))[0]?.entry;
       if (call === "scan")
