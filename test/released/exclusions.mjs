@@ -12,5 +12,17 @@ export const EXCLUSIONS = {
       corrected:
         "The command began with `npx @titan/node`, which asks the registry for a package that is not ours.",
     },
+    {
+      file: "packages/bitcask/test/atomic/transaction.test.ts",
+      test: "a slow scan is not starved by transactions that keep inserting",
+      corrected:
+        "A transaction that a running callback started from a timer was not recognised as nested, and committed once for each attempt.",
+    },
+    {
+      file: "examples/test/values-and-conditions.test.ts",
+      test: "update keeps the fields that its schema does not know, or warns",
+      corrected:
+        "Changing an array item without an id dropped its stored fields that the schema does not know.",
+    },
   ],
 };

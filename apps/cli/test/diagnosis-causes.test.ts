@@ -106,6 +106,12 @@ test("a leaving node that cannot finish says what it waits for", () => {
   expect(cause.advice).toMatch(/too few nodes.*titan leave n3 --cancel/);
 });
 
+test("a stalled move is a warning", () => {
+  const balancer = { paused: false, activity: "stalled: shard 3: the copy does not progress" };
+  const cause = onlyCause([answerOf("n1", { ...THREE, balancer })]);
+  expect(cause).toMatchObject({ severity: "warning", meaning: expect.stringContaining("shard 3") });
+});
+
 test("unrelated causes stay apart, and the text has one label and one remedy for each", async () => {
   const client = testClient();
   const cluster = without(["n3"], withNodes({ n2: { version: "2" } }));

@@ -18,7 +18,11 @@ const UNEVEN_SHARE = 0.5;
 /** The CPU use at which the balancer tries to spread leaders. */
 const SATURATED_PERCENT = 85;
 
-export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly Observation[] {
+export function checkBalancer({
+  balancer,
+  metaLeader,
+  nodes,
+}: ClusterStatus): readonly Observation[] {
   if (balancer.paused) {
     return [
       rootOf(
@@ -28,6 +32,17 @@ export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly
           "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.",
           "When maintenance is complete, run `titan balancer resume`.",
         ),
+      ),
+    ];
+  }
+  if (balancer.activity.includes("stalled: ")) {
+    const meaning = `A replica move is taking long: ${balancer.activity}.`;
+    const advice =
+      "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";
+    return [
+      dueTo(
+        nodes.every(({ reachable }) => reachable) ? undefined : OUTAGE,
+        warning("balancer", meaning, advice),
       ),
     ];
   }
