@@ -1,4 +1,5 @@
 import { type ClientHttp2Stream, connect } from "node:http2";
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { bytes, withNode } from "./support/test-node.js";
 
@@ -53,7 +54,28 @@ test("a refused request is reset, so that its client stops sending", () =>
         return Promise.all([begun(stream), new Promise((reset) => stream.once("aborted", reset))]);
       });
       expect((await Promise.race(ends))[0]).toBe("8");
+      // Node.js 20 spins if a session is destroyed while it handles the reset of an idle stream.
+      await setImmediate();
       session.destroy();
+    },
+    { maxRequestBytes: "8MiB" },
+  ));
+
+test("uploads that stall just before their end do not get a larger one refused", () =>
+  withNode(
+    async ({ kv, node }) => {
+      const sessions = Array.from({ length: 3 }, () => connect(`http://${node.address}`));
+      const head = Buffer.alloc(5);
+      head.writeUInt32BE(MIB, 1);
+      const stall = (session: (typeof sessions)[number]) =>
+        new Promise((written) => {
+          session.on("error", () => undefined);
+          const stream = session.request(HEADERS).on("error", () => undefined);
+          stream.write(Buffer.concat([head, Buffer.alloc(MIB - 1)]), written);
+        });
+      await Promise.all([...sessions, ...sessions].map(stall));
+      await kv.put({ key: bytes("k"), value: Buffer.alloc(MIB) });
+      for (const session of sessions) session.destroy();
     },
     { maxRequestBytes: "8MiB" },
   ));

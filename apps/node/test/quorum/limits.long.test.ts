@@ -63,6 +63,27 @@ test.concurrent("usage counts each key once, including shards on other nodes", a
   expect(await outcomeOf(carts.put("more", "v"))).toBe("QUOTA_EXCEEDED not-applied");
 });
 
+test.concurrent("nodes that fill a quota at the same time exceed it by 5% at most", async () => {
+  await using cluster = await TestCluster.start({ shards: 3, replicationFactor: 2 });
+  const admin = cluster.client("n1");
+  await admin.admin.createKeyspace("carts", { quorum: true });
+  await admin.quotas.set("carts", { maxKeys: 60 });
+  const isCounted = async (id: string) =>
+    expect(await cluster.client(id).quotas.list()).toMatchObject([{ isCounted: true }]);
+  for (const id of cluster.nodes) await vi.waitFor(() => isCounted(id), PATIENT);
+  const puts = cluster.nodes.flatMap((id) => {
+    const carts = cluster.client(id).keyspace("carts");
+    return Array.from({ length: 80 }, (_, at) =>
+      outcomeOf(carts.put(`${id}/${at}`, "v", { timeoutMs: 60_000 })),
+    );
+  });
+  const outcomes = await Promise.all(puts);
+  expect(new Set(outcomes)).toEqual(new Set(["ok", "QUOTA_EXCEEDED not-applied"]));
+  const written = outcomes.filter((outcome) => outcome === "ok").length;
+  expect(written).toBeGreaterThanOrEqual(60);
+  expect(written).toBeLessThanOrEqual(63);
+});
+
 test.concurrent("full key memory refuses new keys until tombstones are collected", async () => {
   const { client, carts } = await loneNode({ maxKeyMemory: MIB, repairInterval: 100 });
   const keys = Array.from({ length: 40 }, (_, at) => String(at).padStart(30_000, "k"));
