@@ -30,6 +30,7 @@ export async function discardDepartedData(
   try {
     if (!(await directory.hasLeft())) return;
     logger.info({}, "this node had left the cluster: deleting its old data to join again");
+    await directory.mark("join-only", "This node must not create a cluster: it has left one.\n");
     for (const path of directory.memberPaths) {
       await removeTree(ports.fileSystem, path);
       await syncNames(ports.fileSystem, directory.path);

@@ -28,6 +28,7 @@ import { openMonitoring } from "../services/monitoring/monitoring.js";
 import { openTls } from "../services/tls/node-tls.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { GrpcFrontEnd } from "./grpc-front-end.js";
+import { IdentityGuard } from "./identity-guard.js";
 import { openCluster } from "./open-cluster.js";
 import { openData } from "./open-data.js";
 import { withLogSync } from "./open-log.js";
@@ -124,7 +125,7 @@ export async function runNode(settings: Settings, deps: NodeDeps): Promise<Runni
 async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
   const { logger, signal } = deps;
   const local = await openLocalParts(given, deps, opened);
-  const { cluster, sync, left } = await joinCluster(local, deps, opened);
+  const { cluster, sync, left, guard } = await joinCluster(local, deps, opened);
   const { settings, data, front, tls, monitoring } = local;
   const { path: dataDir, ports } = data;
   front.open(cluster);
@@ -136,6 +137,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     tls?.close();
     try {
       await sync.close();
+      await guard.close();
       await data.close();
     } finally {
       await Promise.all([monitoring?.close(), front.webConsole?.close()]);
@@ -144,7 +146,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const node = new RunningNode({ ...local, logger, cluster, gate, left, closeLog });
   // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.add(() => node.close());
-  await whenReady(cluster, local.failure, signal);
+  await whenReady(cluster, guard, local.failure, signal);
   front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
@@ -212,6 +214,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
   const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));
   opened.add(() => sync.close());
   const { left, onLeft } = departure(directory, logger);
+  const guard = new IdentityGuard({ ...outside, directory, failure, self });
   const cluster = await openCluster({
     ...local,
     ...entered,
@@ -224,9 +227,12 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
       front.servePeers(parts);
     },
     onLeft,
+    onForeignCaller: () => guard.noteForeignCaller(),
   });
   opened.add(() => cluster.close());
-  return { cluster, sync, left };
+  guard.start(cluster, entered.holding);
+  front.onHello = (request) => guard.hear(request);
+  return { cluster, sync, left, guard };
 }
 
 const LOOK_MS = 10;
@@ -239,11 +245,16 @@ const CONNECT_MS = 500;
  * Resolves when this node's replicas are open and know their leaders, or after a while.
  * @throws NodeError `NODE_STOPPED`, `NODE_STORE_FAILED`; on a node alone, what keeps a replica from opening
  */
-async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSignal): Promise<void> {
+async function whenReady(
+  cluster: Cluster,
+  guard: IdentityGuard,
+  disk: StoreFailure,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock } = cluster;
   const endMs = clock.monotonicMs() + LONGEST_MS;
   const connectedMs = clock.monotonicMs() + CONNECT_MS;
-  while (!isReady(cluster) && clock.monotonicMs() < endMs) {
+  while (!(isReady(cluster) && guard.isSettled) && clock.monotonicMs() < endMs) {
     if (clock.monotonicMs() >= connectedMs && servesInMinority(cluster)) return;
     // A node alone has the only replicas, so it cannot serve without one of them.
     const isAlone = presentNodes(cluster.map.current).length === 1;

@@ -82,6 +82,8 @@ interface ClusterSetup {
   readonly transactionStats: TransactionReporter["stats"];
   /** Called when the node has left the cluster for good. */
   readonly onLeft: () => void;
+  /** Called when a node of another cluster dials this one. */
+  readonly onForeignCaller: () => void;
 }
 
 /** What is there before the host starts. */
@@ -157,14 +159,17 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
     logger: loggerOf(logger, "peer"),
     monitor: setup.monitoring?.calls,
     mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
-    transport: tcpTransport(setup),
+    transport: tcpTransport(setup, (dialled) =>
+      dialled === undefined ? setup.onForeignCaller() : finder.contest(dialled),
+    ),
   });
   const addresses = new PeerAddresses(self, calls.transport, logger);
   addresses.take(map.current);
   map.onChange((next) => addresses.take(next));
   const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
   const search = { self: setup.self, number: self, seeds };
-  const finder = new PeerFinder({ ...search, map, addresses, dialer, clock, logger });
+  const hasLeader = (): boolean => late.meta?.leader !== undefined;
+  const finder: PeerFinder = new PeerFinder({ ...search, hasLeader, map, addresses, dialer, clock, logger });
   const wallClocks = new WallClocks(logger);
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
   const detector = new FailureDetector(probing, probeTimingOf(settings));
@@ -406,7 +411,10 @@ async function startWork(
   return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
 }
 
-function tcpTransport({ settings, member, data, raftPort, logger, tls }: ClusterSetup): Transport {
+function tcpTransport(
+  { settings, member, data, raftPort, logger, tls }: ClusterSetup,
+  onOtherCluster: (dialled: number | undefined) => void,
+): Transport {
   const { clock, random } = data.ports;
   const maxFrameBytes = Math.max(LEAST_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
   const { clusterId: cluster, number: nodeId } = member;
@@ -416,7 +424,7 @@ function tcpTransport({ settings, member, data, raftPort, logger, tls }: Cluster
       listener: raftPort,
       security: tls?.raftSecurity(),
       ...linkTimeoutsOf(settings.electionTimeout),
-      observer: transportObserver(loggerOf(logger, "peer"), clock),
+      observer: transportObserver(loggerOf(logger, "peer"), clock, onOtherCluster),
       maxFrameBytes,
       maxQueuedBytes: 2 * maxFrameBytes,
     },

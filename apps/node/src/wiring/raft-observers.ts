@@ -65,10 +65,15 @@ export function hostObserver(
 }
 
 /** Anybody who reaches the port can cause faults, so each kind is logged only now and then. */
-export function transportObserver(logger: Logger, clock: Clock): TcpTransportObserver {
+export function transportObserver(
+  logger: Logger,
+  clock: Clock,
+  onOtherCluster: (dialled: number | undefined) => void,
+): TcpTransportObserver {
   const toldMs = new Map<TcpFault, number>();
   return {
     onFault: (fault, detail) => {
+      if (fault === "wrong-cluster") onOtherCluster(detail.peer);
       const nowMs = clock.monotonicMs();
       if (nowMs - (toldMs.get(fault) ?? -Infinity) < QUIET_MS) return;
       toldMs.set(fault, nowMs);

@@ -54,8 +54,9 @@ export class RunningNode {
   readonly consoleAddress: string | undefined;
   readonly nodeId: string;
   /**
-   * Resolves when the disk has failed. The node then refuses every call, and should be closed and
-   * its process ended. Never rejects.
+   * Resolves when the disk has failed, or with `NODE_CLUSTER_REFUSED` when the data directory turns
+   * out to be an outdated copy or part of a second cluster. The node then refuses every call, and
+   * should be closed and its process ended. Never rejects.
    */
   readonly storeFailed: Promise<NodeError>;
   /** Resolves when the node has left its cluster for good, and should be closed. Never rejects. */

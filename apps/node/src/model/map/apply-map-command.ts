@@ -9,11 +9,13 @@ import { shownName } from "../kv/kv-error.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
   assertMap,
+  type Claim,
   type ClusterMap,
   holdersOf,
   holdsReplicas,
   type MapNode,
   type MapShard,
+  NO_CLAIM,
   nodeById,
   nodeOf,
   type ShardMove,
@@ -78,6 +80,8 @@ function change(
       return addNode(map, command);
     case "update-node":
       return updateNode(map, requireNode(map, command.node), command);
+    case "claim-node":
+      return claimNode(map, requireNode(map, command.node), command.claim);
     case "set-node-state":
       return setNodeState(map, command);
     case "force-leave":
@@ -164,6 +168,13 @@ function updateNode(map: ClusterMap, node: MapNode, facts: NodeFacts): MapChange
   if (node.state === "left") throw refuse("CLUSTER_STATE", `node ${node.id} has left the cluster`);
   requireFreeAddresses(map, node.number, facts);
   return withNode(map, { ...node, ...factsOf(facts) });
+}
+
+function claimNode(map: ClusterMap, node: MapNode, claim: Claim): MapChange {
+  const held = node.claim ?? NO_CLAIM;
+  if (claim.generation > held.generation) return withNode(map, { ...node, claim });
+  if (claim.token === held.token) return done(map);
+  throw refuse("CLUSTER_STATE", `node ${node.id} has started on another copy of its data`);
 }
 
 /** Two nodes at one address would each be taken for the other. */

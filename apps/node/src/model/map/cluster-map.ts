@@ -24,7 +24,17 @@ export interface MapNode {
   readonly isForced?: boolean | undefined;
   /** Drawn by the node. It tells a repeated join from that of another node with the same id. */
   readonly joinToken: string;
+  /** Absent until the node's first restart at feature level 7. */
+  readonly claim?: Claim | undefined;
 }
+
+/** Identifies the copy of a data directory that last started as a node. */
+export interface Claim {
+  readonly generation: number;
+  readonly token: string;
+}
+
+export const NO_CLAIM: Claim = { generation: 0, token: "" };
 
 /** A change of a shard's replicas under way; see balancer. */
 export interface ShardMove {

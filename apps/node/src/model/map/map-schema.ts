@@ -22,6 +22,7 @@ const nodeFacts = {
   zone: z.string().max(255),
   weight: z.number().min(0.01).max(1000),
 };
+export const claimSchema = z.object({ generation: count, token: text });
 const nodeSchema = z.looseObject({
   number: count,
   id: text,
@@ -29,6 +30,7 @@ const nodeSchema = z.looseObject({
   state: nodeState,
   isForced: z.boolean().optional(),
   joinToken: text,
+  claim: claimSchema.optional(),
 });
 
 const shardSchema = z
@@ -106,6 +108,8 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     featureLevel: z.int().min(0).optional(),
   }),
   command("update-node", { node: count, ...nodeFacts }),
+  // From feature level 7. Each generation can be claimed once.
+  command("claim-node", { node: count, claim: claimSchema }),
   command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
   // From feature level 5: drains a node and waives the handover of its quorum data.
   command("force-leave", { node: count }),

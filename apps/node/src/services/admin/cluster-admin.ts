@@ -9,6 +9,7 @@ import { encodeMap } from "../../model/map/map-schema.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { encodeTransfer } from "../balancer/replica-change.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluster-dialer.js";
+import { assertNotDisplacing } from "../join/sole-holder.js";
 import type { ClusterParts } from "./cluster.js";
 
 /**
@@ -102,6 +103,7 @@ export async function admitNode(
     });
   }
   await assertReachable(dialer, node);
+  await assertNotDisplacing(cluster, dialer, node);
   const { id, joinToken } = node;
   const facts = factsOf(node);
   const known = map.current.nodes.find((one) => one.joinToken === joinToken);

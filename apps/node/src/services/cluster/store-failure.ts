@@ -8,7 +8,7 @@ type Admission = { stop(refusal: KvError): void };
 type HealthState = { set(state: "not-serving"): void };
 
 export class StoreFailure {
-  /** Resolves when the disk has failed. Never rejects. */
+  /** Resolves when the disk has failed or the node has withdrawn. Never rejects. */
   readonly happened: Promise<NodeError>;
   readonly #logger: Logger;
   #resolve: (error: NodeError) => void = () => undefined;
@@ -40,13 +40,23 @@ export class StoreFailure {
     outlook = "every acknowledged write is kept",
   ): void {
     if (this.#hasFailed) return;
-    this.#hasFailed = true;
     const message = `${what}. No further writes are acknowledged; check the disk, then restart: ${outlook}`;
-    this.#logger.error({ error: cause }, message);
+    const error = new NodeError("NODE_STORE_FAILED", message, { cause });
+    this.#end(error, new KvError({ code: "STORE_FAILED", message }));
+  }
+
+  /** Ends the node because its data directory must no longer be used. */
+  withdraw(error: NodeError): void {
+    const message = "the node has withdrawn from the cluster: see its log";
+    if (!this.#hasFailed) this.#end(error, new KvError({ code: "NOT_SERVING", message }));
+  }
+
+  #end(error: NodeError, refusal: KvError): void {
+    this.#hasFailed = true;
+    this.#logger.error({ error: error.cause }, error.message);
     this.#health?.set("not-serving");
-    const refusal = new KvError({ code: "STORE_FAILED", message });
     for (const admission of this.#admissions) admission.stop(refusal);
-    this.#resolve(new NodeError("NODE_STORE_FAILED", message, { cause }));
+    this.#resolve(error);
   }
 
   /** Fails the node if `error` goes back to a failed write or sync of a store. */

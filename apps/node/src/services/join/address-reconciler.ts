@@ -12,7 +12,7 @@ import type { MetaGroup } from "../cluster/meta-group.js";
 import { DialFailure, joinRequest } from "./cluster-dialer.js";
 import type { PeerFinder, PeerFinderDeps } from "./peer-finder.js";
 
-interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seeds"> {
+interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seeds" | "hasLeader"> {
   readonly meta: MetaGroup;
   readonly finder: Pick<PeerFinder, "candidates" | "look">;
 }

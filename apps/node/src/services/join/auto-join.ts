@@ -13,15 +13,25 @@ import {
   describeMissing,
   foundingMap,
   greet,
+  isUnexpected,
   joinCluster,
   type MembershipDeps,
   pause,
   waitingLog,
 } from "./membership.js";
 
-/** @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED` */
+const HAS_LEFT = {
+  problem:
+    "this node has left a cluster, and only joins. To create a new one, empty its data directory",
+};
+
+/**
+ * @param hasLeft whether the directory was emptied after a departure, which proves that a cluster exists
+ * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
+ */
 export async function autoJoin(
   { peers, join }: Pick<Settings, "peers" | "join">,
+  hasLeft: boolean,
   deps: MembershipDeps,
 ): Promise<ClusterMap> {
   const { self } = deps;
@@ -50,13 +60,13 @@ export async function autoJoin(
     if (missing.length > 0 || !isFirst) {
       isUnclaimed = false;
       reportWaiting(missing.map(describeMissing));
+    } else if (hasLeft) {
+      reportWaiting([HAS_LEFT]);
     } else if (isUnclaimed) {
       return foundingMap(greetings, deps);
     } else {
       // Listening takes seconds, so another round of greetings follows it.
-      const address = await deps.formerCaller();
-      isUnclaimed = address === undefined;
-      if (!isUnclaimed) reportWaiting([{ address, problem: "it belongs to an existing cluster" }]);
+      isUnclaimed = await isUnexpected(deps, reportWaiting);
     }
     await pause(deps);
   }

@@ -41,6 +41,10 @@ export class DialFailure extends Error {
     super(message, options);
     this.isFinal = isFinal;
   }
+
+  get isIdInUse(): boolean {
+    return this.cause instanceof ClientError && this.cause.code === Status.ALREADY_EXISTS;
+  }
 }
 
 /** A signal ends the wait for an answer. */
@@ -175,7 +179,7 @@ export function joinRequest(self: Self, clusterId: string) {
 }
 
 /** `self` as it goes over the wire; number and state are left to the cluster. */
-function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
+export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
   return {
     number: 0,
     nodeId: id,

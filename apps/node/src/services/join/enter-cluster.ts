@@ -1,14 +1,14 @@
 /** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
 
 import { TcpTransport } from "@titan/raft/transport";
-import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import { type ClusterMap, NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import { randomHex } from "../../model/random-hex.js";
-import { splitAddress } from "../../model/settings/host-port.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { autoJoin } from "./auto-join.js";
+import type { Holding } from "./identity-claim.js";
 import {
   foundAlone,
   foundWithPeers,
@@ -17,7 +17,8 @@ import {
   unlessStopped,
 } from "./membership.js";
 import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
-import type { ReservedPort } from "./reserved-port.js";
+import { isLoopback, type ReservedPort } from "./reserved-port.js";
+import { confirmSoleHolder } from "./sole-holder.js";
 
 const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;
@@ -59,10 +60,11 @@ export async function enterCluster(
   identity: NodeIdentity,
   settings: Settings,
   deps: MembershipDeps,
-): Promise<{ readonly member: Membership; readonly map: ClusterMap }> {
+): Promise<{ readonly member: Membership; readonly map: ClusterMap; readonly holding: Holding }> {
   const { member } = identity;
   if (member !== undefined) {
     if (await directory.hasLeft()) throw hasLeft(identity.nodeId, member.clusterId);
+    if (await directory.has("second-cluster")) throw hasWithdrawn(directory.path);
     const map = await directory.readMap();
     if (map !== undefined) {
       if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
@@ -70,7 +72,9 @@ export async function enterCluster(
       if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
       directory.assertMemberOf(map, identity);
       if (!settings.autoJoin) tellOfUnknownPeers(map, settings, deps);
-      return { member, map };
+      tellOfMissingSeeds(map, settings, deps);
+      const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
+      return { member, map, holding: await confirmSoleHolder(directory, map, seeds, deps) };
     }
     throw new NodeError(
       "NODE_DATA_DAMAGED",
@@ -78,7 +82,7 @@ export async function enterCluster(
         "remove it from the cluster (titan leave) and start it with an empty --data-dir and --join",
     );
   }
-  const map = await unlessStopped(firstMap(settings, deps), deps.signal);
+  const map = await unlessStopped(firstMap(directory, settings, deps), deps.signal);
   if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
   const added = toMember(map, deps.self);
   // The map is written first, so that every member has one.
@@ -87,7 +91,7 @@ export async function enterCluster(
   const { clusterId, number } = added;
   const nodes = map.nodes.length;
   deps.logger.info({ clusterId, number, nodes }, "the node is now a member of a cluster");
-  return { member: added, map };
+  return { member: added, map, holding: { claim: NO_CLAIM, isRestart: false } };
 }
 
 /** The marker lets the next start discard the data and join again. */
@@ -117,8 +121,25 @@ function tellOfUnknownPeers(
   else logger.warn(fields, message);
 }
 
-function firstMap(settings: Settings, deps: MembershipDeps): Promise<ClusterMap> {
-  if (settings.autoJoin) return autoJoin(settings, deps);
+function tellOfMissingSeeds(
+  map: ClusterMap,
+  { peers, join }: Settings,
+  { logger }: MembershipDeps,
+): void {
+  if (presentNodes(map).length === 1 || join.length > 0 || peers.length > 1) return;
+  logger.warn(
+    {},
+    "this node's settings name no other member, so it would create a second cluster after losing its disk: " +
+      "set --join in place of --bootstrap or --peers",
+  );
+}
+
+async function firstMap(
+  directory: NodeDirectory,
+  settings: Settings,
+  deps: MembershipDeps,
+): Promise<ClusterMap> {
+  if (settings.autoJoin) return autoJoin(settings, await directory.has("join-only"), deps);
   const { peers, join } = settings;
   if (join.length > 0) return joinCluster(join, deps);
   return peers.length > 1 ? foundWithPeers(peers, deps) : foundAlone(deps);
@@ -144,10 +165,19 @@ function hasLeft(id: string, clusterId: string): NodeError {
   );
 }
 
+function hasWithdrawn(path: string): NodeError {
+  return new NodeError(
+    "NODE_CLUSTER_REFUSED",
+    `data directory ${path} belongs to a second cluster, which was created in the place of an existing one. To return ` +
+      "to the first cluster, start with an empty --data-dir: with --auto-join that is all, otherwise remove the lost " +
+      "member there (titan leave) and use --join. To keep this data, stop the first cluster or give this node other " +
+      "addresses, and delete the file second-cluster in the directory",
+  );
+}
+
 /** Peers dial a lost node every two seconds, and may take three to notice that it is lost. */
 const LISTEN_MS = 5_000;
 const NO_CLUSTER = "none";
-const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
 
 type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "signal"> & {
   readonly tls?: NodeTls | undefined;
@@ -163,7 +193,7 @@ export async function callerFromFormerCluster(
   { clock, random, logger, signal, tls }: FormerClusterDeps,
 ): Promise<string | undefined> {
   const listen = port.address;
-  if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
+  if (isLoopback(listen)) return undefined;
   logger.info({ listen }, "listening for an existing cluster before creating a new one");
   let end: (caller?: string) => void = () => undefined;
   const heard = new Promise<string | undefined>((resolve) => {

@@ -79,15 +79,37 @@ export async function foundWithPeers(
   const digest = digestOfPeers(peers);
   const isFirst = others.every(({ id }) => self.id < id);
   const reportWaiting = waitingLog(deps, "waiting for the other initial members of the cluster");
+  let isUnclaimed = false;
   for (;;) {
     const answers = await Promise.all(others.map((peer) => greet(peer, digest, deps)));
     const known = answers.find(({ answer }) => answer !== undefined && answer.clusterId !== "");
     if (known?.answer !== undefined) return adopt(known.peer, known.answer, deps);
     const missing = answers.filter(({ answer }) => answer?.peersDigest !== digest);
-    if (missing.length === 0 && isFirst) return foundingMap(answers, deps);
-    reportWaiting(missing.map(describeMissing));
+    if (missing.length > 0 || !isFirst) {
+      reportWaiting(missing.map(describeMissing));
+    } else if (isUnclaimed) {
+      return foundingMap(answers, deps);
+    } else {
+      // Listening takes seconds, so another round of greetings follows it.
+      isUnclaimed = await isUnexpected(deps, reportWaiting);
+      if (isUnclaimed) continue;
+    }
     await pause(deps);
   }
+}
+
+/** Whether no cluster dials this node. One that has outgrown its founders can outlive them all. */
+export async function isUnexpected(
+  { formerCaller }: MembershipDeps,
+  reportWaiting: (missing: readonly object[]) => void,
+): Promise<boolean> {
+  const address = await formerCaller();
+  if (address === undefined) return true;
+  const problem =
+    "a node there expects a member of its cluster at this address. Replace the lost members of that cluster " +
+    "(titan leave, then --join), or stop its nodes to create a new one";
+  reportWaiting([{ address, problem }]);
+  return false;
 }
 
 export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
@@ -219,7 +241,7 @@ export async function unlessStopped<Result>(
   }
 }
 
-function stopped(): NodeError {
+export function stopped(): NodeError {
   return new NodeError("NODE_STOPPED", "the node was stopped before it joined a cluster");
 }
 

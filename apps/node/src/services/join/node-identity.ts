@@ -7,13 +7,14 @@
  * `member` is absent until the node belongs to a cluster. Format 3 has the fields of format 2, and
  * locks out release e77ed7d, which would take a map with a feature level for damaged.
  * `cluster-map.json` is the newest known map, which says where to look for the others.
+ * `claim.json` is the last {@link Claim} that was made from this directory.
  */
 
-import { type FileSystem, readSmallFile, replaceFile } from "@titan/platform";
+import { type FileSystem, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import { z } from "zod";
 import { decodeJson, withChecksum, withoutChecksum } from "../../model/json.js";
-import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
+import { type Claim, type ClusterMap, NO_CLAIM } from "../../model/map/cluster-map.js";
+import { claimSchema, decodeMap, encodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
 import { type ClockReading, clockReadingSchema } from "../../model/time/cluster-clock.js";
 
@@ -21,8 +22,7 @@ const OLDEST_FORMAT = 2;
 const FORMAT = 3;
 const IDENTITY_FILE = "node.json";
 const MAP_FILE = "cluster-map.json";
-/** Keeps a node that has left from being started again. Its text is for people. */
-const LEFT_FILE = "left-cluster";
+const CLAIM_FILE = "claim.json";
 /** Holds a {@link ClockReading}, from which a restart works out how long it took. */
 const CLOCK_FILE = "clock.json";
 /** Only a version without clusters has this directory. */
@@ -36,6 +36,19 @@ const identitySchema = z.strictObject({
   joinToken: z.string().min(16),
   member: z.strictObject({ clusterId: z.string().min(1), number: z.int().min(1) }).optional(),
 });
+
+/** Files whose presence is their meaning. Their text is for people. */
+type Marker =
+  /** Keeps a node that has left from being started again. */
+  | "left-cluster"
+  /** The directory was emptied after a departure, so it knows that a cluster exists. */
+  | "join-only"
+  /** The node has withdrawn in favour of an earlier cluster. */
+  | "second-cluster"
+  /** The node stopped cleanly, so this is no snapshot of a running one. */
+  | "stopped"
+  /** Created by an operator, to start once from a directory that may be outdated. */
+  | "force-start";
 
 export interface Membership {
   readonly clusterId: string;
@@ -80,7 +93,8 @@ export class NodeDirectory {
 
   /** Everything that belongs to one membership. The marker of a departure is the last. */
   get memberPaths(): readonly string[] {
-    const names = [LOG_DIRECTORIES[0], CLOCK_FILE, MAP_FILE, IDENTITY_FILE, LEFT_FILE];
+    const files = [CLOCK_FILE, CLAIM_FILE, MAP_FILE, IDENTITY_FILE];
+    const names = [LOG_DIRECTORIES[0], ...files, "stopped", "left-cluster"];
     return [this.shardsPath, this.quorumPath, ...names.map((name) => this.#join(name))];
   }
 
@@ -149,11 +163,42 @@ export class NodeDirectory {
   writeLeft(): Promise<void> {
     const text =
       "This node has left its cluster. The data in this directory is no longer needed.\n";
-    return this.#inTurn(() => this.#replace(LEFT_FILE, Buffer.from(text)));
+    return this.mark("left-cluster", text);
   }
 
-  async hasLeft(): Promise<boolean> {
-    return (await this.#fileSystem.stat(this.#join(LEFT_FILE))) !== undefined;
+  hasLeft(): Promise<boolean> {
+    return this.has("left-cluster");
+  }
+
+  mark(marker: Marker, text = ""): Promise<void> {
+    return this.#inTurn(() => this.#replace(marker, Buffer.from(text)));
+  }
+
+  async has(marker: Marker): Promise<boolean> {
+    return (await this.#fileSystem.stat(this.#join(marker))) !== undefined;
+  }
+
+  unmark(marker: Marker): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!(await this.has(marker))) return;
+      await this.#fileSystem.unlink(this.#join(marker));
+      await syncNames(this.#fileSystem, this.path);
+    });
+  }
+
+  /** @returns undefined if the file is damaged */
+  async readClaim(): Promise<Claim | undefined> {
+    const bytes = await readSmallFile(this.#fileSystem, this.#join(CLAIM_FILE));
+    try {
+      return bytes === undefined ? NO_CLAIM : decodeJson(claimSchema, withoutChecksum(bytes));
+    } catch {
+      return undefined;
+    }
+  }
+
+  writeClaim(claim: Claim): Promise<void> {
+    const content = withChecksum(Buffer.from(`${JSON.stringify(claim)}\n`));
+    return this.#inTurn(() => this.#replace(CLAIM_FILE, content));
   }
 
   /** The gRPC addresses of the other nodes in the saved map. */

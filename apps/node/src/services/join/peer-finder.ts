@@ -12,7 +12,7 @@ import type { Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import type { MapSource } from "../../model/map/map-source.js";
 import { sharedController } from "../../model/waiting.js";
-import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
+import { type ClusterDialer, DialFailure, joinRequest, toClusterNode } from "./cluster-dialer.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
 export interface PeerFinderDeps {
@@ -22,6 +22,7 @@ export interface PeerFinderDeps {
   readonly addresses: Pick<PeerAddresses, "hear" | "announced">;
   /** gRPC addresses that the command line names. */
   readonly seeds: readonly string[];
+  readonly hasLeader: () => boolean;
   readonly dialer: ClusterDialer;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -36,6 +37,8 @@ export class PeerFinder {
   /** Addresses where another cluster was found. */
   readonly #strange = new Set<string>();
   readonly #stopping = sharedController();
+  /** The members whose address is being asked because another cluster responded there. */
+  readonly #contested = new Set<number>();
   #cancel: () => void = () => undefined;
 
   constructor(deps: PeerFinderDeps) {
@@ -73,6 +76,22 @@ export class PeerFinder {
     await this.#ask([...this.candidates, ...strange]);
   }
 
+  /** Tells the node of another cluster at a member's address whose place it has taken. */
+  contest(number: number): void {
+    const member = nodeOf(this.#deps.map.current, number);
+    if (member === undefined || this.#contested.has(number)) return;
+    this.#contested.add(number);
+    void this.#ask([member.grpcAddr]).then(() => this.#contested.delete(number));
+  }
+
+  /** A member that is leaving no longer needs its place. */
+  #expectedAt(address: string) {
+    const { map, hasLeader } = this.#deps;
+    const { clusterId, nodes } = map.current;
+    const member = nodes.find(({ grpcAddr, state }) => grpcAddr === address && state === "active");
+    return member && { clusterId, expected: toClusterNode(member), hasLeader: hasLeader() };
+  }
+
   #askIn(delayMs: number, addresses: readonly string[]): void {
     if (addresses.length === 0 || delayMs > LAST_LOOK_MS || this.#stopping.signal.aborted) return;
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
@@ -88,7 +107,7 @@ export class PeerFinder {
     const asked = addresses.map(async (address) => {
       try {
         const { signal } = this.#stopping;
-        const request = { nodeId, joinToken, peersDigest: "" };
+        const request = { nodeId, joinToken, peersDigest: "", ...this.#expectedAt(address) };
         const answer = await dialer.hello(address, request, signal);
         if (answer.clusterId === "" || signal.aborted) return;
         silent.delete(address);

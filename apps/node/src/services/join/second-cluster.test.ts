@@ -1,0 +1,62 @@
+import { HelloRequest, HelloResponse } from "@titan/proto";
+import { expect, test, vi } from "vitest";
+import { silentLogger } from "../../model/logger.js";
+import { genesisMap } from "../../model/map/genesis.js";
+import { digestOfPeers } from "./cluster-dialer.js";
+import { foundWithPeers } from "./membership.js";
+import { secondClusterRefusal } from "./second-cluster.js";
+
+const SHAPE = { shards: 1, replicationFactor: 3, virtualNodes: 4 };
+const nodeAt = (host: string, id: string) => ({
+  id,
+  joinToken: id.repeat(16),
+  grpcAddr: `${host}:7420`,
+  raftAddr: `${host}:7421`,
+  zone: "",
+  weight: 1,
+});
+
+function withdraws({ host = "10.0.0.1", isAlone = true, expected = {}, hello = {} }): boolean {
+  const self = nodeAt(host, "n1");
+  const map = genesisMap("second", SHAPE, isAlone ? [self] : [self, nodeAt("10.0.0.2", "n2")]);
+  const request = HelloRequest.fromPartial({
+    clusterId: "first",
+    expected: { ...self, nodeId: "n1", ...expected },
+    ...hello,
+  });
+  return secondClusterRefusal(request, self, map, "/data") !== undefined;
+}
+
+test.each([
+  ["a lone node in a member's place", {}, true],
+  ["a lone node that has drawn a new ID", { expected: { nodeId: "old" } }, true],
+  ["another lone node on loopback", { host: "127.0.0.1", expected: { nodeId: "old" } }, false],
+  ["a node at another Raft address", { expected: { raftAddr: "10.0.0.1:1" } }, false],
+  ["a member that its own cluster greets", { hello: { clusterId: "second" } }, false],
+  ["founders that a majority expects", { isAlone: false, hello: { hasLeader: true } }, true],
+  ["founders that an abandoned survivor expects", { isAlone: false }, false],
+  [
+    "another cluster's node on a reused machine",
+    { isAlone: false, expected: { nodeId: "old" }, hello: { hasLeader: true } },
+    false,
+  ],
+])("whether to withdraw: %s", (_who, situation, expected) => {
+  expect(withdraws(situation)).toBe(expected);
+});
+
+test("empty founders create no cluster while a member of their former one dials them", async () => {
+  const peers = [nodeAt("10.0.0.1", "n1"), nodeAt("10.0.0.2", "n2")];
+  const answer = { nodeId: "n2", joinToken: "t".repeat(32), peersDigest: digestOfPeers(peers) };
+  const formerCaller = vi.fn().mockResolvedValueOnce("10.0.0.9").mockResolvedValueOnce("10.0.0.9");
+  const map = await foundWithPeers(peers, {
+    self: peers[0],
+    shape: SHAPE,
+    dialer: { hello: async () => HelloResponse.fromPartial(answer), reaches: async () => true },
+    clock: { monotonicMs: () => 0, schedule: (_ms: number, run: () => void) => setImmediate(run) },
+    random: { nextInt: () => 0 },
+    logger: silentLogger,
+    signal: new AbortController().signal,
+    formerCaller,
+  } as never);
+  expect([formerCaller.mock.calls.length, map.nodes.length]).toEqual([3, 2]);
+});

@@ -1,0 +1,39 @@
+/**
+ * An empty node cannot tell a first start from a lost disk while all other members are down, so it
+ * may create a second cluster. It withdraws as soon as the first one finds it in a member's place.
+ */
+
+import type { HelloRequest } from "@titan/proto";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import type { Self } from "../../model/map/genesis.js";
+import { NodeError } from "../../model/node-error.js";
+import { isLoopback } from "./reserved-port.js";
+
+/**
+ * A cluster of several nodes yields only to one that has a majority, so that the survivor of an
+ * abandoned cluster cannot stop its replacement.
+ * @returns the refusal, if the caller's cluster has a member in this node's place
+ */
+export function secondClusterRefusal(
+  { clusterId, expected, hasLeader, nodeId: caller }: HelloRequest,
+  self: Self,
+  map: ClusterMap,
+  path: string,
+): NodeError | undefined {
+  if (clusterId === undefined || clusterId === map.clusterId) return undefined;
+  if (expected?.grpcAddr !== self.grpcAddr || expected.raftAddr !== self.raftAddr) return undefined;
+  const isAlone = presentNodes(map).length === 1;
+  // Without --node-id, a node that has lost its disk has also lost its ID.
+  const mayBeRenamed = isAlone && !isLoopback(self.raftAddr);
+  if (expected.nodeId !== self.id && !mayBeRenamed) return undefined;
+  if (!isAlone && hasLeader !== true) return undefined;
+  return new NodeError(
+    "NODE_CLUSTER_REFUSED",
+    `this node belongs to cluster ${map.clusterId}, but node ${caller} of cluster ${clusterId} expects its member ` +
+      `${expected.nodeId} at ${self.raftAddr}. A second cluster was probably created after this node lost its disk. To ` +
+      `return to the first cluster, start with an empty --data-dir: with --auto-join that is all, otherwise run titan ` +
+      `leave ${expected.nodeId} there and use --join. Writes that the second cluster accepted exist only in its ` +
+      `directories. To keep it, stop the first cluster or give this node other addresses, and delete the file ` +
+      `second-cluster in ${path}`,
+  );
+}

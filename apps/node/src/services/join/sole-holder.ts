@@ -1,0 +1,204 @@
+/**
+ * Keeps a copy of a data directory from running beside its original. The check precedes the Raft
+ * transport and all service, so a refused copy has not voted, acknowledged or answered anything.
+ */
+
+import type { HelloResponse } from "@titan/proto";
+import { KvError } from "../../model/kv/kv-error.js";
+import {
+  type ClusterMap,
+  type MapNode,
+  NO_CLAIM,
+  presentNodes,
+} from "../../model/map/cluster-map.js";
+import type { Self } from "../../model/map/genesis.js";
+import { decodeMap } from "../../model/map/map-schema.js";
+import { NodeError } from "../../model/node-error.js";
+import { endOf, waitFor } from "../../model/waiting.js";
+import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
+import { type Holding, isSuperseded, outdatedCopy } from "./identity-claim.js";
+import { type MembershipDeps, pause, stopped, waitingLog } from "./membership.js";
+import type { NodeDirectory } from "./node-identity.js";
+
+type Addresses = Pick<MapNode, "grpcAddr" | "raftAddr">;
+/** The responses to Hello, by the address that was called. */
+type Answers = ReadonlyMap<string, HelloResponse>;
+
+/** A restart at the same address waits no longer than this for silent nodes. */
+const SURVEY_MS = 2_000;
+const MOVED_SURVEY_MS = 10_000;
+/** The time for a supervisor to restart the original of a directory that was not closed. */
+const RESTART_MS = 15_000;
+const ANNOUNCE_MS = 3_000;
+const PAUSES = 5;
+
+/**
+ * Resolves once no other process can be found that is, or has since been, this member.
+ * @param seeds the gRPC addresses on the command line
+ * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
+ */
+export async function confirmSoleHolder(
+  directory: NodeDirectory,
+  saved: ClusterMap,
+  seeds: readonly string[],
+  deps: MembershipDeps,
+): Promise<Holding> {
+  const { self, clock } = deps;
+  const isForced = await directory.has("force-start");
+  const stored = (await directory.readClaim()) ?? entryOf(saved, self).claim ?? NO_CLAIM;
+  const claim = isForced ? undefined : stored;
+  const graceEndMs = clock.monotonicMs() + ((await directory.has("stopped")) ? 0 : RESTART_MS);
+  const reportWaiting = waitingLog(deps, "waiting until this node's previous process is gone");
+  for (let map = saved; ; await pause(deps, PAUSES)) {
+    const surveyed = await survey(map, seeds, deps);
+    const { answers } = surveyed;
+    map = surveyed.map;
+    const own = entryOf(map, self);
+    // A lone node has no votes to protect, and a removed one is told so once it runs.
+    if (own.state === "left" || presentNodes(map).length === 1) break;
+    if (deps.signal.aborted) throw stopped();
+    const twin = [...answers.values()].find((answer) => isMember(answer, own.id, map));
+    if (twin !== undefined) throw refused(stillRunning(own.id, (twin.self ?? own).grpcAddr));
+    if (claim !== undefined && isSuperseded(own, claim)) throw outdatedCopy(own, directory.path);
+    if (!hasMoved(own, self)) break;
+    const peer = presentNodes(map).find(({ id, grpcAddr }) =>
+      isMember(answers.get(grpcAddr), id, map),
+    );
+    const mayReturn = peer !== undefined && clock.monotonicMs() < graceEndMs;
+    const problem = isForced ? undefined : await doubtAbout(own, answers, mayReturn, deps);
+    if (problem === undefined) {
+      if (peer !== undefined) await announce(peer.grpcAddr, map, deps);
+      break;
+    }
+    reportWaiting([{ address: own.grpcAddr, problem }]);
+  }
+  await directory.unmark("stopped");
+  await directory.unmark("force-start");
+  return { claim, isRestart: true };
+}
+
+/**
+ * A member's check of a node that announces new addresses, and may be unable to reach its old ones.
+ * @throws KvError `NODE_ID_IN_USE`
+ */
+export async function assertNotDisplacing(
+  cluster: { map: { current: ClusterMap }; calls: { isReachable(node: number): boolean } },
+  dialer: ClusterDialer,
+  node: Self,
+): Promise<void> {
+  const map = cluster.map.current;
+  const known = presentNodes(map).find(({ joinToken }) => joinToken === node.joinToken);
+  if (known === undefined || !hasMoved(known, node)) return;
+  if (!cluster.calls.isReachable(known.number)) return;
+  const there = await greet(known.grpcAddr, node, dialer);
+  if (!isMember(there, known.id, map) || !hasMoved(there?.self ?? known, node)) return;
+  const message = stillRunning(known.id, known.grpcAddr);
+  throw new KvError({ code: "NODE_ID_IN_USE", message, metadata: { node_id: known.id } });
+}
+
+/** Greets all known addresses, and again if a newer map has this node at another one. */
+async function survey(
+  map: ClusterMap,
+  seeds: readonly string[],
+  deps: MembershipDeps,
+): Promise<{ readonly map: ClusterMap; readonly answers: Answers }> {
+  const { self, dialer, clock, signal } = deps;
+  const own = entryOf(map, self);
+  const addresses = new Set([...presentNodes(map).map(({ grpcAddr }) => grpcAddr), ...seeds]);
+  if (presentNodes(map).length === 1) addresses.delete(self.grpcAddr);
+  const answers = new Map<string, HelloResponse>();
+  if (addresses.size === 0) return { map, answers };
+  const end = endOf(signal);
+  const asked = Promise.allSettled(
+    [...addresses].map(async (address) => {
+      const answer = await greet(address, self, dialer, end.signal);
+      if (answer !== undefined && !end.signal.aborted) answers.set(address, answer);
+    }),
+  );
+  const waitMs = hasMoved(own, self) ? MOVED_SURVEY_MS : SURVEY_MS;
+  await waitFor(clock, waitMs, signal, (wake) => void asked.then(wake));
+  end.abort();
+  const newest = [...answers.values()]
+    .filter((answer) => answer.clusterId === map.clusterId && answer.map.length > 0)
+    .map((answer) => decodeMap(answer.map))
+    .reduce((one, other) => (other.epoch > one.epoch ? other : one), map);
+  if (hasMoved(entryOf(newest, self), own)) return survey(newest, seeds, deps);
+  return { map: newest, answers };
+}
+
+/** Why the process at this node's previous addresses may still act as the member. */
+async function doubtAbout(
+  previous: MapNode,
+  answers: Answers,
+  mayReturn: boolean,
+  { self, dialer }: MembershipDeps,
+): Promise<string | undefined> {
+  const there = answers.get(previous.grpcAddr);
+  if (there !== undefined) {
+    const isOther = there.nodeId === self.id && hasMoved(there.self ?? self, self);
+    return isOther && there.clusterId === "" ? "a node with this ID is starting there" : undefined;
+  }
+  const ports = await Promise.all([previous.grpcAddr, previous.raftAddr].map(dialer.reaches));
+  if (!ports.includes(false)) {
+    return (
+      "it accepts connections but does not respond, like a frozen node. Stop that process, or if it is " +
+      "another program, create the file force-start in the data directory and restart"
+    );
+  }
+  return mayReturn
+    ? "this directory was not closed cleanly, so it may be a copy of a node that is restarting"
+    : undefined;
+}
+
+/** Moves the member before it votes, so that the original finds it here. Needs a majority. */
+async function announce(address: string, map: ClusterMap, deps: MembershipDeps): Promise<void> {
+  const { self, dialer, clock, signal } = deps;
+  const end = endOf(signal);
+  const cancel = clock.schedule(ANNOUNCE_MS, end.abort);
+  try {
+    await dialer.join(address, joinRequest(self, map.clusterId), end.signal);
+  } catch (error) {
+    if (!(error instanceof DialFailure)) throw error;
+    if (error.isIdInUse) throw refused(error.message);
+  } finally {
+    cancel();
+    end.abort();
+  }
+}
+
+/** A closed port fails a plain connection at once, whereas a gRPC channel would keep trying. */
+async function greet(
+  address: string,
+  { id: nodeId, joinToken }: Self,
+  dialer: ClusterDialer,
+  signal?: AbortSignal,
+): Promise<HelloResponse | undefined> {
+  if (!(await dialer.reaches(address))) return undefined;
+  return dialer.hello(address, { nodeId, joinToken }, signal).catch(() => undefined);
+}
+
+function entryOf({ nodes }: ClusterMap, { id, joinToken }: Self): MapNode {
+  const own = nodes.find((node) => node.joinToken === joinToken);
+  if (own === undefined) throw new Error(`the cluster map has lost node ${id}`);
+  return own;
+}
+
+function isMember(answer: HelloResponse | undefined, id: string, map: ClusterMap): boolean {
+  return answer?.nodeId === id && answer.clusterId === map.clusterId;
+}
+
+function hasMoved(from: Addresses, to: Addresses): boolean {
+  return from.grpcAddr !== to.grpcAddr || from.raftAddr !== to.raftAddr;
+}
+
+function stillRunning(id: string, address: string): string {
+  return (
+    `node ${id} is running at ${address}, and this data directory is a copy of its own. To move the node, stop it ` +
+    "and then copy its directory again. To add a node, use an empty --data-dir, another --node-id and --join. To " +
+    "inspect the data, restore a backup into a new cluster"
+  );
+}
+
+function refused(message: string): NodeError {
+  return new NodeError("NODE_CLUSTER_REFUSED", message);
+}

@@ -1,0 +1,82 @@
+/** Takes a running node out of service when its data is an outdated copy or a second cluster's. */
+
+import type { Clock, Random } from "@titan/platform";
+import type { HelloRequest } from "@titan/proto";
+import type { Logger } from "../model/logger.js";
+import { presentNodes } from "../model/map/cluster-map.js";
+import type { Self } from "../model/map/genesis.js";
+import type { NodeError } from "../model/node-error.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import { type Holding, IdentityClaim } from "../services/join/identity-claim.js";
+import type { NodeDirectory } from "../services/join/node-identity.js";
+import { secondClusterRefusal } from "../services/join/second-cluster.js";
+
+interface IdentityGuardDeps {
+  readonly self: Self;
+  readonly directory: NodeDirectory;
+  readonly failure: StoreFailure;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** A member dials a lost peer every two seconds. */
+const FOREIGN_CALLER_MS = 30_000;
+
+export class IdentityGuard {
+  readonly #deps: IdentityGuardDeps;
+  #running: { readonly cluster: Cluster; readonly claim: IdentityClaim } | undefined;
+  #foreignCallMs = -Infinity;
+
+  constructor(deps: IdentityGuardDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether the cluster can tell this directory from the copies that were made before the start. */
+  get isSettled(): boolean {
+    return this.#running?.claim.isPending === false && !this.#deps.failure.hasFailed;
+  }
+
+  start(cluster: Cluster, holding: Holding): void {
+    const { self, map, meta } = cluster;
+    const onSuperseded = (refusal: NodeError): void => this.#withdraw(cluster, refusal);
+    const claim = new IdentityClaim({ ...this.#deps, self, map, meta, onSuperseded }, holding);
+    this.#running = { cluster, claim };
+  }
+
+  noteForeignCaller(): void {
+    this.#foreignCallMs = this.#deps.clock.monotonicMs();
+  }
+
+  /** Any client may say Hello, so it counts only while another cluster also dials the Raft port. */
+  hear(request: HelloRequest): void {
+    const { self, directory, failure, clock, logger } = this.#deps;
+    const cluster = this.#running?.cluster;
+    if (cluster === undefined || failure.hasFailed) return;
+    if (clock.monotonicMs() - this.#foreignCallMs > FOREIGN_CALLER_MS) return;
+    const refusal = secondClusterRefusal(request, self, cluster.map.current, directory.path);
+    if (refusal === undefined) return;
+    directory.mark("second-cluster", `${refusal.message}\n`).catch((error: unknown) => {
+      logger.warn({ error }, "could not record on disk that this node has withdrawn");
+    });
+    this.#withdraw(cluster, refusal);
+  }
+
+  /** Must follow the last write to the log. Never rejects. */
+  async close(): Promise<void> {
+    const { directory, failure } = this.#deps;
+    if (this.#running === undefined) return;
+    const { cluster, claim } = this.#running;
+    claim.stop();
+    if (failure.hasFailed || presentNodes(cluster.map.current).length === 1) return;
+    // Without the marker, a start at another address only waits longer.
+    await directory.mark("stopped").catch(() => undefined);
+  }
+
+  #withdraw({ calls }: Cluster, refusal: NodeError): void {
+    this.#deps.failure.withdraw(refusal);
+    // Its connections would displace those of the real member until the node is closed.
+    calls.transport.close().catch(() => undefined);
+  }
+}
