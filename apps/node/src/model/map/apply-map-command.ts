@@ -20,7 +20,7 @@ import {
   nodeOf,
   type ShardMove,
 } from "./cluster-map.js";
-import { featureLevelOf } from "./feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
 import {
   changed,
   done,
@@ -36,6 +36,8 @@ import {
 
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 const MAX_KEYSPACES = 1024;
+/** An unfinished restore keeps its progress in such a keyspace. One of them does not count. */
+const RESTORE_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
 const MAX_NODES = 1000;
 
 /**
@@ -239,7 +241,10 @@ function createKeyspace(
     throw refuse("KEYSPACE_EXISTS", `there is a keyspace ${name} already`, { keyspace: name });
   }
   const number = map.nextKeyspaceNumber;
-  if (map.keyspaces.length >= MAX_KEYSPACES || number > MAX_KEYSPACE_NUMBER) {
+  const hasExtra =
+    featureLevelOf(map) >= FEATURE_LEVELS.corrections &&
+    [...map.keyspaces, { name }].some((one) => RESTORE_KEYSPACE.test(one.name));
+  if (map.keyspaces.length >= MAX_KEYSPACES + Number(hasExtra) || number > MAX_KEYSPACE_NUMBER) {
     const message =
       number > MAX_KEYSPACE_NUMBER
         ? "no numbers are left for keyspaces: they are never used again"
