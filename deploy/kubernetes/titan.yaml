@@ -116,7 +116,15 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 88656de403e30580fd947d518ff09cf7e2d3fbe3e3582cb843adf8e101cd6957
+        titan/settings: |-
+          {
+            "autoJoin": true,
+            "dataDir": "/data/titan",
+            "grpcAddr": "0.0.0.0:7420",
+            "httpAddr": "0.0.0.0:7480",
+            "join": "titan.titan.svc.cluster.local:7420",
+            "raftAddr": "0.0.0.0:7421"
+          }
       labels:
         app.kubernetes.io/component: node
         app.kubernetes.io/instance: titan
@@ -137,7 +145,7 @@ spec:
       containers:
       - args:
         - --config
-        - /etc/titan/config/titan.json
+        - /etc/titan/settings/titan.json
         env:
         - name: TITAN_NODE_ID
           valueFrom:
@@ -207,6 +215,9 @@ spec:
           name: data
         - mountPath: /tmp
           name: tmp
+        - mountPath: /etc/titan/settings
+          name: settings
+          readOnly: true
         - mountPath: /etc/titan/config
           name: config
           readOnly: true
@@ -233,6 +244,12 @@ spec:
       volumes:
       - emptyDir: {}
         name: tmp
+      - downwardAPI:
+          items:
+          - fieldRef:
+              fieldPath: metadata.annotations['titan/settings']
+            path: titan.json
+        name: settings
       - configMap:
           name: titan
         name: config

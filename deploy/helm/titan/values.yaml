@@ -26,7 +26,7 @@ image:
 # Where keys are indexed: `memory` or `disk`. If empty, each volume keeps its mode.
 # @schema {"enum": ["", "memory", "disk"]}
 index: ""
-# Memory budget of a node, such as `1GiB`. The default is the container's memory limit.
+# Memory limit of a node, such as `1GiB`: it queues or refuses calls to stay below. The default is the container's limit.
 # @schema {"pattern": "^([0-9.]+ ?([KMGT]iB)?)?$"}
 maxMemory: ""
 # Further server settings in camelCase, such as `{shards: 32}`. A change restarts the pods.
@@ -79,6 +79,9 @@ autoscaling:
   # Target for the average CPU use, as a percentage of the request.
   # @schema {"minimum": 1}
   cpuPercent: 140
+
+# If no pod is ready, let `helm upgrade` replace all pods at once, since a rolling update would stall.
+recreateWhenDown: true
 
 scaleDown:
   # Drain surplus nodes in a hook before each upgrade and rollback.

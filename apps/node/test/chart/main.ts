@@ -72,6 +72,14 @@ async function checkOptions(): Promise<void> {
   assert.doesNotMatch(resource(closed, "NetworkPolicy"), /7440|7480/);
 }
 
+/** A ConfigMap changes under running pods, which do not mount the Secrets that it then names. */
+async function checkSettings(): Promise<void> {
+  const pods = resource(await render({ access: { existingSecret: "root" } }), "StatefulSet");
+  assert.match(pods, /titan\/settings: .*"rootTokenFile".*settings\/titan\.json.*secretName: root/s);
+  const patches = { configMap: { data: { "titan.json": '{"own":1}' } } };
+  assert.match(resource(await render({ patches }), "StatefulSet"), /titan\/settings: '{"own":1}'/);
+}
+
 async function checkPatches(): Promise<void> {
   const env = [
     { name: "TITAN_ZONE", $patch: "delete" },
@@ -90,6 +98,7 @@ await runSuite({ success: "The chart renders as expected." }, async () => {
   await run(["helm", "lint", "--strict", CHART]);
   await checkPlainManifests();
   await checkOptions();
+  await checkSettings();
   await checkPatches();
   for (const [values, message] of MISTAKES) await assert.rejects(render(values), message);
   return [];

@@ -5,19 +5,20 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { restore } from "@titan/client/backup";
 import { TestAuthority, withTemporaryDirectory } from "@titan/testkit";
 import { runSuite, say } from "../support/process-suite.js";
-import { MANIFESTS, requirePrograms } from "../support/programs.js";
+import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/programs.js";
 import { ControlPlane, until } from "./control-plane.js";
-import { createNetwork, PodRunner } from "./pod-runner.js";
+import { createNetwork, MISSING_TAG, PodRunner } from "./pod-runner.js";
 import { type Platform, Release } from "./release.js";
 import { Writer } from "./writer.js";
 
 const { values: flags } = parseArgs({
   options: {
-    // operate, recover or migrate
+    // operate, recover, migrate or repair
     scenario: { type: "string", default: "operate" },
     verbose: { type: "boolean", default: false },
     // Set by the suite for the copy of itself that runs in the namespaces.
@@ -26,9 +27,10 @@ const { values: flags } = parseArgs({
 });
 
 const scenario =
-  new Map(Object.entries({ operate, recover, migrate })).get(flags.scenario) ??
-  assert.fail("--scenario takes operate, recover or migrate");
+  new Map(Object.entries({ operate, recover, migrate, repair })).get(flags.scenario) ??
+  assert.fail("--scenario takes operate, recover, migrate or repair");
 
+const RELEASED_CHART = "9eb556e5";
 const VALUES = {
   settings: { shards: 4 },
   userId: 1_000_680_000,
@@ -43,13 +45,14 @@ function report(text: string): void {
   say(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);
 }
 
-async function install(platform: Platform, values: object, isSecure = false) {
+async function install(platform: Platform, values: object, isSecure = false, chart = CHART) {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   await platform.api.call("POST", "persistentvolumeclaims", {
     metadata: { name: "backups" },
     spec,
   });
   const release = new Release("titan", platform);
+  release.chart = chart;
   if (isSecure) release.useTls();
   await release.apply({ ...VALUES, ...(isSecure && (await release.createSecrets())), ...values });
   const writer = new Writer(release);
@@ -142,6 +145,31 @@ async function migrate(platform: Platform): Promise<void> {
   await copy.expectNodes(3);
   await restore(copy.client, backups, { access: false });
   report(`backup restored into a release without values: ${await writer.check(copy.client)}`);
+}
+
+async function repair(platform: Platform): Promise<void> {
+  const { api, home } = platform;
+  const archive = join(home, "released.tar");
+  await run(["git", "-C", REPOSITORY, "archive", `--output=${archive}`, RELEASED_CHART, "deploy"]);
+  await run(["tar", "-xf", archive, "-C", home]);
+  const released = join(home, "deploy/helm/titan");
+  const { release, writer, step } = await install(platform, {}, false, released);
+  const sharedSettings = async () =>
+    (await api.call<{ data: object }>("GET", "configmaps/titan")).data;
+  const before = await sharedSettings();
+  release.chart = CHART;
+  await step("upgrade of the released chart", release.restart({ settings: { logLevel: "debug" } }));
+  assert.deepEqual(await sharedSettings(), before, "the settings of old pods have changed");
+  for (const { output } of release.pods) assert.match(output, /"level":"debug"/);
+  await writer.stop();
+  const broken = { image: { tag: MISSING_TAG } };
+  await api.helm(["upgrade", "titan", CHART, "--reuse-values", "--no-hooks"], broken);
+  await api.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=node");
+  const counts = "--output=jsonpath={.status.replicas}/{.status.readyReplicas}";
+  const isDown = async () => (await api.kubectl("get", "statefulset/titan", counts)).trim() === "3/";
+  await until("three broken pods", isDown);
+  await release.apply({ image: { tag: "next" } });
+  await step("upgrade of a release without a working pod", release.expectNodes(3));
 }
 
 function eviction(name: string): object {

@@ -10,6 +10,8 @@ import { type ControlPlane, NAMESPACE } from "./control-plane.js";
 import { BRIDGE, ip, Pod, type PodObject, SUBNET } from "./pod.js";
 
 export const DOMAIN = `${NAMESPACE}.svc.cluster.local`;
+/** A pod with this image tag stays pending, as if the image could not be pulled. */
+export const MISSING_TAG = "missing";
 const POLL_MS = 300;
 const HOSTS_BYTES = 4096;
 const RESOLVER_FILES = {
@@ -72,6 +74,7 @@ export class PodRunner {
 
   async #reconcile(object: PodObject): Promise<void> {
     const { metadata, spec } = object;
+    if (spec.containers[0].image.endsWith(`:${MISSING_TAG}`)) return;
     if (spec.nodeName === undefined) return this.#schedule(object);
     let pod = this.pods.get(metadata.uid);
     if (pod === undefined) {

@@ -8,6 +8,7 @@ import type { ControlPlane } from "./control-plane.js";
 type Texts = Record<string, string>;
 
 interface Container {
+  image: string;
   command?: string[];
   args: string[];
   env: {
@@ -27,12 +28,13 @@ interface Container {
 interface Volume {
   name: string;
   configMap?: { name: string };
+  downwardAPI?: { items: { path: string; fieldRef: { fieldPath: string } }[] };
   secret?: { secretName: string; items?: { key: string }[] };
   persistentVolumeClaim?: { claimName: string };
 }
 
 export interface PodObject {
-  metadata: { name: string; uid: string; labels: Texts; deletionTimestamp?: string };
+  metadata: { name: string; uid: string; labels: Texts; annotations?: Texts; deletionTimestamp?: string };
   spec: {
     nodeName?: string;
     subdomain?: string;
@@ -137,7 +139,11 @@ export class Pod {
 
   /** Writes Secrets and ConfigMaps as a kubelet does, by swapping the symbolic link `..data`. */
   async project(): Promise<void> {
-    for (const { name, secret, configMap } of this.object.spec.volumes) {
+    for (const { name, secret, configMap, downwardAPI } of this.object.spec.volumes) {
+      for (const { path, fieldRef } of downwardAPI?.items ?? []) {
+        const text = this.#fields()[fieldRef.fieldPath] ?? "";
+        fs.writeFileSync(join(this.#home, this.#link, name, path), text);
+      }
       if (secret === undefined && configMap === undefined) continue;
       const source = secret ? `secrets/${secret.secretName}` : `configmaps/${configMap?.name}`;
       const { data } = await this.#api.call<{ data: Texts }>("GET", source);
@@ -180,18 +186,26 @@ export class Pod {
       fs.mkdirSync(join(source, claim ? "lost+found" : ""), { recursive: true, mode: 0o700 });
       fs.chownSync(source, 0, securityContext.fsGroup);
       fs.chmodSync(source, 0o2775);
-      mount(source, mountPath, volume?.secret || volume?.configMap ? "ro" : "rw");
+      mount(source, mountPath, volume?.secret || volume?.configMap || volume?.downwardAPI ? "ro" : "rw");
     }
     await this.project();
     return words;
   }
 
-  async #variables(): Promise<string[]> {
-    const { metadata, spec } = this.object;
+  #fields(): Texts {
+    const { metadata } = this.object;
     const fields: Texts = { "metadata.name": metadata.name };
-    for (const [key, value] of Object.entries(metadata.labels)) {
-      fields[`metadata.labels['${key}']`] = value;
+    for (const kind of ["labels", "annotations"] as const) {
+      for (const [key, value] of Object.entries(metadata[kind] ?? {})) {
+        fields[`metadata.${kind}['${key}']`] = value;
+      }
     }
+    return fields;
+  }
+
+  async #variables(): Promise<string[]> {
+    const { spec } = this.object;
+    const fields = this.#fields();
     const env: Texts = {};
     for (const { name, value = "", valueFrom = {} } of spec.containers[0].env) {
       const { fieldRef, configMapKeyRef: ref } = valueFrom;

@@ -22,6 +22,7 @@ export interface Platform {
 export class Release {
   readonly name: string;
   client: TitanClient;
+  chart = CHART;
   readonly #platform: Platform;
   readonly #token = randomUUID();
   #clusterId: string | undefined;
@@ -62,7 +63,7 @@ export class Release {
   /** Installs or upgrades, and waits for the rollout. */
   async apply(values: object, ...more: string[]): Promise<void> {
     const flags = ["--install", "--reuse-values", "--wait", ...more];
-    await this.#platform.api.helm(["upgrade", this.name, CHART, ...flags], values);
+    await this.#platform.api.helm(["upgrade", this.name, this.chart, ...flags], values);
   }
 
   /** Checks that the pods are exactly the members of the original cluster, in their zones. */

@@ -37,6 +37,7 @@ encryptionKeyFile: /etc/titan/encryption/keys
 
 {{- define "titan.configMap" -}}
 {{- $name := include "titan.name" . }}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace $name }}
 {{- $peers := list }}
 {{- range until (int .Values.replicas) }}
   {{- $host := printf "%s-%d.%s" $name . (include "titan.peerDomain" $) }}
@@ -47,7 +48,8 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}
 data:
-  titan.json: {{ include "titan.settings" . | quote }}
+  # Only pods of an earlier chart read this, so it must not change under them.
+  titan.json: {{ dig "data" "titan.json" (include "titan.settings" .) $live | quote }}
   # Kept out of the pod template, so that scaling restarts no pod.
   peers: {{ join "," $peers | quote }}
 {{- end }}
@@ -79,7 +81,8 @@ spec:
     metadata:
       labels: {{ $labels }}
       annotations:
-        checksum/settings: {{ include "titan.settings" . | sha256sum | quote }}
+        # In the pod, the settings change together with the Secrets that they name.
+        titan/settings: {{ dig "configMap" "data" "titan.json" (include "titan.settings" .) (.Values.patches | default dict) | quote }}
     spec:
       {{- include "titan.commonPod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -101,7 +104,7 @@ spec:
         - name: titan
           {{- include "titan.commonContainer" . | nindent 10 }}
           resources: {{ toJson .Values.resources }}
-          args: [--config, /etc/titan/config/titan.json]
+          args: [--config, /etc/titan/settings/titan.json]
           env:
             - name: TITAN_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -149,10 +152,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            - {name: settings, mountPath: /etc/titan/settings, readOnly: true}
             - {name: config, mountPath: /etc/titan/config, readOnly: true}
             {{- include "titan.secretMounts" $secrets | nindent 12 }}
       volumes:
         - {name: tmp, emptyDir: {}}
+        - name: settings
+          downwardAPI:
+            items: [{path: titan.json, fieldRef: {fieldPath: "metadata.annotations['titan/settings']"}}]
         - {name: config, configMap: {name: {{ $name }}}}
         {{- include "titan.secretVolumes" $secrets | nindent 8 }}
   volumeClaimTemplates:

@@ -1,5 +1,6 @@
 {{- /* Each resource is the template "titan.NAME", with patches.NAME applied. */}}
 {{- $values := .Values }}
+{{- /* With --reuse-values, a release of an earlier chart has no recreateWhenDown. */}}
 {{- $enabled := dict
   "serviceAccount" true
   "configMap" true
@@ -11,6 +12,7 @@
   "disruptionBudget" $values.disruptionBudget.enabled
   "autoscaler" $values.autoscaling.enabled
   "scaleDownJob" $values.scaleDown.enabled
+  "recreateHook" (and (ne (toString $values.recreateWhenDown) "false") (include "titan.isDown" .))
   "backupCronJob" $values.backup.enabled
   "certificate" $values.tls.certManager.issuerRef
   "networkPolicy" $values.networkPolicy.enabled
