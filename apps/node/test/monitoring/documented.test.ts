@@ -31,6 +31,13 @@ test("dashboards, alerts and manuals name only metrics that exist", () => {
   expect(named.filter((name) => !known.has(name))).toEqual([]);
 });
 
+test("every series in a dashboard is selected by all the labels that tell clusters apart", () => {
+  const series = all(/\b((?:titan_\w+|process_\w+|nodejs_\w+|up)\b(?:\{.*?\})?)/g, dashboardQueries().join());
+  const selector = '{job="$job", namespace="$namespace", cluster="$cluster"';
+  expect(series.length).toBeGreaterThan(0);
+  expect(series.filter((one) => !one.includes(selector))).toEqual([]);
+});
+
 test("every alert has a test and links to its own section of the manual", () => {
   const names = all(/- alert: (\w+)/g, alerts);
   expect([
