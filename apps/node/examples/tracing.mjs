@@ -39,8 +39,7 @@ async function otlpExporter() {
   return new OTLPTraceExporter();
 }
 
-const kind = choice("OTEL_TRACES_EXPORTER", ["otlp", "console", "none"], "otlp");
-if (kind !== "none" && choice("OTEL_SDK_DISABLED", ["true", "false"], "false") === "false") {
+async function startTracing(kind) {
   const level = choice("OTEL_LOG_LEVEL", LOG_LEVELS, "warn");
   diag.setLogger(new DiagConsoleLogger(), DiagLogLevel[level.toUpperCase()]);
   const resource = defaultResource()
@@ -49,4 +48,12 @@ if (kind !== "none" && choice("OTEL_SDK_DISABLED", ["true", "false"], "false") =
   const exporter = kind === "console" ? new ConsoleSpanExporter() : await otlpExporter();
   const spanProcessors = [new BatchSpanProcessor(exporter)];
   trace.setGlobalTracerProvider(new BasicTracerProvider({ resource, spanProcessors }));
+}
+
+const kind = choice("OTEL_TRACES_EXPORTER", ["otlp", "console", "none"], "otlp");
+if (kind !== "none" && choice("OTEL_SDK_DISABLED", ["true", "false"], "false") === "false") {
+  // A mistake such as a malformed endpoint must not keep the server from starting.
+  await startTracing(kind).catch((error) => {
+    process.emitWarning(`traces are not exported: ${error.message}. Check the OTEL_* variables`);
+  });
 }

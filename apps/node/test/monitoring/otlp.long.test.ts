@@ -88,3 +88,11 @@ test("the example exports sampled calls by OTLP, including the last before a sto
   for (const name of ["titan.put", "raft.propose", "store.apply"]) expect(received).toContain(name);
   expect(received).not.toContain("titan.get");
 }, 60_000);
+
+test("with a malformed endpoint, the example warns and lets the program run", async () => {
+  const env = { OTEL_EXPORTER_OTLP_PROTOCOL: "grpc", OTEL_EXPORTER_OTLP_ENDPOINT: "http://:4317" };
+  const args = ["--import", EXAMPLE, "--eval", "console.log('started')"];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
+  expect(stdout).toBe("started\n");
+  expect(stderr).toContain("traces are not exported");
+}, 120_000);
