@@ -1,7 +1,7 @@
 # A cluster of three on one machine:
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
-#   npx @titan/cli put greeting "hello, world"        (from the host; 127.0.0.1:7420 is node1)
+#   node_modules/.bin/titan put greeting "hello, world"   (from the host; 127.0.0.1:7420 is node1)
 #
 # The console is at http://localhost:7440. Add --profile proxy for nginx, and --profile monitoring
 # for Prometheus and Grafana. See docs/operate/containers.md.
@@ -18,6 +18,8 @@ x-node: &node
   init: true
   # Time to hand leaderships over and to flush.
   stop_grace_period: 30s
+  # It is also the default of --max-memory. Without it, each node would plan with the whole machine.
+  mem_limit: ${NODE_MEMORY:-1g}
   environment:
     TITAN_PEERS: node1@node1:7420@node1:7421,node2@node2:7420@node2:7421,node3@node3:7420@node3:7421
     TITAN_CONSOLE_ADDR: 0.0.0.0:7440
@@ -52,11 +54,7 @@ services:
     user: "101:101"
     read_only: true
     tmpfs: [/tmp]
-    # nginx resolves the names when it starts, so it restarts with a node that is recreated.
-    depends_on:
-      node1: &upstream { condition: service_started, restart: true }
-      node2: *upstream
-      node3: *upstream
+    depends_on: [node1, node2, node3]
     ports: ["127.0.0.1:8090:8090", "127.0.0.1:8091:8091"]
     volumes: ["../nginx/nginx.conf:/etc/nginx/nginx.conf:ro"]
 

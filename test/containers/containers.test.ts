@@ -15,6 +15,7 @@ import {
   createNetwork,
   type Project,
   type Service,
+  serveNames,
   volumeOf,
 } from "./engine.js";
 import { buildImage, type Image, ROOT, run, SANDBOX, standIn } from "./images.js";
@@ -81,6 +82,8 @@ test.each(["compose", "compose.single", "compose.dev", "compose.prod"])(
     const built = services.filter(({ build }) => build).map(({ image }) => image);
     const used = services.map(({ image }) => image).filter((image) => image?.startsWith("titan"));
     expect(built).toEqual([...new Set(used)]);
+    const nodes = services.filter(({ ports = [] }) => ports.some(({ target }) => target === 7420));
+    expect(new Set(nodes.map((node) => node.mem_limit))).toEqual(new Set([`${2 ** 30}`]));
     for (const { ports = [], volumes = [] } of services) {
       expect(ports.filter((port) => port.host_ip !== "127.0.0.1")).toEqual([]);
       expect(volumes.filter(({ type, source }) => type === "bind" && !existsSync(source))).toEqual(
@@ -172,8 +175,16 @@ test("nginx and Prometheus work with the shipped files", async () => {
   const project = compose("compose.yaml", "--profile=proxy", "--profile=monitoring");
   const nodes = NODES.map((name) => start(project, name));
   start(project, "prometheus");
-  start(project, "nginx");
+  // Docker does not resolve the name of a container that is down.
+  const stopNames = serveNames("nginx", ["node1"]);
+  onTestFinished(async () => void (await stopNames()));
+  const command = [...project.services["nginx"]!.command!, "-c", "/etc/nginx/nginx.conf"];
+  start(project, "nginx", { command });
   await healthy(...nodes);
+  await eventually(async () => expect((await fetch("http://nginx:8090/health")).status).toBe(200));
+  await stopNames();
+  const stopAllNames = serveNames("nginx", NODES);
+  onTestFinished(async () => void (await stopAllNames()));
   const client = connect("nginx:8091");
   // With its key, this exceeds nginx's default limit on a body.
   await client.put("large", "v".repeat(1024 * 1024));
@@ -196,7 +207,8 @@ test("nginx and Prometheus work with the shipped files", async () => {
   await expectScraped();
 
   await nodes[0]!.stop("SIGKILL");
-  expect((await fetch(`${origin}/titan/`)).status).toBe(200);
+  await eventually(async () => expect((await fetch(`${origin}/titan/`)).status).toBe(200));
+  await eventually(async () => expect((await fetch(`${origin}/health`)).status).toBe(200));
   for (const _ of NODES) {
     expect(await connect("nginx:8091").get("live")).toBe("1");
     expect((await fetch(`${origin}/health`)).status).toBe(200);

@@ -18,6 +18,7 @@ export interface Service {
   readonly image?: string;
   readonly build?: object;
   readonly user?: string;
+  readonly mem_limit?: string;
   readonly command?: string[] | null;
   readonly environment?: Record<string, string>;
   readonly ports?: { host_ip: string; published: string; target: number }[];
@@ -53,12 +54,26 @@ export function createNetwork(): void {
   }
 }
 
+/** Answers DNS queries of `host` for these names only. @returns a function that stops it */
+export function serveNames(host: string, names: readonly string[]): () => Promise<unknown> {
+  const script = join(import.meta.dirname, "dns.mjs");
+  const pairs = names.map((name) => `${name}=${addressOf(name)}`);
+  const child = spawn("nsenter", [`--net=/run/netns/${host}`, process.execPath, script, ...pairs]);
+  const closed = once(child, "close");
+  return () => {
+    child.kill();
+    return closed;
+  };
+}
+
 export function volumeOf(project: Project, name: string): string {
   return join(SANDBOX, `${project.name}_${name}`);
 }
 
-function mountsOf(project: Project, { volumes = [] }: Service, root: string): string[] {
-  const system = ["/etc/hosts", "/dev/null"].map((path) => ({
+function mountsOf(project: Project, { image, volumes = [] }: Service, root: string): string[] {
+  // nginx has to get by with DNS, which may lack a name.
+  const hosts = image?.startsWith("nginx") ? [] : ["/etc/hosts"];
+  const system = [...hosts, "/dev/null"].map((path) => ({
     type: "bind",
     source: path,
     target: path,

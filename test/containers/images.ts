@@ -31,8 +31,10 @@ export function standIn(...programs: string[]): string {
     const path = run("sh", "-c", `command -v ${name}`);
     copy(path, name === "sh" ? "/bin/sh" : `/usr/bin/${name}`);
     // ldd fails for a static program.
-    for (const library of run("sh", "-c", 'ldd "$0" || :', path).match(/\/\S+/g) ?? [])
-      copy(library);
+    for (const library of run("sh", "-c", 'ldd "$0" || :', path).match(/\/\S+/g) ?? []) {
+      // A path with ".." is relative to the program, which has moved.
+      copy(library, library.replace(/^.*\/\.\.\//, "/usr/"));
+    }
   }
   for (const folder of ["usr/local/bin", "etc", "tmp"])
     mkdirSync(join(root, folder), { recursive: true });
