@@ -3,6 +3,7 @@
  * the registry has, so a release that failed halfway can be run again.
  *
  *   --check    only check the conditions for a release
+ *   --first    publish only the packages that npm does not have yet, by hand and without provenance
  *   --dry-run  report unmet conditions and show what would be published
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,12 +15,13 @@ import { releaseProblems } from "./release-checks.mjs";
 import { execute, ROOT } from "./toolchain.mjs";
 
 const { values } = parseArgs({
-  options: { check: { type: "boolean" }, "dry-run": { type: "boolean" } },
+  options: { check: { type: "boolean" }, first: { type: "boolean" }, "dry-run": { type: "boolean" } },
 });
 // Without `--` before it, npm takes the flag for itself and passes on only this variable.
 const isDryRun = values["dry-run"] || process.env.npm_config_dry_run === "true";
 // With the variable set, the packing steps would write nothing.
 delete process.env.npm_config_dry_run;
+const isFirst = values.first === true;
 
 function isPublished(specifier) {
   try {
@@ -32,17 +34,18 @@ function isPublished(specifier) {
 }
 
 function publish({ name, version }, scratch) {
-  if (isPublished(`${name}@${version}`)) {
-    console.log(`${name}@${version} is already published`);
+  const specifier = isFirst ? name : `${name}@${version}`;
+  if (isPublished(specifier)) {
+    console.log(`${specifier} is already published`);
     return;
   }
-  const flags = ["--provenance", "--access=public"];
+  const flags = [`--provenance=${!isFirst}`, "--access=public"];
   if (version.includes("-")) flags.push("--tag=next");
   if (isDryRun) flags.push("--dry-run");
   execute("npm", ["publish", ...pack(scratch, [name]), ...flags], { stdio: "inherit" });
 }
 
-const problems = releaseProblems(ROOT, process.env);
+const problems = releaseProblems(ROOT, process.env, { isFirst });
 for (const problem of problems) console.error(`cannot publish: ${problem}`);
 if (problems.length > 0 && !isDryRun) process.exit(1);
 if (!values.check) {

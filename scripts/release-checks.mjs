@@ -13,8 +13,11 @@ function pendingChangesets(root) {
   );
 }
 
-/** One message for each reason not to publish. `env` has the variables of GitHub Actions. */
-export function releaseProblems(root, env) {
+/**
+ * One message for each reason not to publish. `env` has the variables of GitHub Actions.
+ * A first publication is made by hand, because npm trusts a workflow only for an existing package.
+ */
+export function releaseProblems(root, env, { isFirst = false } = {}) {
   const { repository, version } = readProject(root);
   const problems = [];
   if (repository.toLowerCase() === PLACEHOLDER) {
@@ -22,7 +25,10 @@ export function releaseProblems(root, env) {
       "repository.url in package.json is the placeholder: set it and run `npm run metadata`",
     );
   }
-  if (env.GITHUB_REPOSITORY !== repository) {
+  if (isFirst) {
+    const tags = execFileSync("git", ["tag", "--points-at=HEAD"], { cwd: root, encoding: "utf8" });
+    if (!tags.split("\n").includes(`v${version}`)) problems.push(`check out the tag v${version}`);
+  } else if (env.GITHUB_REPOSITORY !== repository) {
     problems.push(`provenance requires a GitHub workflow in ${repository}`);
   } else if (env.GITHUB_REF !== `refs/tags/v${version}`) {
     problems.push(`the workflow must run for the tag v${version}, not ${env.GITHUB_REF}`);

@@ -74,6 +74,13 @@ test("a release needs a clean checkout of its tag, in its own repository", () =>
   expect(problems({})).toBe("there are uncommitted changes");
 });
 
+test("a first publication needs the tag, but no workflow", () => {
+  const root = checkout("Example/kv");
+  expect(releaseProblems(root, {}, { isFirst: true })).toEqual(["check out the tag v1.2.0"]);
+  execFileSync("git", ["tag", "--no-sign", "v1.2.0"], { cwd: root });
+  expect(releaseProblems(root, {}, { isFirst: true })).toEqual([]);
+});
+
 test("the placeholder is refused, also where one copy of it remains", () => {
   const env = { ...WORKFLOW, GITHUB_REPOSITORY: PLACEHOLDER };
   expect(releaseProblems(checkout(PLACEHOLDER), env).join()).toContain("is the placeholder");

@@ -48,15 +48,11 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24
-          registry-url: https://registry.npmjs.org
       - run: npm run task -- build '//#pack-check'
       - run: node scripts/publish.mjs
-        env:
-          # Needed until each package exists and names this workflow as its trusted publisher.
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   image:
-    needs: [check, test]
+    needs: [check, npm]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     permissions:
