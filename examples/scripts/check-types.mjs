@@ -3,7 +3,7 @@
  * named versions of TypeScript: node scripts/check-types.mjs 5.4 5.9 latest
  */
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { writeDocPrograms } from "./doc-programs.mjs";
 
@@ -15,10 +15,6 @@ const programs = writeDocPrograms("types", [
   "packages/client/README.md",
 ]);
 const folder = dirname(programs[0].file);
-// The server's declarations do not support TypeScript 5.4. test/readme.test.ts checks these.
-const serverPrograms = programs
-  .map(({ file }) => file)
-  .filter((file) => readFileSync(file, "utf8").includes('from "@titan/node'));
 const config = {
   compilerOptions: {
     strict: true,
@@ -30,7 +26,7 @@ const config = {
     noEmit: true,
   },
   include: ["*.ts", "../../*.ts", "../../test/released", "../../test/types.ts"],
-  exclude: ["../../vitest.config.ts", ...serverPrograms],
+  exclude: ["../../vitest.config.ts"],
 };
 writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
 
