@@ -1,6 +1,6 @@
 /** Plans the nodes of a local cluster. `dev.json` keeps the plan, so it is the same each time. */
 
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freeAddresses, reasonOf } from "@titan/platform";
 import { z } from "zod";
@@ -134,6 +134,12 @@ export interface DevPlan {
   readonly nodes: readonly (DevNode & { readonly settings: Settings })[];
   /** Saves the addresses for later runs. @throws ConfigError */
   save(): void;
+  /**
+   * Forgets the ports that this plan has selected, as another program can take one before its node
+   * listens. The next plan selects others.
+   * @returns false if the ports were given, or their nodes have become members
+   */
+  abandonNewPorts(): boolean;
 }
 
 /**
@@ -176,13 +182,30 @@ export async function planDevCluster(
   return {
     nodes,
     save: () => (record === found ? undefined : writeRecord(options.dataDir, record)),
+    abandonNewPorts: () => abandonNewPorts(options.dataDir, found, record),
   };
+}
+
+function abandonNewPorts(dataDir: string, found: DevRecord | undefined, record: DevRecord): boolean {
+  const added = record.nodes.slice(found?.nodes.length ?? 0);
+  if (!record.isAnyPort || added.every(({ id }) => isMember(dataDir, id))) return false;
+  if (found === undefined) rmSync(join(dataDir, FILE), { force: true });
+  else writeRecord(dataDir, found);
+  return true;
+}
+
+function isMember(dataDir: string, id: string): boolean {
+  return existsSync(join(dataDir, id, "cluster-map.json"));
 }
 
 function nodesOf(record: DevRecord, { dataDir, forAll }: DevOptions): DevNode[] {
   const founders = record.nodes.slice(0, record.founders);
   const peers = founders.map((node) => `${node.id}@${node.grpcAddr}@${node.raftAddr}`).join(",");
   const seeds = founders.map(({ grpcAddr }) => grpcAddr).join(",");
+  // A sole founder with --bootstrap would create a second cluster after losing its directory.
+  const joined = record.nodes.slice(1).filter(({ id }) => isMember(dataDir, id));
+  const rejoin = ["--join", joined.map(({ grpcAddr }) => grpcAddr).join(",")];
+  const alone = joined.length > 0 ? rejoin : ["--bootstrap"];
   return record.nodes.map((node, at) => {
     const isAlone = founders.length === 1 && at === 0;
     const entry = at < founders.length ? ["--peers", peers] : ["--join", seeds];
@@ -197,7 +220,7 @@ function nodesOf(record: DevRecord, { dataDir, forAll }: DevOptions): DevNode[] 
         node.grpcAddr,
         "--raft-addr",
         node.raftAddr,
-        ...(isAlone ? ["--bootstrap"] : entry),
+        ...(isAlone ? alone : entry),
         ...forAll,
       ],
     };
