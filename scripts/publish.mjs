@@ -15,7 +15,11 @@ import { releaseProblems } from "./release-checks.mjs";
 import { execute, ROOT } from "./toolchain.mjs";
 
 const { values } = parseArgs({
-  options: { check: { type: "boolean" }, first: { type: "boolean" }, "dry-run": { type: "boolean" } },
+  options: {
+    check: { type: "boolean" },
+    first: { type: "boolean" },
+    "dry-run": { type: "boolean" },
+  },
 });
 // Without `--` before it, npm takes the flag for itself and passes on only this variable.
 const isDryRun = values["dry-run"] || process.env.npm_config_dry_run === "true";

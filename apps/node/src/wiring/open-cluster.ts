@@ -169,7 +169,15 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
   const search = { self: setup.self, number: self, seeds };
   const hasLeader = (): boolean => late.meta?.leader !== undefined;
-  const finder: PeerFinder = new PeerFinder({ ...search, hasLeader, map, addresses, dialer, clock, logger });
+  const finder: PeerFinder = new PeerFinder({
+    ...search,
+    hasLeader,
+    map,
+    addresses,
+    dialer,
+    clock,
+    logger,
+  });
   const wallClocks = new WallClocks(logger);
   const probing = loggingAs("peer", { self, map, calls, clock, random, logger });
   const detector = new FailureDetector(probing, probeTimingOf(settings));

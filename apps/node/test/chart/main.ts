@@ -75,7 +75,10 @@ async function checkOptions(): Promise<void> {
 /** A ConfigMap changes under running pods, which do not mount the Secrets that it then names. */
 async function checkSettings(): Promise<void> {
   const pods = resource(await render({ access: { existingSecret: "root" } }), "StatefulSet");
-  assert.match(pods, /titan\/settings: .*"rootTokenFile".*settings\/titan\.json.*secretName: root/s);
+  assert.match(
+    pods,
+    /titan\/settings: .*"rootTokenFile".*settings\/titan\.json.*secretName: root/s,
+  );
   const patches = { configMap: { data: { "titan.json": '{"own":1}' } } };
   assert.match(resource(await render({ patches }), "StatefulSet"), /titan\/settings: '{"own":1}'/);
 }

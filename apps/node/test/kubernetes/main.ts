@@ -166,7 +166,8 @@ async function repair(platform: Platform): Promise<void> {
   await api.helm(["upgrade", "titan", CHART, "--reuse-values", "--no-hooks"], broken);
   await api.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=node");
   const counts = "--output=jsonpath={.status.replicas}/{.status.readyReplicas}";
-  const isDown = async () => (await api.kubectl("get", "statefulset/titan", counts)).trim() === "3/";
+  const isDown = async () =>
+    (await api.kubectl("get", "statefulset/titan", counts)).trim() === "3/";
   await until("three broken pods", isDown);
   await release.apply({ image: { tag: "next" } });
   await step("upgrade of a release without a working pod", release.expectNodes(3));

@@ -34,7 +34,13 @@ interface Volume {
 }
 
 export interface PodObject {
-  metadata: { name: string; uid: string; labels: Texts; annotations?: Texts; deletionTimestamp?: string };
+  metadata: {
+    name: string;
+    uid: string;
+    labels: Texts;
+    annotations?: Texts;
+    deletionTimestamp?: string;
+  };
   spec: {
     nodeName?: string;
     subdomain?: string;
@@ -186,7 +192,11 @@ export class Pod {
       fs.mkdirSync(join(source, claim ? "lost+found" : ""), { recursive: true, mode: 0o700 });
       fs.chownSync(source, 0, securityContext.fsGroup);
       fs.chmodSync(source, 0o2775);
-      mount(source, mountPath, volume?.secret || volume?.configMap || volume?.downwardAPI ? "ro" : "rw");
+      mount(
+        source,
+        mountPath,
+        volume?.secret || volume?.configMap || volume?.downwardAPI ? "ro" : "rw",
+      );
     }
     await this.project();
     return words;

@@ -32,7 +32,10 @@ test("dashboards, alerts and manuals name only metrics that exist", () => {
 });
 
 test("every series in a dashboard is selected by all the labels that tell clusters apart", () => {
-  const series = all(/\b((?:titan_\w+|process_\w+|nodejs_\w+|up)\b(?:\{.*?\})?)/g, dashboardQueries().join());
+  const series = all(
+    /\b((?:titan_\w+|process_\w+|nodejs_\w+|up)\b(?:\{.*?\})?)/g,
+    dashboardQueries().join(),
+  );
   const selector = '{job="$job", namespace="$namespace", cluster="$cluster"';
   expect(series.length).toBeGreaterThan(0);
   expect(series.filter((one) => !one.includes(selector))).toEqual([]);

@@ -128,17 +128,17 @@ async function survey(
 
 /** Why the process at this node's previous addresses may still act as the member. */
 async function doubtAbout(
-  previous: MapNode,
+  { grpcAddr, raftAddr }: Addresses,
   answers: Answers,
   mayReturn: boolean,
   { self, dialer }: MembershipDeps,
 ): Promise<string | undefined> {
-  const there = answers.get(previous.grpcAddr);
+  const there = answers.get(grpcAddr);
   if (there !== undefined) {
     const isOther = there.nodeId === self.id && hasMoved(there.self ?? self, self);
     return isOther && there.clusterId === "" ? "a node with this ID is starting there" : undefined;
   }
-  const ports = await Promise.all([previous.grpcAddr, previous.raftAddr].map(dialer.reaches));
+  const ports = await Promise.all([dialer.reaches(grpcAddr), dialer.reaches(raftAddr)]);
   if (!ports.includes(false)) {
     return (
       "it accepts connections but does not respond, like a frozen node. Stop that process, or if it is " +
@@ -154,7 +154,7 @@ async function doubtAbout(
 async function announce(address: string, map: ClusterMap, deps: MembershipDeps): Promise<void> {
   const { self, dialer, clock, signal } = deps;
   const end = endOf(signal);
-  const cancel = clock.schedule(ANNOUNCE_MS, end.abort);
+  const cancel = clock.schedule(ANNOUNCE_MS, () => end.abort());
   try {
     await dialer.join(address, joinRequest(self, map.clusterId), end.signal);
   } catch (error) {

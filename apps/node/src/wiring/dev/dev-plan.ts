@@ -186,7 +186,11 @@ export async function planDevCluster(
   };
 }
 
-function abandonNewPorts(dataDir: string, found: DevRecord | undefined, record: DevRecord): boolean {
+function abandonNewPorts(
+  dataDir: string,
+  found: DevRecord | undefined,
+  record: DevRecord,
+): boolean {
   const added = record.nodes.slice(found?.nodes.length ?? 0);
   if (!record.isAnyPort || added.every(({ id }) => isMember(dataDir, id))) return false;
   if (found === undefined) rmSync(join(dataDir, FILE), { force: true });
