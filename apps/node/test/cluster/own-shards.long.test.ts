@@ -30,7 +30,16 @@ test("a new client needs neither the other shards nor the meta group", async () 
   expect(await view.take({ prefix: `${own}a` })).toMatchObject([{ value: "start!" }]);
   await view.deleteRange({ prefix: own });
   const lock = await view.lock(`${own}lock`);
+  const next = view.lock(`${own}lock`);
+  const watch = view.watch({ prefix: own });
+  await watch.next();
+  const mirror = await view.mirror({ prefix: `${own}seen` });
+  await view.put(`${own}seen`, "v");
+  await mirror.sync();
+  expect(mirror.get(`${own}seen`)).toBe("v");
+  for await (const event of watch) if (event.type === "put" && event.key === `${own}seen`) break;
   await lock.release();
+  await (await next).release();
   const lease = view.lease({ ttlMs: 60_000 });
   await lease.put(`${own}leased`, "v");
   await lease.revoke();

@@ -1,3 +1,4 @@
+import { TokenRanges } from "@titan/ring";
 import { merge } from "@titan/versions";
 import { describe, expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -327,6 +328,27 @@ describe("moves", () => {
     rig.change({ type: "begin-move", shard: 0, move: MOVE });
     expect((await rig.transfers()).copies.get(0)).toBeUndefined();
     expect(rig.counts()[3]).toBe(copied);
+  });
+
+  test("a shard's copy completes while that of another fails", async () => {
+    const rig = new Rig(2);
+    rig.onMessage = ({ body }) => body.includes('"hashes"') && Promise.reject(LOST);
+    const ranges = TokenRanges.even(2);
+    const names = Array.from({ length: 20 }, (_, at) => `k${at}`);
+    const ofFirst = names.filter((name) => ranges.rangeOf(Buffer.from(name)) === 0);
+    await rig.store(
+      HOLDERS,
+      ofFirst.map((name) => keyOf(name)),
+      VALUE,
+    );
+    rig.node(4).isFull = true;
+    for (const shard of [0, 1]) rig.change({ type: "begin-move", shard, move: MOVE });
+    const { copies, failing } = await rig.transfers();
+    expect([...copies]).toEqual([
+      [0, expect.stringContaining("full")],
+      [1, undefined],
+    ]);
+    expect(failing).toEqual(new Set([0]));
   });
 
   test("a full disk holds the move back and is named", async () => {
