@@ -35,6 +35,18 @@ export class KeyExpiries implements IndexExpiries {
     time: number,
     onForgotten: (from: Location, key: KeyWords) => void,
   ): Generator<void, number> {
+    this.#tables.walks += 1;
+    try {
+      return yield* this.#forgetAll(time, onForgotten);
+    } finally {
+      this.#tables.walks -= 1;
+    }
+  }
+
+  *#forgetAll(
+    time: number,
+    onForgotten: (from: Location, key: KeyWords) => void,
+  ): Generator<void, number> {
     let expired: number[] = [];
     let earliest = Number.POSITIVE_INFINITY;
     const steps = this.#tables.records.expiries((id, expiresAt) => {

@@ -98,6 +98,22 @@ export class KeyOrder {
     this.#sweep(this.#leaves[this.#lastSwept] as Leaf);
   }
 
+  /** Frees all dead records. */
+  sweepAll(): void {
+    this.settle();
+    for (const leaf of this.#leaves) this.#sweep(leaf);
+  }
+
+  /** Gives each record `id` from `end` on the number `numbers[id - end]`. */
+  replaceFrom(end: number, numbers: Int32Array): void {
+    for (const { ids, count } of this.#leaves) {
+      for (let at = 0; at < count; at++) {
+        const id = ids[at] as number;
+        if (id >= end) ids[at] = numbers[id - end] as number;
+      }
+    }
+  }
+
   leafOf(key: KeyWords): Leaf {
     return this.#leaves[this.separators.find(key)] as Leaf;
   }

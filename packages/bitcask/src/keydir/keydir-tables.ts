@@ -17,7 +17,7 @@ import { VersionHistory } from "./version-history.js";
 export class KeydirTables {
   readonly budget: MemoryBudget;
   readonly records: RecordTable;
-  /** {@link KeydirTables.prepare} may replace it with a smaller one. */
+  /** `prepare` and `shrink` may replace it with a smaller one. */
   hash: HashIndex;
   readonly order: KeyOrder | undefined;
   readonly snapshots: SnapshotRegistry;
@@ -25,6 +25,8 @@ export class KeydirTables {
   readonly hidden: HiddenBlocks = new HiddenBlocks(this);
   /** Holds the key of the call under way. */
   readonly probe: KeyProbe;
+  /** Generators under way that hold record numbers between their steps. */
+  walks = 0;
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */
   constructor(options: ResolvedKeydirOptions, seed: HashSeed, forget: (id: number) => void) {
@@ -55,6 +57,30 @@ export class KeydirTables {
     yield* this.records.readRest();
     yield* this.hash.readRest();
     if (this.order !== undefined) yield* this.order.readRest();
+  }
+
+  /**
+   * Releases the memory of free records, in one step, unless something holds record numbers.
+   * @param probe is overwritten
+   */
+  shrink(probe: KeyProbe): void {
+    const { records, order, budget } = this;
+    const isHeld = this.snapshots.size > 0 || this.walks > 0 || budget.frozen !== undefined;
+    if (isHeld || records.isUnread) return;
+    this.history.trim(Infinity);
+    order?.sweepAll();
+    const numbers = records.shrink((from, to) => {
+      probe.loadWords(records.keyWords(from));
+      this.hash.find(probe);
+      this.hash.replaceFound(to);
+    });
+    order?.replaceFrom(records.end, numbers);
+    this.hidden.clear();
+    if (!this.hash.isSparse) return;
+    const steps = this.hash.compacted();
+    let step = steps.next();
+    while (step.done !== true) step = steps.next();
+    this.hash = step.value;
   }
 
   /**

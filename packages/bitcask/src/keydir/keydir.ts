@@ -8,7 +8,7 @@
  * ```
  * Everything is synchronous, and only tables restored from an image do I/O. Point reads are one
  * hash lookup and allocate nothing. No call does work in proportion to the number of keys, except
- * `load`.
+ * `load`, and the insertion that shrinks the tables after long keys have replaced short ones.
  */
 
 import type { Random } from "@titan/platform";
@@ -57,6 +57,12 @@ import type { VersionHistory } from "./version-history.js";
 
 /** At the memory limit, dead records are swept once they exceed this share of the live ones. */
 const MAX_DEAD_SHARE = 1 / 32;
+/** Long keys cannot use the free records of short ones. Beyond this share of the limit they are released. */
+const SHRINK_SHARE = 9 / 8;
+/** While snapshots prevent that, long keys are refused beyond this share. */
+const MAX_ALLOCATED_SHARE = 5 / 4;
+/** Shrinking pays only with this share of the limit in free records. */
+const MIN_VACANT_SHARE = 1 / 8;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
 const TRIM_PER_READING = 16_384;
@@ -65,7 +71,7 @@ const RECORDS_PER_STEP = 128;
 export class Keydir implements MemoryIndex {
   readonly #budget: MemoryBudget;
   readonly #records: RecordTable;
-  readonly #hash: HashIndex;
+  #hash: HashIndex;
   readonly #order: KeyOrder | undefined;
   readonly #snapshots: SnapshotRegistry;
   readonly #history: VersionHistory;
@@ -172,7 +178,7 @@ export class Keydir implements MemoryIndex {
   hasRoomFor(keys: number, keyBytes: number): boolean {
     const bytes = keys * BYTES_PER_KEY + keyBytes;
     return (
-      (this.#budget.allows(bytes) || this.#canReuse(keys, bytes)) &&
+      (this.#budget.allows(bytes) || (this.#canReuse(keys, bytes) && this.#mayGrow(keyBytes))) &&
       this.#hash.canHold(keys) &&
       this.#records.canHold(keys, keyBytes)
     );
@@ -351,9 +357,25 @@ export class Keydir implements MemoryIndex {
     return fits();
   }
 
+  #mayGrow(keyBytes: number): boolean {
+    const isBlocked = keyBytes > 0 && this.#snapshots.size > 0;
+    return !isBlocked || !this.#isWasteful(MAX_ALLOCATED_SHARE, keyBytes);
+  }
+
+  /** Whether free records would take the allocation beyond a share of the limit. */
+  #isWasteful(share: number, moreBytes: number): boolean {
+    const { bytes, maxBytes } = this.#budget;
+    if (bytes + moreBytes <= share * maxBytes) return false;
+    return this.#records.vacantCount * BYTES_PER_KEY >= MIN_VACANT_SHARE * maxBytes;
+  }
+
   #insertFresh(location: Location): void {
     const { probe } = this;
     const records = this.#records;
+    if (probe.length > 16 && this.#isWasteful(SHRINK_SHARE, 0)) {
+      this.tables.shrink(this.#ownProbe);
+      this.#hash = this.tables.hash;
+    }
     this.#hash.reserve(probe.hash);
     records.reserve(1, probe.length);
     // Nothing below can be refused.

@@ -1,7 +1,7 @@
 /**
  * Fixed-size records of 40 bytes in chunks off the JavaScript heap, addressed by a number that
  * stays the same for the life of the record, so that hash table and order may both hold on to it.
- * Only {@link RecordTable.renumber} changes it, when the keydir is about to be saved.
+ * Only {@link RecordTable.renumber} and {@link RecordTable.shrink} change it.
  *
  * ```
  * word 0  sequence, low 32 bits
@@ -386,6 +386,51 @@ export class RecordTable {
     yield* this.#expiry.renumber(numbers);
     yield* this.#suffixes.renumber(numbers);
     yield* moveRecords(this.#chunks, numbers);
+    this.#endAt(end);
+  }
+
+  /** Whether some records or expiries may still be in an image. */
+  get isUnread(): boolean {
+    return this.#chunks.isUnread || this.#expiry.isUnread;
+  }
+
+  /**
+   * Moves the highest records into the free ones, and releases the chunks that this empties. All
+   * records must be free or the head of a live key.
+   * @param onCopied called while both records have the key
+   * @returns the new number of each record from the new `end` on
+   */
+  shrink(onCopied: (from: number, to: number) => void): Int32Array {
+    const end = this.#next - this.#freeCount;
+    const numbers = new Int32Array(this.#freeCount);
+    const holes = Int32Array.from(this.freeIds()).sort();
+    // The free records from `end` on follow the holes in that array.
+    let nextFree = holes.findIndex((id) => id >= end);
+    for (let from = end, used = 0; from < this.#next; from++) {
+      if (holes[nextFree] === from) {
+        nextFree++;
+        continue;
+      }
+      const to = holes[used++] as number;
+      this.#copy(from, to);
+      onCopied(from, to);
+      numbers[from - end] = to;
+    }
+    this.#expiry.truncate(end);
+    this.#endAt(end);
+    return numbers;
+  }
+
+  #copy(from: number, to: number): void {
+    const base = this.baseOf(from);
+    const record = this.chunkOf(from).subarray(base, base + RECORD_WORDS);
+    this.chunkOf(to).set(record, this.baseOf(to));
+    this.#expiry.set(to, this.expiryOf(from));
+    if (this.keyLength(to) > 16) this.#suffixes.setOwner(record[9] as number, to);
+  }
+
+  /** For when no record below `end` is free. */
+  #endAt(end: number): void {
     this.#chunks.truncate(end);
     this.#next = end;
     this.#freeHead = 0;

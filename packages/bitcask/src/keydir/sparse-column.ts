@@ -114,10 +114,20 @@ export class SparseColumn {
     }
   }
 
+  /** Whether some rows may still be in an image. */
+  get isUnread(): boolean {
+    return this.#unread !== undefined;
+  }
+
+  /** Gives back the blocks that have no row below `end`. */
+  truncate(end: number): void {
+    const count = this.#blocks.splice(Math.ceil(end / (1 << CHUNK_BITS))).filter(Boolean).length;
+    this.#budget.give(count * (8 << CHUNK_BITS));
+    this.#blockCount -= count;
+  }
+
   /** Gives all blocks back; every row reads 0 again. */
   clear(): void {
-    this.#blocks.length = 0;
-    this.#budget.give(this.#blockCount * (8 << CHUNK_BITS));
-    this.#blockCount = 0;
+    this.truncate(0);
   }
 }

@@ -110,6 +110,10 @@ export class SuffixArena {
     this.#step();
   }
 
+  setOwner(at: number, owner: number): void {
+    this.#chunkAt(at)[at & CHUNK_MASK] = owner;
+  }
+
   word(at: number, index: number): number {
     return this.#chunkAt(at)[(at & CHUNK_MASK) + HEADER_WORDS + index] as number;
   }

@@ -16,7 +16,7 @@
 
 import { grownSlots, MAX_SLOTS, MIN_SLOTS, SegmentScratch, slotsFor } from "./hash-segment.js";
 import type { KeyProbe } from "./key-probe.js";
-import { indexFull, MemoryBudget } from "./memory-budget.js";
+import { indexFull, type MemoryBudget } from "./memory-budget.js";
 import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 const SEGMENT_BITS = 14;
@@ -216,9 +216,9 @@ export class HashIndex {
     }
   }
 
-  /** Builds the smallest table that holds the same records, in steps. */
+  /** Replaces a sparse table with the smallest that holds the same records, in steps. */
   *compacted(): Generator<void, HashIndex> {
-    const smaller = new HashIndex(this.#records, new MemoryBudget(Number.POSITIVE_INFINITY));
+    const smaller = new HashIndex(this.#records, this.#budget);
     yield* smaller.reserving(this.#total);
     for (const index of this.#slabs.keys()) {
       const slab = this.#slabAt(index);
@@ -229,6 +229,7 @@ export class HashIndex {
       }
       yield;
     }
+    this.#budget.give(this.#slabs.length * SLAB_SEGMENTS * SEGMENT_BYTES);
     return smaller;
   }
 

@@ -1,0 +1,65 @@
+/** The memory of deleted short keys is released when long keys need it. */
+import assert from "node:assert/strict";
+import { SeededRandom } from "@titan/platform/testing";
+import { expect, test } from "vitest";
+import { Keydir } from "./keydir.js";
+import { createLocation } from "./location.js";
+
+const MAX_BYTES = 6 * 1024 * 1024;
+
+function rig(ordered: boolean) {
+  const keydir = new Keydir({ random: new SeededRandom(1) }, { maxBytes: MAX_BYTES, ordered });
+  const model = new Map<string, number>();
+  let sequence = 0;
+  const fill = (keyOf: (number: number) => string): void => {
+    for (
+      let key = keyOf(0), at = 0;
+      keydir.hasRoomFor(1, keydir.extraBytes(key));
+      key = keyOf(++at)
+    ) {
+      sequence += 1;
+      keydir.set(key, { ...createLocation(), sequence, expiresAt: sequence % 3 ? 0 : sequence });
+      model.set(key, sequence);
+    }
+  };
+  // Every tenth key stays, so that no chunk of records becomes empty by itself.
+  fill((at) => `${at}`.padEnd(at % 50 === 0 ? 30 : 8, "-"));
+  for (const [at, key] of [...model.keys()].entries()) {
+    if (at % 10 === 0) continue;
+    keydir.delete(key, ++sequence);
+    model.delete(key);
+  }
+  return {
+    keydir,
+    model,
+    fillWithLongKeys: (name: string) => fill((at) => `${name}${at}`.padEnd(2000)),
+  };
+}
+
+test.each([true, false])("long keys take the place of short ones; ordered: %s", (ordered) => {
+  const { keydir, model, fillWithLongKeys } = rig(ordered);
+  fillWithLongKeys("long");
+  expect(keydir.usedBytes).toBeGreaterThan(0.6 * MAX_BYTES);
+  expect(keydir.allocatedBytes).toBeLessThan(1.25 * MAX_BYTES);
+  const found = createLocation();
+  for (const [key, sequence] of model) {
+    assert.ok(keydir.get(key, found), key);
+    assert.deepEqual([found.sequence, found.expiresAt], [sequence, sequence % 3 ? 0 : sequence]);
+  }
+  if (!ordered) return;
+  const keys: string[] = [];
+  for (const cursor = keydir.cursor(); cursor.next(); )
+    keys.push(Buffer.from(cursor.key()).toString());
+  assert.deepEqual(keys, [...model.keys()].sort());
+});
+
+test("while a snapshot prevents that, long keys are refused", () => {
+  const { keydir, fillWithLongKeys } = rig(true);
+  const snapshot = keydir.snapshot();
+  fillWithLongKeys("first");
+  const { size } = keydir;
+  expect(keydir.allocatedBytes).toBeLessThan(1.25 * MAX_BYTES + 2 ** 20);
+  snapshot.release();
+  fillWithLongKeys("second");
+  expect(keydir.size).toBeGreaterThan(size);
+});
