@@ -202,3 +202,7 @@ export function isBitcaskError(error: unknown): error is BitcaskError {
     error.code.startsWith("BITCASK_")
   );
 }
+
+/** A single file from a copy fits only if the store has not changed since. */
+export const RESTORE_OR_REPAIR =
+  "Restore the store from a copy, or keep what is intact with `bitcask repair`";

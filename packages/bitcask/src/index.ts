@@ -65,6 +65,7 @@ export {
 export type { BitcaskEvent, BitcaskObserver } from "./events.js";
 export type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
 export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js";
+export type { KeyInDoubt } from "./maintenance/keys-in-doubt.js";
 export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
 export type { ByteSource } from "./maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";

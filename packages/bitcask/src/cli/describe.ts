@@ -81,8 +81,28 @@ export function describeRepair(report: RepairReport): string {
   }
   if (report.isIndexRebuilt) lines.push("the disk index was rebuilt");
   if (!isChanged) lines.push("nothing was changed");
-  lines.push(...warnings.map((warning) => `warning: ${warning}`));
+  lines.push(...describeDoubts(report), ...warnings.map((warning) => `warning: ${warning}`));
   return `${lines.join("\n")}\n`;
+}
+
+const DOUBTS = {
+  "older-value": "has an older value again",
+  undeleted: "was deleted and is back",
+  unknown: "may have been overwritten or deleted by a lost record",
+};
+
+function describeDoubts({ keysInDoubt, moreKeysInDoubt = 0 }: RepairReport): string[] {
+  if (keysInDoubt === undefined) return [];
+  const count = keysInDoubt.length + moreKeysInDoubt;
+  if (count === 0) return ["no key has an older or deleted value again"];
+  // All are printed, because a second repair finds nothing.
+  return [
+    `${count} key(s) in doubt; rewrite or delete them:`,
+    ...keysInDoubt.map(
+      ({ key, reason }) => `  ${JSON.stringify(toJsonBytes(key))} ${DOUBTS[reason]}`,
+    ),
+    ...(moreKeysInDoubt > 0 ? [`  and ${moreKeysInDoubt} more`] : []),
+  ];
 }
 
 /** Results as one line of JSON; keys as strings, or `{ base64 }`. */

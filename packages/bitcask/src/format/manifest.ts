@@ -9,7 +9,7 @@
  * ```
  */
 import { crc32 } from "node:zlib";
-import { type BitcaskError, corruption } from "../errors.js";
+import { type BitcaskError, corruption, RESTORE_OR_REPAIR } from "../errors.js";
 import { isRunLayout, type RunLayout } from "../runs/run-format.js";
 import type { ExpiryCorrection, TimeRecord } from "../time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
@@ -175,6 +175,6 @@ function isCount(value: unknown): value is number {
 function corrupt(file: string, what: string): BitcaskError {
   const message =
     `${file} is damaged: ${what}. It lists the store's data files; without it nothing can be ` +
-    "opened. Restore it from a copy of the same store";
+    `opened. ${RESTORE_OR_REPAIR}`;
   return corruption(message, file, 0);
 }

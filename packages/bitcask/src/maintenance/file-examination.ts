@@ -48,6 +48,7 @@ export interface ExaminationSubject extends ScanSource {
 export class FileExamination {
   records = 0;
   tombstones = 0;
+  firstSequence: number = Infinity;
   highestSequence = 0;
   timeFloorMs = 0;
   /** Ranges of which repair keeps nothing. They may overlap. */
@@ -116,6 +117,7 @@ export class FileExamination {
     const refusal = unsupported(this.#subject, header, buffer, at, position);
     if (refusal !== undefined) throw refusal;
     this.#batches.add(header, position);
+    if (this.records === 0) this.firstSequence = header.sequence;
     this.records += 1;
     this.highestSequence = Math.max(this.highestSequence, header.sequence);
     this.#provenDurable = Math.max(this.#provenDurable, syncedBefore(header, position));

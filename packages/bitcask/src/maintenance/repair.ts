@@ -10,7 +10,7 @@
 
 import { type FileSystem, syncNames } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError } from "../errors.js";
+import { BitcaskError, isBitcaskError } from "../errors.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
 import { ManifestStore, withFiles } from "../files/manifest-store.js";
 import {
@@ -31,6 +31,7 @@ import { type ResolvedOptions, resolveOptions } from "../options.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
 import { readFailure } from "../system/io-errors.js";
 import { buildIndex } from "./build-index.js";
+import { type Doubts, Losses } from "./keys-in-doubt.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
 import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
@@ -40,7 +41,8 @@ export interface RepairOptions extends VerifyOptions {
   readonly indexMemoryBytes?: number | undefined;
 }
 
-export interface RepairReport {
+/** `keysInDoubt` is present if records were lost. If it could not be made, a warning says why. */
+export interface RepairReport extends Partial<Doubts> {
   /** False: nothing was damaged, and nothing was done. */
   readonly isChanged: boolean;
   /** Present if a disk index had to be rebuilt. If that failed, a warning says why. */
@@ -59,8 +61,8 @@ export interface RepairReport {
 /**
  * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
  * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
- * is lost has its next older one again, if there is one; the report names such keys where they are
- * known. A disk index is not kept but rebuilt.
+ * is lost has its next older one again, if there is one; `keysInDoubt` names every key for which
+ * that is possible. A disk index is not kept but rebuilt.
  *
  * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
  * a deleted key may then come back. The report warns of it.
@@ -78,22 +80,46 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
     const keys = await KeyRing.open(options.encryption, resolved.random);
     const lock = await lockStore(resolved, directory);
     let report: RepairReport;
+    let losses: Losses;
     try {
       const { clock, random } = resolved;
       const context = { fileSystem: lock.fileSystem, directory, clock, random };
       const examination = await examineStore(context, keys, onProgress);
+      losses = await Losses.of(context.fileSystem, examination);
       report = await mend(context, resolved, examination, keys);
     } finally {
       await lock.release();
     }
-    const { index } = report.found;
-    if (index === undefined || (index !== "missing" && !report.isChanged)) return report;
-    const failures = await buildIndex(directory, resolved);
-    const isIndexRebuilt = failures.length === 0;
-    const isChanged = report.isChanged || isIndexRebuilt;
-    return { ...report, isChanged, isIndexRebuilt, warnings: [...report.warnings, ...failures] };
+    report = await withIndex(report, directory, resolved);
+    return losses.isEmpty
+      ? report
+      : await withDoubts(report, losses.findDoubts(directory, resolved));
   } catch (error) {
     throw readFailure(error, "repair the store in", directory);
+  }
+}
+
+async function withIndex(
+  report: RepairReport,
+  directory: string,
+  options: ResolvedOptions,
+): Promise<RepairReport> {
+  const { index } = report.found;
+  if (index === undefined || (index !== "missing" && !report.isChanged)) return report;
+  const failures = await buildIndex(directory, options);
+  const isIndexRebuilt = failures.length === 0;
+  const isChanged = report.isChanged || isIndexRebuilt;
+  return { ...report, isChanged, isIndexRebuilt, warnings: [...report.warnings, ...failures] };
+}
+
+/** The repair is complete by now, so a failure is only a warning. */
+async function withDoubts(report: RepairReport, doubts: Promise<Doubts>): Promise<RepairReport> {
+  try {
+    return { ...report, ...(await doubts) };
+  } catch (error) {
+    if (!isBitcaskError(error)) throw error;
+    const warning = `any key may have an older or deleted value again; they could not be listed: ${error.message}`;
+    return { ...report, warnings: [...report.warnings, warning] };
   }
 }
 

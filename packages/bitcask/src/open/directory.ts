@@ -13,7 +13,7 @@ import {
   syncNames,
   unlinkIfPresent,
 } from "@titan/platform";
-import { BitcaskError, corruption } from "../errors.js";
+import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../errors.js";
 import type { ManifestStore } from "../files/manifest-store.js";
 import { SPARE_NAME } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader, isDataFile } from "../format/data-file-header.js";
@@ -105,7 +105,7 @@ export async function prepareDirectory(
   if (orphan !== undefined) {
     const message =
       `${path} is missing although there are data files (${orphan}); it lists the files of the ` +
-      "store. Restore it from a copy of the same store";
+      `store. ${RESTORE_OR_REPAIR}`;
     throw corruption(message, path);
   }
   if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
@@ -231,7 +231,7 @@ async function isLeftoverData(
   }
   const message =
     `${path} belongs to the store and holds records, but the manifest does not list it: the ` +
-    "manifest is older than the data. Restore both from the same copy, or move the file away";
+    `manifest is older than the data. ${RESTORE_OR_REPAIR}`;
   throw corruption(message, path);
 }
 

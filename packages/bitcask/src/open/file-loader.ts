@@ -9,7 +9,7 @@
  */
 
 import type { FileHandle } from "@titan/platform";
-import { BitcaskError, corruption } from "../errors.js";
+import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { LoadedHint } from "../files/hint-file.js";
 import {
@@ -239,6 +239,6 @@ export function unsupported(
 function corrupt(file: DataFile, offset: number, to: number, fault: string): BitcaskError {
   const message =
     `${file.path} is damaged at offset ${offset}: ${fault}. The ${to - offset} bytes from there ` +
-    "on had been stored durably and cannot be trusted; nothing was changed. Restore the file from a copy";
+    `on had been stored durably and cannot be trusted; nothing was changed. ${RESTORE_OR_REPAIR}`;
   return corruption(message, file.path, offset);
 }

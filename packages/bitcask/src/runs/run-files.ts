@@ -102,7 +102,8 @@ export class RunFiles {
 
   damage(id: number, reason: string, offset?: number): BitcaskError {
     const path = this.pathOf(id);
-    const remedy = "reopening the store for writing rebuilds the index";
+    const remedy =
+      "reopening a writable store rebuilds the index; for a read-only one, run `bitcask repair`";
     return corruption(`the index file ${path} is damaged: ${reason}; ${remedy}`, path, offset);
   }
 
