@@ -101,7 +101,8 @@ export interface BitcaskOptions {
   /**
    * Bytes of memory that the memory index may take, 4 MiB or more: some 64 per key, and its own
    * bytes beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store
-   * that needs a quarter more. Growing tables may pass it for a moment. @default Infinity
+   * that needs a quarter more. It counts memory in use; the tables may allocate a quarter more, or
+   * half more under a churn of long keys, plus 2 MiB. @default Infinity
    */
   readonly maxKeydirBytes?: number | undefined;
   /**
@@ -169,6 +170,9 @@ export interface InternalOptions extends BitcaskOptions {
   readonly memtableEntries?: number | undefined;
   /** Whether a disk index may count replayed keys after opening; `stats()` then blocks. @default true */
   readonly deferCounts?: boolean | undefined;
+  /** A disk index up to this size is counted while opening, which rebuilds it if that finds damage.
+   *  @default 8 MiB */
+  readonly countedIndexBytes?: number | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`. @default none */
   readonly cacheGroup?: object | undefined;
 }
@@ -298,6 +302,7 @@ const DEFAULTS = {
   maxHolds: 100_000,
   memtableEntries: 32_768,
   deferCounts: true,
+  countedIndexBytes: 8 * MIB,
 };
 
 /** Options with checks of their own. */

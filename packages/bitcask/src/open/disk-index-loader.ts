@@ -131,7 +131,8 @@ async function replay(
   }
   keydir.replayCounts = new ReplayCounts(keydir, files, options.clock);
   const isShort = keydir.active.count <= options.memtableEntries * COUNTED_SHARE;
-  if (isShort || !options.deferCounts) await keydir.replayCounts.finish();
+  const isSmall = keydir.tree.stats().bytes <= options.countedIndexBytes;
+  if (isShort || isSmall || !options.deferCounts) await keydir.replayCounts.finish();
   const { highestSequence, timeFloorMs } = sink;
   return { keydir, state, scan, highestSequence, timeFloorMs, report: { recordsScanned } };
 }

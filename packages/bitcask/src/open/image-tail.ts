@@ -67,6 +67,8 @@ export class ImageTail implements RecordSink {
   highestSequence = 0;
   timeFloorMs = 0;
   recordCount = 0;
+  /** Whether keys were dropped because their files are gone. */
+  hasDropped = false;
   readonly #keydir: KeyIndex;
   readonly #corrections: readonly ExpiryCorrection[];
   /** The image reflects all writes up to this sequence number. */
@@ -130,8 +132,9 @@ export class ImageTail implements RecordSink {
   *finishing(): Generator<void> {
     yield* this.#drain(this.#deletions, this.#delete);
     // A key that still refers to a removed file had expired, or was dropped with its tombstone.
-    const hasDropped = [...this.#removedIds].some((id) => this.#usage.get(id)?.liveBytes !== 0);
-    if (hasDropped && this.#keydir.image) yield* this.#keydir.image.dropKeysIn(this.#removedIds);
+    this.hasDropped = [...this.#removedIds].some((id) => this.#usage.get(id)?.liveBytes !== 0);
+    if (this.hasDropped && this.#keydir.image)
+      yield* this.#keydir.image.dropKeysIn(this.#removedIds);
   }
 
   *#drain(

@@ -11,7 +11,7 @@
 
 import type { FileHandle, FileSystem } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError, corruption, isBitcaskError } from "../errors.js";
+import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import { readHintFile } from "../files/hint-file.js";
@@ -141,7 +141,7 @@ export class Recovery {
     if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
       const message =
         `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored durably; ` +
-        "it was truncated or replaced. Restore it from a copy";
+        `it was truncated or replaced. ${RESTORE_OR_REPAIR}`;
       throw corruption(message, path, Math.min(stat.size, listed.durableBytes));
     }
     const mode = listed.isSealed || this.#options.readOnly ? "read" : "read-write";
@@ -212,6 +212,7 @@ export class Recovery {
       if (!isBitcaskError(error) || error.file !== path) throw error;
       return this.#ignoreHint(path, "a block could not be read a second time");
     }
+    if (tail.hasDropped && (await this.#mayPrecedeRepair(image))) return undefined;
     const { highestSequence, timeFloorMs, recordCount: replayedRecords } = tail;
     const bytes = limit.bytes - tailBytes(image.files, files);
     const room = { records: limit.records - replayedRecords, bytes };
@@ -220,6 +221,17 @@ export class Recovery {
     this.#hintEntriesLoaded += keys;
     const opened = { source: image, replayedRecords, room, minKeys: keys - limit.records };
     return { keydir, scan, highestSequence, timeFloorMs, image: opened };
+  }
+
+  /**
+   * The repair of earlier releases left the image valid until its last step. Files that it removed
+   * look merged, but their keys may have older records, which only a full load finds. Those releases
+   * saved images only on closing; a later image can meet their repair only beside its folder.
+   */
+  async #mayPrecedeRepair({ header }: IndexImage): Promise<boolean> {
+    if (!header.isOnline) return true;
+    const names = await this.#fileSystem.list(this.#directory);
+    return names.some((name) => name.startsWith("damaged-"));
   }
 
   /** @returns the scan of the active file, if it has grown since the image */
@@ -332,7 +344,7 @@ export class Recovery {
 }
 
 function unusable(path: string, what: string): BitcaskError {
-  const message = `${path} is part of the store but cannot be used: ${what}. Restore it from a copy`;
+  const message = `${path} is part of the store but cannot be used: ${what}. ${RESTORE_OR_REPAIR}`;
   return corruption(message, path);
 }
 

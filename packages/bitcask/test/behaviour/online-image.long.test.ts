@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as turnOfEventLoop } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { decodeManifest, encodeManifest } from "../../src/format/manifest.js";
 import { type Bitcask, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/options.js";
 import { FrozenTables } from "../../src/tables/frozen-tables.js";
@@ -211,25 +212,36 @@ test.each([
   expect(await scannedAfterKill(bench, db)).toBe(scanned);
 });
 
-test("an image that an interrupted repair leaves behind is not used", async () => {
-  const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
-  const { bench, db } = await saved(options);
-  await db.put("k0", "damaged");
-  for (let at = 0; at < 100; at++) await db.put("other", "1");
-  await pass(bench);
-  bench.kill();
-  const image = await bench.read(IMAGE);
-  for (const name of bench.names().filter((name) => name.endsWith(".data"))) {
-    const bytes = await bench.read(name);
-    const at = bytes.indexOf("damaged");
-    if (at >= 0) await bench.write(name, bytes.fill(0, at, at + 7));
-  }
-  const { fileSystem, clock, machine } = bench;
-  await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
-  const repaired = await bench.open({ ...options, readOnly: true });
-  await bench.write(IMAGE, image);
-  assert.deepEqual(rowsOf(await bench.open(options)), rowsOf(repaired));
-});
+test.each(["this", "an earlier"])(
+  "an image that an interrupted repair by %s release leaves behind is not used",
+  async (release) => {
+    const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
+    const { bench, db } = await saved(options);
+    await db.put("k0", "damaged");
+    for (let at = 0; at < 100; at++) await db.put("other", "1");
+    await pass(bench);
+    bench.kill();
+    const image = await bench.read(IMAGE);
+    const manifest = async () => decodeManifest(await bench.read("manifest"), "manifest");
+    const { imageCrc, nextImageCrc } = await manifest();
+    for (const name of bench.names().filter((name) => name.endsWith(".data"))) {
+      const bytes = await bench.read(name);
+      const at = bytes.indexOf("damaged");
+      if (at >= 0) await bench.write(name, bytes.fill(0, at, at + 7));
+    }
+    const { fileSystem, clock, machine } = bench;
+    await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
+    const repaired = await bench.open({ ...options, readOnly: true });
+    await bench.write(IMAGE, image);
+    if (release === "an earlier") {
+      await bench.write(
+        "manifest",
+        encodeManifest({ ...(await manifest()), imageCrc, nextImageCrc }),
+      );
+    }
+    assert.deepEqual(rowsOf(await bench.open(options)), rowsOf(repaired));
+  },
+);
 
 const KEYS = Array.from({ length: 80 }, (_, at) => String(at).padEnd(at % 4 ? 4 : 30, "-"));
 

@@ -2,9 +2,9 @@ import { expect, test, vi } from "vitest";
 import { ReplayCounts } from "../../src/disk-index/replay-counts.js";
 import { RunSet } from "../../src/runs/run-set.js";
 import { Bench } from "../behaviour/bench-store.js";
-import { DISK, fill, idle, keyOf } from "./stores.js";
+import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
 
-const OPTIONS = { ...DISK, sync: "always", autoMerge: false } as const;
+const OPTIONS = { ...DISK, sync: "always", autoMerge: false, countedIndexBytes: 0 } as const;
 
 /** 500 flushed keys; then 100 overwrites, a delete and two new keys that only the log has. */
 async function crashed() {
@@ -46,3 +46,10 @@ test.each(["close", "merge", "flush"])(
     expect(again.has(keyOf(400))).toBe(false);
   },
 );
+
+test("a small index that the counting finds damaged is rebuilt by the same opening", async () => {
+  const { bench, counts } = await crashed();
+  for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 0);
+  await using db = await bench.open({ ...OPTIONS, countedIndexBytes: undefined });
+  expect(db.stats()).toMatchObject({ ...counts, open: { indexRebuilt: expect.any(String) } });
+});
