@@ -1,0 +1,23 @@
+import { expect, test, vi } from "vitest";
+import { MergeStep } from "../../src/merge/merge-step.js";
+import { Bench } from "./bench-store.js";
+
+test("the output of a merge is discounted from the garbage only until its inputs are gone", async () => {
+  await using db = await new Bench().open({ autoMerge: false, dataFileMaxBytes: 4096 });
+  for (let at = 0; at < 80; at++) await db.put(at % 2 === 0 ? `key-${at}` : "hot", "v".repeat(100));
+  const discounts: number[] = [];
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its step below
+  const { retire } = MergeStep.prototype;
+  using spy = vi.spyOn(MergeStep.prototype, "retire");
+  spy.mockImplementation(function (this: MergeStep, input) {
+    if (discounts.length === 0) discounts.push(this.doubledBytes, input.size);
+    const mayUnlink = retire.call(this, input);
+    discounts.push(this.doubledBytes);
+    return mayUnlink;
+  });
+  await db.merge();
+  const [output = 0, input = 0, afterFirst] = discounts;
+  expect(output).toBeGreaterThan(0);
+  expect(afterFirst).toBe(Math.max(0, output - input));
+  expect(discounts.at(-1)).toBe(0);
+});
