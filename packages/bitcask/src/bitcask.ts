@@ -44,6 +44,9 @@ import type { BitcaskStats } from "./stats.js";
 import type { Store } from "./store.js";
 import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 
+/** For adapters. `undefined` for a store from another copy of this package. */
+export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
+
 /**
  * An embedded key-value store. Keys and values are bytes; strings stand for their UTF-8 form.
  *
@@ -58,6 +61,11 @@ import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
  * (`slice()`) first.
  */
 export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
+  /** Gives {@link queueOf} access to the queue without a public member. */
+  static {
+    queueOf = (db) => (#store in db ? db.#store.queue : undefined);
+  }
+
   /** The directory, as given to {@link Bitcask.open}. */
   readonly directory: string;
   readonly #store: Store;

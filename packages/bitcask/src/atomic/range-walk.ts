@@ -10,6 +10,7 @@ import type { IndexCursor } from "../keydir/key-index.js";
 import type { ScanOptions } from "../options.js";
 import { BOUND_NAMES, toRange } from "../read/scan.js";
 import { WorkSlices } from "../work-slices.js";
+import { FullDiskDeletion } from "../write/full-disk-deletion.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
 import { Holds } from "./holds.js";
 import {
@@ -136,25 +137,36 @@ export async function deleteRange(
   const batchBytes = state.store.parts.diskIndex === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
   const maxBytes = Math.min(batchBytes, settings.maxBatchBytes);
   const slices = new WorkSlices(settings.clock);
+  const { merger, queue } = state.store;
+  const deletion = new FullDiskDeletion(
+    { merge: () => merger.mergeAll(false), queue },
+    Math.ceil(maxBytes / RECORD_HEADER_BYTES),
+  );
   let deleted = 0;
   try {
     for (;;) {
       const rest = range;
-      const batch = await state.change(0, sync, () => {
-        const end = endOfStep(state, rest);
-        const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
-        return nextBatch(versions, maxBytes, end);
-      });
+      const batch = await deletion.next((maxKeys) =>
+        state.change(0, sync, () => {
+          const end = endOfStep(state, rest);
+          const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
+          return nextBatch(versions, { maxBytes, maxKeys }, end);
+        }),
+      );
       deleted += batch.count;
-      if (batch.next === undefined) return deleted;
+      if (batch.next === undefined) break;
       range = { ...range, from: batch.next };
       await slices.pause();
     }
+    await deletion.finish();
+    return deleted;
   } catch (cause) {
     if (deleted === 0 || !isBitcaskError(cause)) throw cause;
     const message = `deleteRange() stopped after ${deleted} keys: ${cause.message}`;
     const { code, file } = cause;
     throw new BitcaskError({ code, message, file, cause, outcome: "unknown" });
+  } finally {
+    deletion.release();
   }
 }
 
@@ -178,14 +190,14 @@ function endOfStep(state: LatestState, range: BoundedRange): string | undefined 
 
 function nextBatch(
   versions: Iterable<Version>,
-  maxBytes: number,
+  { maxBytes, maxKeys }: { readonly maxBytes: number; readonly maxKeys: number },
   next: string | undefined,
 ): Decision<{ count: number; next: string | undefined }> {
   const records: QueuedRecord[] = [];
   let bytes = 0;
   for (const { key } of versions) {
     bytes += RECORD_HEADER_BYTES + key.length;
-    if (bytes > maxBytes && records.length > 0) {
+    if ((bytes > maxBytes && records.length > 0) || records.length === maxKeys) {
       return { records, result: { count: records.length, next: toKeyText(key) } };
     }
     records.push(deletionOf(key));

@@ -1,18 +1,14 @@
 /** Removes many keys in batches of bounded size. */
-import type { Bitcask } from "../bitcask.js";
+import { type Bitcask, queueOf } from "../bitcask.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import type { BatchOperation, SyncMode } from "../options.js";
-import { isOutOfSpace } from "../system/io-errors.js";
+import { FullDiskDeletion } from "../write/full-disk-deletion.js";
 
 export interface DeleteRangeOptions {
   /** @default the store's */
   readonly sync?: SyncMode | undefined;
   /** Most bytes of one batch; the store's `maxBatchBytes`, when that is set. @default 1 MiB */
   readonly maxBatchBytes?: number | undefined;
-}
-
-interface Progress {
-  hasDeleted: boolean;
 }
 
 /** An upper bound of the bytes that a delete takes in a batch besides its key. */
@@ -29,26 +25,37 @@ export async function deleteRange(
   { sync, maxBatchBytes = BATCH_BYTES }: DeleteRangeOptions = {},
 ): Promise<void> {
   const limit = Math.min(BATCH_BYTES, maxBatchBytes);
-  let operations: BatchOperation[] = [];
+  const operations: BatchOperation[] = [];
   let bytes = 0;
-  let mergeCount = 0;
-  const progress: Progress = { hasDeleted: false };
+  let deleted = 0;
+  const deletion = new FullDiskDeletion(
+    { merge: () => store.merge(), queue: queueOf(store) },
+    Math.ceil(limit / RECORD_OVERHEAD_BYTES),
+  );
+  const deleteSome = async (maxKeys: number): Promise<void> => {
+    await store.batch(operations.slice(0, maxKeys), { sync });
+    deleted += operations.splice(0, maxKeys).length;
+  };
+  const deleteAll = async (): Promise<void> => {
+    do await deletion.next(deleteSome);
+    while (operations.length > 0);
+  };
   try {
     for await (const key of keys) {
       const size = key.length + RECORD_OVERHEAD_BYTES;
       if (operations.length > 0 && bytes + size > limit) {
-        mergeCount += await deleteAll(store, operations, sync, progress);
-        operations = [];
+        await deleteAll();
         bytes = 0;
       }
       operations.push({ type: "delete", key });
       bytes += size;
     }
-    mergeCount += await deleteAll(store, operations, sync, progress);
-    // Earlier merges had to keep the tombstones, which would never trigger a merge by themselves.
-    if (mergeCount > 0) await mergeWhatFits(store);
+    await deleteAll();
+    await deletion.finish();
   } catch (error) {
-    throw progress.hasDeleted ? partlyDeleted(error) : error;
+    throw deleted > 0 ? partlyDeleted(error) : error;
+  } finally {
+    deletion.release();
   }
 }
 
@@ -63,47 +70,4 @@ export function partlyDeleted(cause: unknown): unknown {
     cause,
     outcome: "unknown",
   });
-}
-
-/**
- * On a full disk: deletes in smaller batches as many as there is room for, merges, and goes on.
- * @returns how often it merged
- */
-async function deleteAll(
-  store: Bitcask,
-  operations: readonly BatchOperation[],
-  sync: SyncMode | undefined,
-  progress: Progress,
-): Promise<number> {
-  let mergeCount = 0;
-  let done = 0;
-  let count = operations.length;
-  let doneAtMerge: number | undefined;
-  do {
-    try {
-      await store.batch(operations.slice(done, done + count), { sync });
-      done += count;
-      progress.hasDeleted ||= count > 0;
-    } catch (error) {
-      // An adapter that was given an open store does not know its maximum batch size.
-      const isTooLarge = isBitcaskError(error) && error.code === "BITCASK_BATCH_TOO_LARGE";
-      if (!isOutOfSpace(error) && !(isTooLarge && count > 1)) throw error;
-      count = Math.floor(count / 2);
-      if (count > 0) continue;
-      if (done === doneAtMerge) throw error;
-      await mergeWhatFits(store);
-      mergeCount += 1;
-      doneAtMerge = done;
-      count = operations.length - done;
-    }
-  } while (done < operations.length);
-  return mergeCount;
-}
-
-async function mergeWhatFits(store: Bitcask): Promise<void> {
-  try {
-    await store.merge();
-  } catch (error) {
-    if (!isOutOfSpace(error)) throw error;
-  }
 }

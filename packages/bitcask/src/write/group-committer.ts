@@ -4,7 +4,7 @@
  */
 
 import { turnOfEventLoop } from "@titan/platform";
-import { isBitcaskError, type WriteOutcome } from "../errors.js";
+import { isBitcaskError, notApplied, type WriteOutcome } from "../errors.js";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import type { Health } from "../health.js";
 import type { StoreParts } from "../store-parts.js";
@@ -21,6 +21,9 @@ const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
 const MAX_GATED_RECORDS = 4096;
 /** A long key counts as one record for each so many bytes. */
 const KEY_BYTES_PER_RECORD = 64;
+
+/** Claimed space is kept from puts until this many data files fit into it. */
+const CLAIMED_FILES = 4;
 
 /** What a disk index does before records are appended. A rejection refuses the group. */
 export interface WriteGate {
@@ -49,6 +52,8 @@ export class GroupCommitter {
   readonly #health: Health;
   readonly #pace: WritePace;
   gate: WriteGate | undefined;
+  /** Range deletions under way that have found the disk full. */
+  spaceClaims = 0;
   recordCount = 0;
   groupCount = 0;
   writtenBytes = 0;
@@ -78,6 +83,7 @@ export class GroupCommitter {
   commit(segment: WriteSegment): Promise<void> | undefined {
     const next = segment.cohorts[segment.taken];
     if (next === undefined) return undefined;
+    if (this.#isSpaceClaimed && next.keys > 0) return this.#refusePuts(segment);
     if (this.gate?.isFull() === true && segment.cohorts.at(-1)?.end !== next.start) {
       return this.gate.makeRoom().catch((error: unknown) => this.#fail(this.#take(segment), error));
     }
@@ -108,6 +114,21 @@ export class GroupCommitter {
     }
     this.#finish(group);
     return undefined;
+  }
+
+  get #isSpaceClaimed(): boolean {
+    if (this.spaceClaims === 0) return false;
+    const { freeBytes, fileBytes } = this.#log.disk;
+    return freeBytes < CLAIMED_FILES * fileBytes;
+  }
+
+  async #refusePuts(segment: WriteSegment): Promise<void> {
+    // Without this turn, a caller that retries at once would starve the deletion.
+    await turnOfEventLoop();
+    const message =
+      "the disk is full, and a range is being deleted to make room; try again after it";
+    const refusal = notApplied("BITCASK_DISK_FULL", message);
+    this.#reject(this.#take(segment), this.#errorForCallers(refusal, "not-applied"));
   }
 
   #prepare(group: Group): Promise<void> | undefined {
@@ -200,7 +221,8 @@ export class GroupCommitter {
     const { cohorts, taken } = segment;
     const limit = (cohorts[taken] as WriteCohort).start + this.#log.room;
     let end = taken + 1;
-    const most = this.gate === undefined ? cohorts.length : gatedEnd(segment);
+    const gated = this.gate === undefined ? cohorts.length : gatedEnd(segment);
+    const most = this.#isSpaceClaimed ? end : gated;
     while (end < most && (cohorts[end] as WriteCohort).end <= limit) end++;
     segment.taken = end;
     const isAll = taken === 0 && end === cohorts.length;
@@ -223,6 +245,7 @@ export class GroupCommitter {
   /** The group to write and sync while `ahead` is answered, if that pays. */
   #takeBeside(ahead: Group): Group | undefined {
     if (!ahead.mustSync || !this.#pace.mayOverlap(2 * ahead.calls)) return undefined;
+    if (this.#isSpaceClaimed) return undefined;
     const segment = this.nextSegment?.();
     const cohort = segment?.cohorts[segment.taken];
     if (segment === undefined || cohort === undefined) return undefined;

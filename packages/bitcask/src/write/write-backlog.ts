@@ -284,7 +284,14 @@ export class WriteCohort {
   /** Whether a call of this kind may be answered with those that are in already. */
   takes(kind: CohortKind, sync: SyncMode): boolean {
     const isShared = kind === "write" && kind === this.kind && sync === this.sync;
-    return isShared && this.calls < MAX_COHORT_CALLS && this.keyBytes < MAX_COHORT_KEY_BYTES;
+    // Deletions that are refused along with a later put could not use the spare space.
+    const onlyDeletes = this.keys === 0 && this.end > this.start;
+    return (
+      isShared &&
+      !onlyDeletes &&
+      this.calls < MAX_COHORT_CALLS &&
+      this.keyBytes < MAX_COHORT_KEY_BYTES
+    );
   }
 
   /** Adds a call whose records end at `end`. */

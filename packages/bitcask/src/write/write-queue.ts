@@ -49,6 +49,8 @@ export class WriteQueue {
   readonly backlog: WriteBacklog;
   /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
+  /** The writes that wait in `first`. */
+  readonly #firsts = new Set<() => void>();
   #isPumping = false;
   #isStopped = false;
   #cancelTimedSync: (() => void) | undefined;
@@ -168,6 +170,30 @@ export class WriteQueue {
     this.#reserveKeys(size.keys, size.keyBytes);
     this.#startPump();
     return answer;
+  }
+
+  /**
+   * Runs `write`, which must not throw, once the queued writes have succeeded, or at the very moment of their refusal. A
+   * caller that keeps trying puts on a full disk would otherwise take each deletion down with them.
+   */
+  first<T>(write: () => Promise<T>): Promise<T> {
+    const ahead = this.backlog.lastCohort;
+    if (ahead === undefined) return write();
+    return new Promise((resolve) => {
+      const run = (): void => {
+        if (this.#firsts.delete(run)) resolve(write());
+      };
+      this.#firsts.add(run);
+      ahead.promise.then(run, run);
+    });
+  }
+
+  /** Keeps puts from taking the little space that a deletion frees. @returns what ends that */
+  claimSpace(): () => void {
+    this.#committer.spaceClaims += 1;
+    return () => {
+      this.#committer.spaceClaims -= 1;
+    };
   }
 
   /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
@@ -314,11 +340,10 @@ export class WriteQueue {
   }
 
   /** Queues the time floor ahead of the next write; see `store-time.ts`. */
-  #enqueueFloor(): void {
+  #enqueueFloor(sync: SyncMode = this.#options.sync === "interval" ? "interval" : "never"): void {
     const { floor } = this.#time;
     this.#time.markRecorded(floor);
     this.#cancelFloor();
-    const sync = this.#options.sync === "interval" ? "interval" : "never";
     this.backlog.addFloor(floor, sync).catch(() => this.#time.markRefused());
   }
 
@@ -407,6 +432,7 @@ export class WriteQueue {
       if (keepsSyncs && call.kind === "sync") this.#admit(call);
       else call.reject(error);
     }
+    for (const run of this.#firsts) run();
   }
 
   /** Syncs once within the interval, or at once if a busy event loop has delayed the timer. */
@@ -438,7 +464,7 @@ export class WriteQueue {
     this.#cancelFloorTimer ??= this.#options.clock.schedule(FLOOR_DELAY_MS, () => {
       this.#cancelFloorTimer = undefined;
       if (this.#health.isPoisoned || !this.#time.wantsFloor) return;
-      this.#enqueueFloor();
+      this.#enqueueFloor(this.#options.sync);
       this.#startPump();
     });
   }

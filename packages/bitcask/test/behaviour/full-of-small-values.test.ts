@@ -20,9 +20,13 @@ async function isDone(write: Promise<unknown>): Promise<boolean> {
   }
 }
 
-async function filled(bench: Bench, place: (n: number) => number): Promise<Bitcask> {
+async function filled(
+  bench: Bench,
+  place: (n: number) => number,
+  index?: "memory" | "disk",
+): Promise<Bitcask> {
   bench.fileSystem.capacityBytes = 4 * 1024 * 1024;
-  const db = await bench.open({ sync: "never" });
+  const db = await bench.open({ sync: "never", index });
   let count = 0;
   const put = () => {
     const key = `${place(count++)}`.padStart(1000, "0");
@@ -75,3 +79,39 @@ test("puts beside a merge do not take the space that it has borrowed", async () 
   expect(spareBytes()).toBeGreaterThan(0.9 * before);
   await db.close();
 });
+
+const CLEARS = {
+  deleteRange: (db: Bitcask) => db.deleteRange({ prefix: "0" }),
+  "clear()": (db: Bitcask) => new KeyvBitcask(db).clear(),
+};
+
+test.each([
+  ["deleteRange", "memory", false],
+  ["deleteRange", "disk", false],
+  ["deleteRange", "memory", true],
+  ["clear()", "memory", true],
+] as const)(
+  "%s empties a full disk with a %s index; puts go on: %s",
+  async (how, index, hasWriter) => {
+    const db = await filled(new Bench(), ORDERS["all over the files"], index);
+    const state = { isWriting: hasWriter };
+    const writer = (async () => {
+      for (let count = 0, alone = 0; state.isWriting; count++) {
+        const put = isDone(db.put(`log-${count}`, new Uint8Array(5000)));
+        alone = db.stats().writes.queuedWrites > 1 ? 0 : alone + 1;
+        await put;
+        // The simulated disk refuses a write without a turn of the event loop, which merges need.
+        if (alone > 3) await turnOfEventLoop();
+      }
+    })();
+    await CLEARS[how](db).finally(() => {
+      state.isWriting = false;
+    });
+    await writer;
+    expect([...db.keysSync({ prefix: "0" })]).toEqual([]);
+    await db.deleteRange({ prefix: "log" });
+    await db.merge();
+    await db.put("new", new Uint8Array(2 * 1024 * 1024));
+    await db.close();
+  },
+);
