@@ -184,13 +184,11 @@ export class Store {
     const correction = { fromSequence, beforeSequence, afterMs: 0, upToMs, byMs };
     this.#applier.correctExpiries(correction);
     const withoutImages = this.#saver.invalidate();
-    const noted = this.parts.manifest.replace((current) => ({
+    this.parts.manifest.amend((current) => ({
       ...current,
       ...withoutImages,
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
-    // On a full disk the correction is lost: after a restart these keys expire by the wrong time.
-    noted.catch(() => undefined);
   }
 
   #recordTime(): void {

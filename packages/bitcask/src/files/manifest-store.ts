@@ -35,6 +35,7 @@ export class ManifestStore {
   readonly #unlinked = new Set<number>();
   /** Unlinked files whose names are gone for good. */
   readonly #forgettable = new Set<number>();
+  readonly #amendments: ((current: Manifest) => Manifest)[] = [];
   /** False if the file system cannot sync a directory. */
   hasDurableNames = true;
   /** Settles when the replacement under way does; never rejects. */
@@ -72,6 +73,12 @@ export class ManifestStore {
     return turn;
   }
 
+  /** As `replace`, but after a failure `change` goes with the next replacement. */
+  amend(change: (current: Manifest) => Manifest): void {
+    this.#amendments.push(change);
+    this.replace((current) => current).catch(() => undefined);
+  }
+
   /** Resolves when every replacement asked for so far is on disk, or has failed. */
   async settled(): Promise<void> {
     await this.#last;
@@ -101,7 +108,9 @@ export class ManifestStore {
 
   async #write(change: (current: Manifest) => Manifest): Promise<void> {
     this.#health.assertSound();
-    const next = this.#successor(change(this.#manifest));
+    const amendments = this.#amendments.length;
+    const amended = this.#amendments.reduce((manifest, amend) => amend(manifest), this.#manifest);
+    const next = this.#successor(change(amended));
     const unlinked = [...this.#unlinked];
     const path = this.#fileSystem.join(this.#directory, MANIFEST_NAME);
     const aside = `${path}.tmp`;
@@ -122,6 +131,7 @@ export class ManifestStore {
       throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "replace", path, error);
     }
     this.#manifest = next;
+    this.#amendments.splice(0, amendments);
     for (const fileId of unlinked) {
       this.#unlinked.delete(fileId);
       this.#forgettable.add(fileId);
