@@ -317,3 +317,19 @@ test("fields of later releases stay in the map, through changes and copies", () 
   const changed = after(read, { type: "pause-balancer", isPaused: true });
   expect(decodeMap(encodeMap(changed))).toMatchObject({ colour: "red", nodes: [{ rack: 7 }] });
 });
+
+test("one restore's progress keyspace does not count towards the maximum", () => {
+  const create = (name: string): MapCommand => ({ type: "create-keyspace", name, defaultTtlMs: 0 });
+  const keyspaces = Array.from({ length: 1_023 }, (_, at) => ({
+    name: at === 0 ? "default" : `k${at}`,
+    number: at + 1,
+    defaultTtlMs: 0,
+  }));
+  const start = { ...mapOf("a"), keyspaces, nextKeyspaceNumber: 1_024 };
+  const progress = create(`titan-restore-${"0".repeat(16)}`);
+  const full = after({ ...start, featureLevel: FEATURE_LEVEL }, progress, create("last"));
+  expect(refusal(full, create("more"))).toBe("CLUSTER_STATE");
+  expect(refusal(full, create(`titan-restore-${"1".repeat(16)}`))).toBe("CLUSTER_STATE");
+  const older = after({ ...start, featureLevel: 6 }, progress);
+  expect(refusal(older, create("last"))).toBe("CLUSTER_STATE");
+});
