@@ -193,7 +193,7 @@ const WAYS = {
     return use(folder, { libraries: LIBRARIES, pnp: { node, script } });
   },
   "npm-git"(folder) {
-    npmInstall(folder, GIT_URL);
+    npmInstall(folder, "--allow-git=root", GIT_URL);
     return use(folder, { libraries: ["bitcask", "client"], cli: "titan", prefix: "@titan/kv/" });
   },
   "pnpm-git"(folder) {
