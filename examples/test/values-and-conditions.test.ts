@@ -216,14 +216,19 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":1,"x":2}],"x":4}',
     );
     await expect(set(2, 3, 9)).rejects.toThrow("list[2]: update() would drop");
-    const warn = warnings();
-    await set(3, 1, 9);
-    expect(warn.mock.calls).toEqual([
-      [expect.stringContaining("list[0]: update() drops this item"), "TitanValueWarning"],
-    ]);
-    expect(await stored()).toBe(
-      '{"one":{"n":5,"x":1},"list":[{"n":3},{"n":1,"x":2},{"n":9}],"x":4}',
-    );
+    await expect(set(3, 1, 9)).rejects.toThrow("list[0]: update() would drop");
+    await set(3, 1);
+    expect(await stored()).toBe('{"one":{"n":5,"x":1},"list":[{"n":3},{"n":1,"x":2}],"x":4}');
+  });
+
+  test.each([
+    ["gains an id", { id: 1, name: "ada", role: "admin" }],
+    ["shares a string with its replacement", { name: "bob", role: "admin" }],
+  ])("update does not guess the hidden fields of an item that %s", async (_, next) => {
+    const item = z.object({ id: z.number().optional(), name: z.string(), role: z.string() });
+    await store('[{"name":"ada","role":"admin","phone":1}]');
+    const update = view(z.array(item)).update(key, () => [next], PATIENT);
+    await expect(update).rejects.toThrow("[0]: update() would drop");
   });
 
   test.each(["id", "sku"])("update finds changed and moved items by their %s", async (name) => {

@@ -10,7 +10,7 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { ChurnMap, REMOVE, type Remove } from "@titan/platform";
-import type { CompareAndSetRequest, KeyValue } from "@titan/proto";
+import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
 import type { Caller } from "./call/caller.js";
 import {
   abortedError,
@@ -30,6 +30,9 @@ const CALL_MARGIN_MS = 5;
 
 type Value = Uint8Array | undefined;
 type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
+type Written = Pick<CompareAndSetResponse, "applied" | "revision" | "skippedDefaultTtl"> & {
+  readonly current: Stored;
+};
 
 /** Replaces get and compare-and-set, in a keyspace that has no revisions. */
 export interface UpdateTarget {
@@ -51,8 +54,10 @@ export interface UpdateRequest {
   readonly ttlMs: number;
   /** Applies only if this update creates the key. */
   readonly initialTtlMs?: number | undefined;
-  /** @param setsTtl whether any update of the same write gave the key a TTL */
-  readonly onWritten?: (revision: number, setsTtl: boolean) => void;
+  /** If this update creates the key, the keyspace's default TTL does not apply. */
+  readonly skipDefaultTtl?: true;
+  /** @param isTtlFinal whether the write gave the key a TTL, or skipped the default one */
+  readonly onWritten?: (revision: number, isTtlFinal: boolean) => void;
   /** Must not modify the bytes that it gets. */
   readonly change: (old: Value) => Promise<Value | Remove>;
 }
@@ -80,6 +85,7 @@ interface Round {
   value: Value;
   /** If this is undefined, the key keeps its expiry. */
   ttlMs: number | undefined;
+  skipDefaultTtl?: true | undefined;
   hasChanged: boolean;
 }
 
@@ -190,8 +196,8 @@ class KeyQueue {
         if (!open.every(isLive)) continue;
         const result = round.hasChanged ? await this.#write(round, stored) : undefined;
         if (result?.applied !== false) {
-          if (result)
-            for (const update of open) update.onWritten?.(result.revision, Boolean(round.ttlMs));
+          const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
+          if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
           for (const { answer } of round.members) answer();
           return;
         }
@@ -239,7 +245,7 @@ class KeyQueue {
     return answer.found ? answer : undefined;
   }
 
-  async #write({ members, value, ttlMs }: Round, stored: Stored) {
+  async #write({ members, value, ttlMs, skipDefaultTtl }: Round, stored: Stored): Promise<Written> {
     const { key, keyspace, target } = this.#place;
     const updates = members.map(({ update }) => update);
     for (const update of updates) update.phase = "writing";
@@ -259,6 +265,7 @@ class KeyQueue {
       update: value ? { $case: "newValue", value } : { $case: "remove", value: true },
       ttlMs: ttlMs ?? leftMs,
       keepTtl,
+      skipDefaultTtl,
       writeId: undefined,
     };
     return (await this.#caller.call("compareAndSet", request, this.#boundsFor(updates))).answer;
@@ -298,7 +305,10 @@ function join(round: Round, update: Update, proposal: Proposal): void {
     round.value = undefined;
     round.ttlMs = 0;
   } else if (next !== undefined) {
-    if (round.value === undefined) round.ttlMs = update.initialTtlMs ?? round.ttlMs;
+    if (round.value === undefined) {
+      round.ttlMs = update.initialTtlMs ?? round.ttlMs;
+      round.skipDefaultTtl = update.skipDefaultTtl;
+    }
     round.value = next as Uint8Array;
     if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
   }

@@ -71,15 +71,16 @@ export async function increment(
     checkCounter(codec.values, old, result.value);
     return Buffer.from(String(result.value));
   };
-  let hasOwnTtl = false;
-  const onWritten = (revision: number, setsTtl: boolean): void => {
+  let hasFinalTtl = false;
+  const onWritten = (revision: number, isTtlFinal: boolean): void => {
     result.revision = revision;
-    hasOwnTtl = setsTtl;
+    hasFinalTtl = isTtlFinal;
   };
-  const expiry = { ttlMs: options?.ttlMs ?? 0, initialTtlMs: options?.initialTtlMs };
+  const { ttlMs = 0, initialTtlMs } = options ?? {};
+  const expiry = { ttlMs, initialTtlMs, skipDefaultTtl: true } as const;
   await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, nextOptions());
-  if (!isNew || keyspace === "" || hasOwnTtl) return result;
-  // Unlike the server's increment, an update gives a new key the keyspace's default TTL.
+  if (!isNew || keyspace === "" || hasFinalTtl) return result;
+  // A node without `skipDefaultTtl` has given the new key the keyspace's default TTL.
   try {
     const place = { key: request.key, keyspace };
     const { answer } = await caller.call("get", { ...place, read: undefined }, nextOptions());

@@ -203,6 +203,16 @@ test("a counter under a schema does not get the keyspace's default TTL", async (
   expect((await db.getEntry("both"))?.ttlMs).toBeLessThanOrEqual(300_000);
 });
 
+test("a new counter under a schema keeps a TTL that another call gives it at once", async () => {
+  const { client } = start();
+  await client.admin.createKeyspace("counters");
+  const db = client.view({ keyspace: "counters", values: coerced });
+  const counting = db.increment(key);
+  for (let isSet = false; !isSet; ) isSet = await db.expire(key, 600_000);
+  await counting;
+  expect((await db.getEntry(key))?.ttlMs).toBeDefined();
+});
+
 test("under a schema for records, each increment is one write of its own", async () => {
   const validate = () => ({ issues: [{ message: "expected an object" }] });
   const values: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };

@@ -201,7 +201,7 @@ test.each([false, true])(
     let from = initial ? [] : first.position;
     const seen: string[] = [];
     while (seen.length < 2 * keys.length) {
-      const watch = client.watch({ from, initial });
+      const watch = client.watch({ from, initial: initial && seen.length === 0 });
       const consume = async (): Promise<void> => {
         for await (const event of watch) {
           if (event.type === "progress") continue;

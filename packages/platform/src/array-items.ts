@@ -6,48 +6,44 @@ const ID_FIELDS = ["id", "_id", "uuid"];
 export interface ItemMatch {
   /** For each new item, the index of the old one that it continues, if any. */
   readonly origins: readonly (number | undefined)[];
-  /** Old items in whose place there is a new one, which may be a change or a replacement. */
+  /** Old items without a match, which may have been removed, or changed into a new item. */
   readonly doubtful: readonly number[];
-  /** Old items that may have been both changed and moved, but were more likely removed. */
-  readonly missing: readonly number[];
 }
 
-/** Matches JSON items by their content, or else by an id or a string that no other item has. */
-export function matchItems(before: readonly unknown[], after: readonly unknown[]): ItemMatch {
+/**
+ * Matches JSON items by their content, or else by an id or a string that no other item has.
+ * @param storedAt the stored form of an old item, if `after` may hold replacements. An id that a
+ *   schema adds identifies nothing.
+ */
+export function matchItems(
+  before: readonly unknown[],
+  after: readonly unknown[],
+  storedAt?: (index: number) => unknown,
+): ItemMatch {
   const byContent = indexesBy(before, (item) => [JSON.stringify(item)]);
   for (const indexes of byContent.values()) indexes.reverse();
   const origins = after.map((item) => byContent.get(JSON.stringify(item))?.pop());
   const unmatched = new Set([...byContent.values()].flat());
-  if (unmatched.size === 0 || !origins.includes(undefined)) {
-    return { origins, doubtful: [], missing: [] };
-  }
+  if (unmatched.size === 0 || !origins.includes(undefined)) return { origins, doubtful: [] };
   const [oldLabels, newLabels] = [indexesBy(before, labelsOf), indexesBy(after, labelsOf)];
   const ownerOf = (label: string): number[] => {
     const owners = oldLabels.get(label);
     return owners?.length === 1 && newLabels.get(label)?.length === 1 ? owners : [];
   };
-  /** A gap is named by the old index of the matched item before it. */
-  const gapsWithNewItems = new Set<number>();
-  let gap = -1;
   for (const [at, item] of after.entries()) {
     const [owner = -1, ...rivals] = new Set(labelsOf(item).flatMap(ownerOf));
     const isChange = rivals.length === 0 && unmatched.has(owner) && isAlike(before[owner], item);
-    if (origins[at] === undefined && isChange) {
+    const mayBeReplacement = storedAt !== undefined && losesLabel(before[owner], item, oldLabels);
+    if (origins[at] === undefined && isChange && !mayBeReplacement) {
       origins[at] = owner;
       unmatched.delete(owner);
     }
-    const origin = origins[at];
-    if (origin !== undefined) gap = origin;
-    else if (!hasUniqueId(item, newLabels, oldLabels)) gapsWithNewItems.add(gap);
   }
-  const [doubtful, missing]: [number[], number[]] = [[], []];
-  gap = -1;
-  for (const index of before.keys()) {
-    if (!unmatched.has(index)) gap = index;
-    else if (gapsWithNewItems.has(gap)) doubtful.push(index);
-    else if (gapsWithNewItems.size > 0) missing.push(index);
-  }
-  return { origins, doubtful, missing };
+  const added = after.filter((_, at) => origins[at] === undefined);
+  const haveIds = added.every((item) => hasUniqueId(item, newLabels, oldLabels));
+  const isRemoved = (index: number): boolean =>
+    added.length === 0 || (haveIds && idFieldOf(storedAt?.(index)) !== undefined);
+  return { origins, doubtful: [...unmatched].filter((index) => !isRemoved(index)) };
 }
 
 function indexesBy(
@@ -78,11 +74,17 @@ function labelsOf(item: unknown): string[] {
     .map((entry) => JSON.stringify(entry));
 }
 
-/** Such an item is certainly new, unless it was matched. */
+/** Such an item does not continue one with another id. */
 function hasUniqueId(item: unknown, ...lists: Map<string, number[]>[]): boolean {
   if (idFieldOf(item) === undefined) return false;
   const [label = ""] = labelsOf(item);
   return lists.every((labels) => (labels.get(label)?.length ?? 0) <= 1);
+}
+
+/** Whether a string that only `before` had is gone: it may have been the one that identified it. */
+function losesLabel(before: unknown, after: unknown, oldLabels: Map<string, number[]>): boolean {
+  const kept = new Set(labelsOf(after));
+  return labelsOf(before).some((label) => oldLabels.get(label)?.length === 1 && !kept.has(label));
 }
 
 /** Without an id, at least half of the fields must be unchanged. */

@@ -12,7 +12,6 @@ const MAX_PROBES = 256;
 /** A value that no transform is likely to ignore. */
 const JUNK = [[{}]];
 const ADVICE = "use a schema that keeps unknown fields, or put() to replace the whole value";
-const warnedCodecs = new WeakSet<object>();
 
 /**
  * Adds to `next` the fields of `old` that the schema strips, such as those of a newer program.
@@ -36,7 +35,7 @@ export function withHiddenFields(
   };
   const stored = readsAlike(visible) ? whole : withoutRenamed(whole, seen, readsAlike);
   const merged = decodeJson(next);
-  restoreHidden(stored, seen, merged, { path: [], codec });
+  restoreHidden(stored, seen, merged, []);
   const bytes = encodeJson(merged);
   if (attempt(() => isDeepStrictEqual(codec.decode(bytes), codec.decode(next)))) return bytes;
   throw refusal([], "they do not fit the new value");
@@ -138,20 +137,15 @@ function narrowingTo(samples: readonly unknown[]): (value: unknown) => unknown {
   };
 }
 
-interface Place {
-  readonly path: JsonPath;
-  readonly codec: object;
-}
-
 /** Adds to `next` the fields of `stored` that are missing in `seen`. */
-function restoreHidden(stored: unknown, seen: unknown, next: unknown, place: Place): void {
+function restoreHidden(stored: unknown, seen: unknown, next: unknown, path: JsonPath): void {
   if (Array.isArray(stored) && Array.isArray(seen) && Array.isArray(next)) {
-    restoreInItems(stored, seen, next, place);
+    restoreInItems(stored, seen, next, path);
   } else if (isRecord(stored) && isRecord(seen) && isRecord(next)) {
     for (const [field, value] of Object.entries(stored)) {
       const [wasSeen, isWritten] = [Object.hasOwn(seen, field), Object.hasOwn(next, field)];
       if (wasSeen && isWritten) {
-        restoreHidden(value, seen[field], next[field], { ...place, path: [...place.path, field] });
+        restoreHidden(value, seen[field], next[field], [...path, field]);
       }
       // An assignment would treat "__proto__" specially.
       if (!wasSeen && !isWritten) Object.defineProperty(next, field, { value, enumerable: true });
@@ -159,27 +153,19 @@ function restoreHidden(stored: unknown, seen: unknown, next: unknown, place: Pla
   }
 }
 
-function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], place: Place): void {
-  const { path, codec } = place;
+function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], path: JsonPath): void {
   // A schema may sort or filter, so the items that were seen are first found in the stored array.
   const sources = matchItems(stored.map(narrowingTo(seen)), seen).origins;
   const storedAt = (index: number): unknown => stored[sources[index] ?? index];
   const hasHidden = (index: number): boolean =>
     !isDeepStrictEqual(visiblePart(storedAt(index), seen[index]), storedAt(index));
-  const { origins, doubtful, missing } = matchItems(seen, next);
+  const { origins, doubtful } = matchItems(seen, next, storedAt);
   const unsure = doubtful.find(hasHidden);
   if (unsure !== undefined) {
     throw refusal([...path, unsure], "the item has no id to tell a change from a replacement");
   }
   for (const [at, index] of origins.entries()) {
     if (index === undefined || !hasHidden(index)) continue;
-    restoreHidden(storedAt(index), seen[index], next[at], { codec, path: [...path, index] });
+    restoreHidden(storedAt(index), seen[index], next[at], [...path, index]);
   }
-  const removed = missing.find(hasHidden);
-  if (removed === undefined || warnedCodecs.has(codec)) return;
-  warnedCodecs.add(codec);
-  const message =
-    `${formatPath([...path, removed])}: update() drops this item with the stored fields that the ` +
-    "schema does not know; if it was changed and moved rather than removed, give items an id";
-  process.emitWarning(message, "TitanValueWarning");
 }

@@ -142,7 +142,8 @@ export function checkDisks(nodes: readonly NodeStatus[]): readonly Observation[]
     .filter(({ free }) => free < SCARCE_BYTES)
     .map(({ nodeId, free }) =>
       dueTo(
-        diskCause(nodeId),
+        // Until it is full, a lack of space explains neither lag nor a slow disk.
+        free < FULL_BYTES ? diskCause(nodeId) : undefined,
         free < FULL_BYTES
           ? problem(
               "disk",

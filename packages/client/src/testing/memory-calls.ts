@@ -189,7 +189,8 @@ function compareAndSet(
   const keyspace = keyspaces.get(request.keyspace);
   if (update === undefined) throw invalidField("update", "is not set");
   const value = update.$case === "newValue" ? update.value : undefined;
-  const ttlMs = request.ttlMs || keyspace.defaultTtlMs;
+  const { skipDefaultTtl: skippedDefaultTtl } = request;
+  const ttlMs = request.ttlMs || (skippedDefaultTtl ? 0 : keyspace.defaultTtlMs);
   checkPart({ key, value, ttlMs: value === undefined ? 0 : ttlMs }, limits);
   const shard = store.shardOf(key);
   const result = shard.write(writeId, (revision) => {
@@ -202,7 +203,7 @@ function compareAndSet(
     return { applied: true as const, revision };
   });
   const answer = { shard: shard.number, revision: 0, current: undefined };
-  if (result.applied) return { ...answer, ...result };
+  if (result.applied) return { ...answer, ...result, skippedDefaultTtl };
   const current = result.current && fromEntry(result.current.key, result.current, store.nowMs());
   return { ...answer, applied: false, current };
 }

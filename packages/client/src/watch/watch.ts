@@ -274,6 +274,8 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         taken.nextKey = step.changes[at]?.entry?.key ?? step.end;
         return taken;
       };
+      // An empty position would resume after all entries.
+      this.#taken ??= advanceTo(0, undefined);
       for (const [at, change] of step.changes.entries()) {
         await Promise.resolve();
         const event = this.#deliver(change, (before) => advanceTo(at + 1, before));

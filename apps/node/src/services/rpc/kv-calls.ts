@@ -129,9 +129,14 @@ export class KvCalls implements KvCallTable {
     weigh: bytesOfCas,
     serve: async (request, limits) => {
       const call = this.#call(request, limits);
-      const result = await this.#router.compareAndSet(toCompareAndSet(request), call);
+      const { skipDefaultTtl: skippedDefaultTtl } = request;
+      const result = await this.#router.compareAndSet(
+        toCompareAndSet(request),
+        skippedDefaultTtl ? { ...call, keyspace: { ...call.keyspace, defaultTtlMs: 0 } } : call,
+      );
       const { applied, shard, nowMs } = result;
-      if (applied) return { applied, revision: result.revision, current: undefined, shard };
+      if (applied)
+        return { applied, revision: result.revision, current: undefined, shard, skippedDefaultTtl };
       const current = result.current && fromEntry(request.key, result.current, this.#later(nowMs));
       return { applied, revision: 0, current, shard };
     },

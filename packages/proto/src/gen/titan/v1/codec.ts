@@ -4283,6 +4283,7 @@ function writeCompareAndSetRequest($w: WireWriter, $m: kv.DeepPartial<kv.Compare
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(64, $m.ttlMs);
   if ($m.writeId != null) { $w.open(74); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.keepTtl != null) { $w.bool(80, $m.keepTtl); }
+  if ($m.skipDefaultTtl != null) { $w.bool(88, $m.skipDefaultTtl); }
 }
 
 function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSetRequest {
@@ -4293,6 +4294,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
   let ttlMs: kv.CompareAndSetRequest["ttlMs"] = 0;
   let writeId: kv.CompareAndSetRequest["writeId"] = undefined;
   let keepTtl: kv.CompareAndSetRequest["keepTtl"] = undefined;
+  let skipDefaultTtl: kv.CompareAndSetRequest["skipDefaultTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4326,12 +4328,15 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
       case 80:
         keepTtl = $r.bool();
         break;
+      case 88:
+        skipDefaultTtl = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, expected, update, keyspace, ttlMs, writeId, keepTtl };
+  return { key, expected, update, keyspace, ttlMs, writeId, keepTtl, skipDefaultTtl };
 }
 
 function completeCompareAndSetRequest($m: kv.DeepPartial<kv.CompareAndSetRequest>): kv.CompareAndSetRequest {
@@ -4363,6 +4368,7 @@ function completeCompareAndSetRequest($m: kv.DeepPartial<kv.CompareAndSetRequest
     ttlMs: $m.ttlMs ?? 0,
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
     keepTtl: $m.keepTtl ?? undefined,
+    skipDefaultTtl: $m.skipDefaultTtl ?? undefined,
   };
 }
 
@@ -4378,6 +4384,7 @@ function writeCompareAndSetResponse($w: WireWriter, $m: kv.DeepPartial<kv.Compar
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(16, $m.revision);
   if ($m.current != null) { $w.open(26); writeKeyValue($w, $m.current); $w.close(); }
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(32, $m.shard);
+  if ($m.skippedDefaultTtl != null) { $w.bool(40, $m.skippedDefaultTtl); }
 }
 
 function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndSetResponse {
@@ -4385,6 +4392,7 @@ function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndS
   let revision: kv.CompareAndSetResponse["revision"] = 0;
   let current: kv.CompareAndSetResponse["current"] = undefined;
   let shard: kv.CompareAndSetResponse["shard"] = 0;
+  let skippedDefaultTtl: kv.CompareAndSetResponse["skippedDefaultTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -4400,12 +4408,15 @@ function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndS
       case 32:
         shard = $r.uint32();
         break;
+      case 40:
+        skippedDefaultTtl = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { applied, revision, current, shard };
+  return { applied, revision, current, shard, skippedDefaultTtl };
 }
 
 function completeCompareAndSetResponse($m: kv.DeepPartial<kv.CompareAndSetResponse>): kv.CompareAndSetResponse {
@@ -4414,6 +4425,7 @@ function completeCompareAndSetResponse($m: kv.DeepPartial<kv.CompareAndSetRespon
     revision: $m.revision ?? 0,
     current: $m.current == null ? undefined : completeKeyValue($m.current),
     shard: $m.shard ?? 0,
+    skippedDefaultTtl: $m.skippedDefaultTtl ?? undefined,
   };
 }
 

@@ -396,7 +396,11 @@ export interface CompareAndSetRequest {
     | WriteId
     | undefined;
   /** A key that exists keeps its expiry, or its lack of one; ttl_ms is for a key that is created. */
-  keepTtl?: boolean | undefined;
+  keepTtl?:
+    | boolean
+    | undefined;
+  /** A ttl_ms of 0 means no expiry, whatever the keyspace's default is. */
+  skipDefaultTtl?: boolean | undefined;
 }
 
 /** Response to a CompareAndSetRequest. */
@@ -411,6 +415,8 @@ export interface CompareAndSetResponse {
     | undefined;
   /** Shard that holds the key. */
   shard: number;
+  /** Confirms skip_default_ttl, when applied. Older nodes ignore that field. */
+  skippedDefaultTtl?: boolean | undefined;
 }
 
 /** Adds to a counter. */
