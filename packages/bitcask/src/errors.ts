@@ -82,7 +82,7 @@ export type BitcaskErrorCode =
   | "BITCASK_INDEX_FULL"
   /** Scans are not available with `ordered: false`. */
   | "BITCASK_UNORDERED"
-  /** The snapshot was evicted by too many overwrites or other scans. Start a new scan. */
+  /** The snapshot was evicted by too many overwrites or scans, or for lack of disk space. Start a new scan. */
   | "BITCASK_SNAPSHOT_GONE"
   /** Too many snapshots are open. Release one. */
   | "BITCASK_TOO_MANY_SNAPSHOTS";

@@ -32,7 +32,7 @@ interface DevIo extends ProcessIo {
 const SIGINT = 2;
 
 /** Runs until it is told to stop. @returns the exit code */
-export async function runDev(args: readonly string[], io: DevIo): Promise<number> {
+export async function runDev(args: readonly string[], io: DevIo, retries = 3): Promise<number> {
   if (args.includes("--help") || args.includes("-h")) {
     io.stdout.write(DEV_HELP);
     return EXIT_OK;
@@ -60,7 +60,10 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
       return EXIT_OK;
     }
     const taken = await portInUse(nodes);
+    // Another process can take a free port between its choice and its use.
+    const mayRetry = (): boolean => retries > 0 && plan.abandonNewPorts();
     if (taken !== undefined) {
+      if (mayRetry()) return await runDev(args, io, retries - 1);
       io.stderr.write(`titan-node: ${taken}\n`);
       return EXIT_ADDRESS;
     }
@@ -68,7 +71,8 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     const tls = settings && (await openTls(settings, deps));
     try {
       plan.save();
-      return await run(plan.nodes, options.dataDir, io, tls);
+      const code = await run(plan.nodes, options.dataDir, io, tls);
+      return code === EXIT_ADDRESS && mayRetry() ? await runDev(args, io, retries - 1) : code;
     } finally {
       tls?.close();
     }
