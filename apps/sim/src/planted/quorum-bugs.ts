@@ -55,8 +55,7 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     file: `${DATA_PLANE}/quorum-writes.ts`,
     before: "mergeContexts(before.context, found.context)",
     after: "before.context",
-    needs: ["ordinary", "stranded hints"],
-    suits: hasStrictQuorums,
+    suits: isScript(96),
   },
   {
     name: "failed-quorum-counts-as-not-applied",

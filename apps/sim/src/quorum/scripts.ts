@@ -86,6 +86,17 @@ async function absentWriter(stage: Stage): Promise<void> {
   await stage.expect(stage.holder(0), "v");
 }
 
+/** A holder that has missed a value deletes it without a context. */
+async function staleCoordinator(stage: Stage): Promise<void> {
+  const { quorum } = stage.cluster;
+  const [first, stale] = [stage.holder(0), stage.holder(-1)];
+  quorum.intercept = ({ to, send }) => send({ isLost: to === stale });
+  await stage.write(first, "old", "quorum");
+  await stage.write(stale, undefined, "quorum");
+  quorum.intercept = ({ send }) => send();
+  await stage.expect(first, undefined);
+}
+
 /** By the last two digits of a quorum seed. */
 export const SCRIPTS: Readonly<Record<number, Script>> = {
   91: { nodes: 3, settings: {}, run: lateHint },
@@ -93,4 +104,5 @@ export const SCRIPTS: Readonly<Record<number, Script>> = {
   93: { nodes: 2, settings: { replicationFactor: 1 }, run: slowMove },
   94: { nodes: 4, settings: { replaceAfter: 4_000 }, run: absentWriter },
   95: { nodes: 3, settings: {}, run: expiryAcrossReboots },
+  96: { nodes: 3, settings: {}, run: staleCoordinator },
 };
