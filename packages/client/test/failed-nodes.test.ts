@@ -18,6 +18,8 @@ async function start({ members = [1, 2, 3], polls = true, hasHealth = true } = {
     cutOff: new Set<string>(),
     sent: [] as string[],
     probes: 0,
+    /** How long a probe of n1 waits behind other calls. */
+    probeMs: 0,
     /** The pending timers that would keep a process alive. */
     timers: 0,
   };
@@ -51,6 +53,9 @@ async function start({ members = [1, 2, 3], polls = true, hasHealth = true } = {
       call: async (method, request, end, leftMs) => {
         if (method === "getClusterMap") world.probes += 1;
         else world.sent.push(`${method} ${host}`);
+        if (method === "getClusterMap" && host === "n1" && world.probeMs > 0) {
+          await new Promise<void>((resolve) => server.ports.clock.schedule(world.probeMs, resolve));
+        }
         await reach(end);
         const answer = await inner.call(method, request, end, leftMs);
         if (!("keyspaces" in answer) || method !== "getClusterMap") return answer;
@@ -142,6 +147,14 @@ test("a busy client leaves a node that is cut off, though it answers", async () 
   world.cutOff.add("n1");
   for (let n = 0; n < 25; n++) await within(100, client.put("k", "v"));
   expect([world.sent[0], world.sent.at(-1)]).toEqual(["put n1", "put n2"]);
+});
+
+test("a node that answers calls is not left because its probes are slow", async () => {
+  const { client, world, within } = await start();
+  world.probeMs = 900;
+  for (let n = 0; n < 100; n++) expect(await within(50, client.put("k", "v"))).toBe("done");
+  expect(world.probes).toBeGreaterThan(1);
+  expect([...new Set(world.sent)]).toEqual(["put n1"]);
 });
 
 test("a node that is cut off is used without delay if no other can be reached", async () => {

@@ -81,6 +81,13 @@ test("a concurrent assignment survives any number of changes by fewer than 128 w
   expect(ORMap.get(ORMap.merge(quiet, crowded(128)), "tea", concat)).toEqual([7]);
 });
 
+test("with keepTombstones, an older release restores nothing from a copy of any age", () => {
+  const options = { keepTombstones: true };
+  const copy = ORMap.set(seasoned(), "tea", [0], options);
+  const changed = repeat(copy, 100, (map, at) => ORMap.set(map, "tea", [at], options));
+  expect(released.merge(copy, ORMap.remove(changed, "tea")).items).toEqual([]);
+});
+
 const bursts = (lengths: number[]) =>
   fc.array(
     fc.record({

@@ -27,7 +27,7 @@ class Place {
 
 /** Invariant: nobody waits while a slot is free. */
 export class CallLimiter {
-  readonly #maxRunning: number;
+  #maxRunning: number;
   readonly #maxWaiting: number;
   #running = 0;
   #waiting = 0;
@@ -51,25 +51,42 @@ export class CallLimiter {
   }
 
   /** Waits for a slot, or rejects with the reason of `end`. The line must have room. */
-  wait(end: CallEnd): Promise<void> {
+  wait(end: CallEnd): Promise<unknown> {
+    return CallLimiter.waitForAny([this], end);
+  }
+
+  /** Waits in several lines at once. @returns the limiter that has granted a slot */
+  static waitForAny(limiters: readonly CallLimiter[], end: CallEnd): Promise<CallLimiter> {
     return new Promise((resolve, reject) => {
-      const place = new Place();
-      const unlisten = listenTo(end, (reason) => {
-        if (this.#remove(place)) reject(reason);
-      });
-      place.grant = () => {
-        unlisten();
-        resolve();
+      const places = limiters.map((limiter) => ({ limiter, place: new Place() }));
+      const leave = (): void => {
+        for (const { limiter, place } of places) limiter.#remove(place);
       };
-      place.joinBefore(this.#line);
-      this.#waiting += 1;
+      const unlisten = listenTo(end, (reason) => {
+        leave();
+        reject(reason);
+      });
+      for (const { limiter, place } of places) {
+        place.grant = () => {
+          leave();
+          unlisten();
+          resolve(limiter);
+        };
+        place.joinBefore(limiter.#line);
+        limiter.#waiting += 1;
+      }
     });
+  }
+
+  /** Gives up `count` slots for good. Those in use go when they are released. */
+  shrink(count: number): void {
+    this.#maxRunning -= count;
   }
 
   /** Gives a slot back, and hands it to the first in line. */
   release(): void {
     const first = this.#line.next;
-    if (this.#remove(first)) first.grant();
+    if (this.#running <= this.#maxRunning && this.#remove(first)) first.grant();
     else this.#running -= 1;
   }
 

@@ -25,7 +25,8 @@ import { ClusterIdentity, WITHOUT_WAITING } from "../routing/cluster-identity.js
 import { EndpointPool } from "../routing/endpoint-pool.js";
 import { LeaderRoutes } from "../routing/leader-routes.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
-import { CallLimiter } from "./call-limiter.js";
+import type { CallLimiter } from "./call-limiter.js";
+import { CallSlots } from "./call-slots.js";
 import {
   type Answered,
   type InterceptedCall,
@@ -83,7 +84,7 @@ export class Caller {
   readonly holdings = new Set<Holding>();
   onClose: (() => void) | undefined;
   readonly #kinds: KeyspaceKinds;
-  readonly #limiter: CallLimiter;
+  readonly #slots: CallSlots;
   readonly #scopes = new ChurnSet<CallScope>();
   readonly #sessions = new SessionPool((scope, extend) => this.#openSession(scope, extend));
   #closing: Promise<void> | undefined;
@@ -94,7 +95,7 @@ export class Caller {
   ) {
     const { retry, logger } = options;
     const { clock, random } = ports;
-    this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
+    this.#slots = new CallSlots(options.maxConcurrentCalls, options.maxQueuedCalls);
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
       check: async (address, connection, signal) => {
@@ -113,7 +114,10 @@ export class Caller {
       fetchMap: async (call) =>
         (await this.#make("getClusterMap", WITHOUT_WAITING, READ, call)).answer,
     });
-    routes.onMap = (map) => this.#kinds.learn(map);
+    routes.onMap = (map) => {
+      this.#kinds.learn(map);
+      this.#slots.learn(map);
+    };
     routes.health.onUnfit = ({ endpoint }) => {
       for (const scope of [...this.#scopes.values()]) scope.suspect(endpoint.address);
     };
@@ -202,11 +206,12 @@ export class Caller {
     const destination = { target, key, isQuorum };
     const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
     const attempts = new Attempts(this.context, scope, safely, destination);
-    let hasSlot = false;
+    // Quorum calls need no leader, so they must not wait behind the calls that do.
+    const slotKey = isQuorum ? undefined : key;
+    let slot: CallLimiter | undefined;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
-      if (!this.#limiter.tryAcquire()) await this.#queue(scope, attempts);
-      hasSlot = true;
+      slot = this.#slots.tryAcquire(slotKey) ?? (await this.#queue(slotKey, scope, attempts));
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);
@@ -217,7 +222,7 @@ export class Caller {
       if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
       throw error;
     } finally {
-      if (hasSlot) this.#limiter.release();
+      slot?.release();
       scope.finish();
     }
   }
@@ -394,13 +399,13 @@ export class Caller {
     }
   }
 
-  async #queue(scope: CallScope, attempts: Attempts): Promise<void> {
-    if (!this.#limiter.hasRoom()) {
+  async #queue(key: Uint8Array | undefined, scope: CallScope, attempts: Attempts) {
+    if (!this.#slots.hasRoom()) {
       const message = `${this.options.maxQueuedCalls} calls are already queued (maxQueuedCalls)`;
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     try {
-      await this.#limiter.wait(scope);
+      return await this.#slots.wait(key, scope);
     } catch {
       throw attempts.ended("queued");
     }

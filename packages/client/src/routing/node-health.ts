@@ -114,17 +114,22 @@ export class NodeHealth {
     if (running !== undefined) return running;
     const ended = this.#ask(route).finally(() => this.#probes.delete(connection));
     const verdict = new Promise<void>((resolve) => {
-      const onLate = (): void => {
-        // The answer may be queued behind a large one.
-        const isBusy = connection.isAnswering?.() === true;
-        if (!isBusy && link.up() === connection) this.#mark(link, "unresponsive");
+      const halfMs = Math.max(LATE_MS, LATE_FACTOR * this.#probeMs) / 2;
+      let cancel = nothing;
+      const wait = (): void => {
+        const sinceMs = this.#clock.monotonicMs();
+        // The second timer lets a process that was stalled read its sockets.
+        cancel = this.#clock.schedule(halfMs, () => {
+          cancel = this.#clock.schedule(halfMs, () => onLate(sinceMs));
+        });
+      };
+      const onLate = (sinceMs: number): void => {
+        // The answer may be queued behind a large one, or behind many others.
+        if (link.heardAtMs > sinceMs || connection.isAnswering?.() === true) wait();
+        else if (link.up() === connection) this.#mark(link, "unresponsive");
         resolve();
       };
-      // The second timer lets a process that was stalled read its sockets.
-      const halfMs = Math.max(LATE_MS, LATE_FACTOR * this.#probeMs) / 2;
-      let cancel = this.#clock.schedule(halfMs, () => {
-        cancel = this.#clock.schedule(halfMs, onLate);
-      });
+      wait();
       void ended.finally(() => {
         cancel();
         resolve();

@@ -3,12 +3,17 @@
 /** Combines two concurrent values. It must be commutative, associative and idempotent. */
 export type Merge<V> = (a: V, b: V) => V;
 
-/** Replaces the clock and the random source, for deterministic tests. */
+/** Options of a change. The clock and the random source are for deterministic tests. */
 export interface ChangeOptions {
   /** Returns milliseconds since 1970. Default: `Date.now`. */
   readonly now?: () => number;
   /** Returns a number in [0, 1). Default: from `crypto.getRandomValues`. */
   readonly random?: () => number;
+  /**
+   * Gives a change of a set or map its own tombstone, which stays until it is pruned. Older releases
+   * need that to merge correctly. Default: `false`.
+   */
+  readonly keepTombstones?: boolean;
 }
 
 const RADIX = 36;

@@ -55,7 +55,8 @@ export function nextTag(
   removed: readonly Tombstone[],
   options?: ChangeOptions,
 ): string {
-  if (removed.length < PLAIN_TOMBSTONES) return createTag(lastItem, options);
+  const isPlain = options?.keepTombstones === true || removed.length < PLAIN_TOMBSTONES;
+  if (isPlain) return createTag(lastItem, options);
   const hash = hashOf(key);
   const tags = removed.map(([tag]) => tag).filter((tag) => keyOf(tag) === hash);
   const lastRemoved = tags.at(-1) ?? "";
