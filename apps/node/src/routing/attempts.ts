@@ -30,6 +30,8 @@ export interface ShardRequest<Answer> {
   readonly isRepeatable: boolean;
   /** Whether to give up when the first attempt times out on a lock. */
   readonly stopsAtLock?: boolean;
+  /** How many calls of clients share this request. @default 1 */
+  readonly calls?: number;
   /** Called when a failed attempt may have been applied. */
   onUnknownOutcome?(): void;
   /** Makes one attempt, at this node or a peer. */
@@ -93,30 +95,38 @@ export async function runAttempts<Answer>(
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
   let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
-  for (let round = 0; ; ) {
-    deadline.throwIfAborted();
-    const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);
-    if (node === undefined) {
-      // Waiting does not help a read that no replica can serve, or not freshly enough.
-      if (state.stale !== undefined) throw state.stale;
-      if (isDamage(state.last)) throw state.last;
-      const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS);
-      if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
-      round += 1;
-      tried.nodes.clear();
-      tried.hint = undefined;
-      continue;
+  let endWait: (() => void) | undefined;
+  try {
+    for (let round = 0; ; ) {
+      deadline.throwIfAborted();
+      const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);
+      if (node === undefined) {
+        // Waiting does not help a read that no replica can serve, or not freshly enough.
+        if (state.stale !== undefined) throw state.stale;
+        if (isDamage(state.last)) throw state.last;
+        const nowMs = clock.monotonicMs();
+        endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
+        if (routes.waits.isExcessive(shard, nowMs)) throw tooManyWaiting(shard, state);
+        const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS);
+        if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
+        round += 1;
+        tried.nodes.clear();
+        tried.hint = undefined;
+        continue;
+      }
+      if (deadline.leftMs <= 0) throw outOfTime(shard, state);
+      try {
+        const isFinal = kind === "write" && !request.isRepeatable;
+        const answer = await request.attempt(node, deadline.limits(isFinal ? Infinity : attemptMs));
+        if (kind === "write") routes.learn(shard, node);
+        return answer;
+      } catch (error) {
+        recordFailure(routes, request, state, node, error);
+        if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
+      }
     }
-    if (deadline.leftMs <= 0) throw outOfTime(shard, state);
-    try {
-      const isFinal = kind === "write" && !request.isRepeatable;
-      const answer = await request.attempt(node, deadline.limits(isFinal ? Infinity : attemptMs));
-      if (kind === "write") routes.learn(shard, node);
-      return answer;
-    } catch (error) {
-      recordFailure(routes, request, state, node, error);
-      if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
-    }
+  } finally {
+    endWait?.();
   }
 }
 
@@ -166,6 +176,12 @@ function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progr
     { code, message: `${timedOut.message}: ${last.message}` },
     { cause: last },
   );
+  return mayBeApplied ? withUnknownOutcome(error) : error;
+}
+
+function tooManyWaiting(shard: number, { last, mayBeApplied }: Progress): KvError {
+  const message = `shard ${shard} has no leader, and too many requests are waiting for one; see titan doctor`;
+  const error = new KvError({ code: "NO_LEADER", message }, { cause: last });
   return mayBeApplied ? withUnknownOutcome(error) : error;
 }
 

@@ -30,7 +30,7 @@ interface Group {
 }
 
 /** Bounds a read, since all its values are in memory together. */
-const MAX_KEYS = 128;
+export const MAX_SHARED_GETS = 128;
 const FRESH: Freshness = { type: "linearizable" };
 const MAX_KEYSPACES = 65_536;
 /** A read has its shortest timeout, so only gets within a factor of two share one. */
@@ -74,7 +74,7 @@ export class GetBatcher {
     const timeClass = Math.min(MAX_TIME_CLASSES - 1, 32 - Math.clz32(Math.max(0, timeoutMs)));
     const name = (shard * MAX_KEYSPACES + keyspace) * MAX_TIME_CLASSES + timeClass;
     const open = this.#groups.get(name);
-    if (open !== undefined && open.keys.length < MAX_KEYS) {
+    if (open !== undefined && open.keys.length < MAX_SHARED_GETS) {
       if (timeoutMs < open.timeoutMs) open.timeoutMs = timeoutMs;
       return open;
     }

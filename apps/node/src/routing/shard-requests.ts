@@ -19,6 +19,7 @@ import {
   type ShardRequest,
   withUnknownOutcome,
 } from "./attempts.js";
+import { MAX_SHARED_GETS } from "./get-batcher.js";
 import type { ReadCall, ScanCall } from "./peer-bodies.js";
 import type { Located } from "./replication.js";
 
@@ -80,7 +81,7 @@ export class ShardRequests {
       call,
       limits,
       (node, left) => this.#deps.access.read(node, call, left),
-      call.keys.length > 1,
+      call.keys.length,
     );
   }
 
@@ -106,12 +107,19 @@ export class ShardRequests {
     { shard, freshness }: { readonly shard: number; readonly freshness?: Freshness },
     limits: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
-    stopsAtLock = false,
+    keys = 1,
   ): Promise<Answer> {
     const kind = freshness?.type === "stale" ? "stale-read" : "read";
     return runAttempts(
       this.#deps,
-      { shard, kind, isRepeatable: true, stopsAtLock, attempt },
+      {
+        shard,
+        kind,
+        isRepeatable: true,
+        stopsAtLock: keys > 1,
+        calls: Math.max(1, Math.min(keys, MAX_SHARED_GETS)),
+        attempt,
+      },
       limits,
     );
   }

@@ -1,6 +1,7 @@
 /** What routing sees of the cluster, and whom it asks about a shard in which order. */
 import type { ClusterMap } from "../model/map/cluster-map.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
+import { LeaderlessWaits } from "./leaderless-waits.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
 
 export interface ClusterView {
@@ -8,6 +9,8 @@ export interface ClusterView {
   readonly nodeNumber: number;
   /** The election timeout, which tells how far apart the nodes are. @default 0 */
   readonly electionMs?: number;
+  /** How many requests the node admits at once. @default no limit */
+  readonly concurrentRequests?: number;
   readonly map: ClusterMap;
   /** The replica of a shard on this node, if it has one that runs. */
   replica(shard: number): ShardReplica | undefined;
@@ -25,12 +28,14 @@ export interface Tried {
 }
 
 export class ShardRoutes {
+  readonly waits: LeaderlessWaits;
   readonly #view: ClusterView;
   /** The node that last led each shard. */
   readonly #leaders = new Map<number, number>();
 
   constructor(view: ClusterView) {
     this.#view = view;
+    this.waits = new LeaderlessWaits(view);
   }
 
   /** `node` has just acted as the shard's leader. */

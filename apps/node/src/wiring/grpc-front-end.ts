@@ -160,6 +160,7 @@ export class GrpcFrontEnd {
     const view = {
       nodeNumber: parts.self,
       electionMs: this.#settings.electionTimeout,
+      concurrentRequests: this.#settings.maxConcurrentRequests,
       get map() {
         return parts.map.current;
       },

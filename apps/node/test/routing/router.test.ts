@@ -91,6 +91,26 @@ describe("writes", () => {
     expect(shard.applied).toBe(1);
   });
 
+  test("a quarter of a node's requests may wait for a failed shard, and all for an election", async () => {
+    const cluster = new FakeCluster({ shards: 1, concurrentRequests: 40 });
+    const shard = cluster.shard(0);
+    const appliedAfter = async (leaderlessMs: number) => {
+      shard.leader = undefined;
+      cluster.clock.schedule(leaderlessMs, () => {
+        shard.leader = 3;
+      });
+      const router = cluster.router(1);
+      const writes = Array.from({ length: 40 }, () => put(router, "a", "1", undefined, 9_000));
+      const results = await cluster.settled(Promise.allSettled(writes));
+      const refused = results.filter((result) => result.status === "rejected");
+      for (const { reason } of refused)
+        expect(reason).toMatchObject({ code: "NO_LEADER", outcome: "not-applied" });
+      return results.length - refused.length;
+    };
+    expect(await appliedAfter(5_000)).toBe(10);
+    expect(await appliedAfter(2_000)).toBe(40);
+  });
+
   test("a write that no leader takes in its time is certainly not applied", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     cluster.shard(0).leader = undefined;

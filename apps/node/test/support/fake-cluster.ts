@@ -286,6 +286,7 @@ export class FakeReplica implements ShardReplica {
 }
 
 export interface FakeClusterOptions {
+  readonly concurrentRequests?: number;
   readonly nodes?: number;
   readonly shards?: number;
   readonly defaultTtlMs?: number;
@@ -302,9 +303,16 @@ export class FakeCluster {
   readonly silent = new Set<number>();
   /** Calls that were made, as `from>to method`. */
   readonly calls: string[] = [];
+  readonly #concurrentRequests: number;
   readonly #handlers = new Map<number, Map<PeerMethod, PeerHandler>>();
 
-  constructor({ nodes = 3, shards = 4, defaultTtlMs = 0 }: FakeClusterOptions = {}) {
+  constructor({
+    nodes = 3,
+    shards = 4,
+    defaultTtlMs = 0,
+    concurrentRequests = Infinity,
+  }: FakeClusterOptions = {}) {
+    this.#concurrentRequests = concurrentRequests;
     const numbers = Array.from({ length: nodes }, (_, at) => at + 1);
     const starts = TokenRanges.even(shards).starts;
     this.shards = starts.map((_, shard) => new FakeShard(shard));
@@ -377,6 +385,7 @@ export class FakeCluster {
     const currentMap = () => this.map;
     const view: ClusterView = {
       nodeNumber: node,
+      concurrentRequests: this.#concurrentRequests,
       get map() {
         return currentMap();
       },
