@@ -56,7 +56,7 @@ export function takeMemory(memory: ReadMemory | undefined, bytes: number): void 
 /** One owner may use half of the limit. The last reservation that is admitted may cross either. */
 export class MemoryBudget {
   readonly clock: Timers;
-  /** Is told of all memory that is taken, which becomes garbage soon after. */
+  /** Is told of all memory that is taken or refused, which becomes garbage soon after. */
   onTaken: ((bytes: number) => void) | undefined;
   readonly fullBytes: number;
   #limit: number;
@@ -177,6 +177,8 @@ export class Reservation implements ReadMemory {
   readonly owner: string;
   /** What an attempt needed when it was refused memory; otherwise 0. */
   wanted = 0;
+  /** An attempt that needs more is refused even if there is room. */
+  mostBytes = Infinity;
   readonly #whole: Reservation | undefined;
   #bytes = 0;
   #used = 0;
@@ -203,8 +205,9 @@ export class Reservation implements ReadMemory {
     if (bytes <= UNCOUNTED_BYTES) return true;
     const used = this.#used + bytes;
     if (used > this.#bytes) {
-      if (this.#isOver || !this.hasRoom(used)) {
+      if (this.#isOver || used > this.mostBytes || !this.hasRoom(used)) {
         this.wanted = Math.max(this.wanted, used);
+        this.budget.onTaken?.(bytes);
         return false;
       }
       this.resize(used);

@@ -142,7 +142,7 @@ export const BURSTS: Readonly<Record<string, Burst>> = {
   },
   "quorum put": { calls: 400, call: (client, n) => client.quorum("q").put(`p/${n % KEYS}`, VALUE) },
   "quorum put of siblings": {
-    calls: 80,
-    call: (client, n) => client.quorum("q").put(`s/${n % SIBLING_KEYS}`, VALUE, { context: "" }),
+    calls: 200,
+    call: (client, n) => client.quorum("q").put(`s/${n % SIBLING_KEYS}`, "v", { context: "" }),
   },
 };

@@ -159,6 +159,9 @@ class PipelineStream {
       return;
     }
     const memory = calls.reserve(caller.address);
+    // It would otherwise read all its values, only to be asked for again.
+    if (memory !== undefined && asked.$case === "getMany")
+      memory.mostBytes = 2 * LARGEST_ANSWER_BYTES;
     const limits = {
       timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
       traceparent,
