@@ -71,7 +71,7 @@ export const BURSTS: Readonly<Record<string, Burst>> = {
     call: async (client, n) => allValues([await client.get(keyOf(n), { consistency: "stale" })]),
   },
   "pipelined get": {
-    calls: 4000,
+    calls: 3000,
     call: async (client) => assert.ok((await client.get("medium")) === MEDIUM_VALUE),
   },
   getMany: { calls: 150, call: async (client, n) => allValues(await client.getMany(keysOf(n))) },

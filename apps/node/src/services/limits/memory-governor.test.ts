@@ -1,5 +1,6 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test, vi } from "vitest";
+import { MemoryBudget } from "../../model/memory-budget.js";
 import { MemoryGovernor } from "./memory-governor.js";
 
 const MIB = 1024 * 1024;
@@ -75,4 +76,26 @@ test("a peer's limit slows this node's writers, but is not reported back to it",
   expect(governor.pace(MIB / 2)).toBeUndefined();
   expect(governor.pace(MIB / 2)).toBeInstanceOf(Promise);
   expect(governor.writeRate).toBeUndefined();
+});
+
+test("a burst is collected while the process grows, without waiting for the timer", () => {
+  const clock = { monotonicMs: () => 0, schedule: () => () => undefined };
+  const state = { residentBytes: 100, collections: 0 };
+  const governor = new MemoryGovernor({
+    maxBytes: 1000,
+    clock,
+    logger: { warn: () => undefined },
+    residentBytes: () => state.residentBytes,
+    collectGarbage: () => (state.collections += 1),
+    resizeCaches: () => undefined,
+    peerWriteRate: () => Infinity,
+  });
+  const budget = new MemoryBudget(1000, clock);
+  governor.govern([budget]);
+  const collections = [400, 600, 600, 650].map((residentBytes) => {
+    state.residentBytes = residentBytes;
+    budget.add("client", 10);
+    return state.collections;
+  });
+  expect(collections).toEqual([0, 1, 1, 2]);
 });

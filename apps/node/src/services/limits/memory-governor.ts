@@ -25,10 +25,9 @@ interface MemoryGovernorDeps {
 const SAMPLE_MS = 100;
 /** Shares of the limit. */
 const GROW_BELOW = 0.65;
+const BURST_ABOVE = 0.5;
 const SHRINK_ABOVE = 0.75;
 const THROTTLE_ABOVE = 0.8;
-/** Above this, a growing process is collected however much time that takes. */
-const URGENT_ABOVE = 0.8;
 const MIN_RATE_ABOVE = 0.95;
 const MIN_CACHE_SHARE = 1 / 4;
 const SHRINK_PAUSE_MS = 500;
@@ -39,6 +38,8 @@ const COLLECTION_PAUSE_FACTOR = 10;
 const COLLECTION_STEP = 1 / 64;
 /** Memory is measured whenever calls have reserved this share of the limit. */
 const BURST_STEP = 1 / 128;
+/** Above `SHRINK_ABOVE`, a burst is collected without a pause. */
+const BURST_PAUSE_FACTOR = 4;
 const IDLE_COLLECTION_MS = 10_000;
 /** In each second, clients may write this share of the remaining memory. */
 const HEADROOM_SHARE = 1 / 4;
@@ -65,7 +66,7 @@ export class MemoryGovernor {
   #warnedMs = -Infinity;
   #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
   #budgets: readonly MemoryBudget[] = [];
-  #takenBytes = 0;
+  readonly #burst = { takenBytes: 0, residentBytes: 0, notBeforeMs: -Infinity };
   #cancel: (() => void) | undefined;
 
   constructor(deps: MemoryGovernorDeps) {
@@ -114,18 +115,26 @@ export class MemoryGovernor {
     return sleep(clock, delayMs);
   }
 
-  /** A burst makes garbage faster than the timer samples, and may delay the timer. */
+  /**
+   * A burst makes garbage faster than the timer samples. It is collected early, because the allocator
+   * keeps much of the memory that the process has once needed.
+   */
   #onTaken(bytes: number): void {
-    this.#takenBytes += bytes;
-    if (this.#takenBytes < BURST_STEP * this.maxBytes) return;
-    this.#takenBytes = 0;
+    const burst = this.#burst;
+    burst.takenBytes += bytes;
+    if (burst.takenBytes < BURST_STEP * this.maxBytes) return;
+    burst.takenBytes = 0;
     const residentBytes = this.#measure() ?? 0;
-    const last = this.#collection;
-    const isUrgent =
-      residentBytes > URGENT_ABOVE * this.maxBytes &&
-      residentBytes - last.residentBytes >= COLLECTION_STEP * this.maxBytes;
-    if (isUrgent) last.notBeforeMs = -Infinity;
-    if (residentBytes > SHRINK_ABOVE * this.maxBytes) this.#collect(residentBytes);
+    burst.residentBytes = Math.min(burst.residentBytes, residentBytes);
+    const used = residentBytes / this.maxBytes;
+    const hasGrown = residentBytes - burst.residentBytes >= COLLECTION_STEP * this.maxBytes;
+    if (used < BURST_ABOVE || !hasGrown) return;
+    const { clock, collectGarbage } = this.#deps;
+    const startMs = clock.monotonicMs();
+    if (startMs < burst.notBeforeMs && used < SHRINK_ABOVE) return;
+    collectGarbage?.();
+    burst.residentBytes = residentBytes;
+    burst.notBeforeMs = startMs + BURST_PAUSE_FACTOR * (clock.monotonicMs() - startMs);
   }
 
   #sample(): void {
