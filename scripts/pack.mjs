@@ -1,10 +1,11 @@
-/** Packs the built packages into tarballs/, from which they install without being published. */
-import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { pack } from "./published.mjs";
+/** Packs the built packages into tarballs/, with a package.json that installs them all. */
+import { rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { manifestFor, pack } from "./published.mjs";
 import { ROOT } from "./toolchain.mjs";
 
 const destination = join(ROOT, "tarballs");
-// Tarballs of another version would be installed along with these.
 rmSync(destination, { recursive: true, force: true });
-console.log(pack(destination).join("\n"));
+const files = pack(destination).map((file) => basename(file));
+writeFileSync(join(destination, "package.json"), manifestFor(files));
+console.log(`Packed ${files.length} packages into ${destination}`);

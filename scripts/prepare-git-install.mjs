@@ -7,7 +7,7 @@
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { PUBLISHED, pack, readManifest, withDependencies } from "./published.mjs";
+import { manifestFor, PUBLISHED, pack, readManifest, withDependencies } from "./published.mjs";
 import { execute, pnpm, ROOT, turbo } from "./toolchain.mjs";
 
 /** Where the clone is, by lifecycle script: npm runs `prepare` in it, and pnpm runs `prepack`. */
@@ -32,8 +32,9 @@ function installIntoDist(names) {
   const tarballs = pack(join(ROOT, "node_modules", ".tarballs"), names);
   const place = ["--prefix=dist", "--global=false", "--no-save", "--no-bin-links"];
   const flags = ["--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"];
-  mkdirSync("dist", { recursive: true });
-  execute("npm", ["install", ...place, ...flags, ...tarballs], { stdio: "inherit" });
+  write("dist/package.json", manifestFor(tarballs));
+  execute("npm", ["install", ...place, ...flags], { stdio: "inherit" });
+  rmSync("dist/package.json");
   // The installer compresses and unpacks all of this again, which is its slowest step.
   for (const file of readdirSync("dist/node_modules", { recursive: true })) {
     if (UNUSED.test(file.replaceAll("\\", "/"))) rmSync(join("dist/node_modules", file));

@@ -1,7 +1,7 @@
 /** The packages that are published, and their tarballs. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { pnpmScript, ROOT } from "./toolchain.mjs";
 
 export function readManifest(folder) {
@@ -34,4 +34,16 @@ export function pack(destination, names = [...PUBLISHED.keys()]) {
     maxBuffer: 64 * 1024 * 1024,
   });
   return [JSON.parse(printed)].flat().map(({ filename }) => filename);
+}
+
+/**
+ * The text of a package.json that installs these tarballs. Without its overrides, npm would also ask
+ * the registry for the packages that they depend on.
+ */
+export function manifestFor(tarballs) {
+  const dependencies = Object.fromEntries(
+    tarballs.map((file) => [`@titan/${basename(file).split("-")[1]}`, `file:${file}`]),
+  );
+  const overrides = Object.fromEntries(Object.keys(dependencies).map((name) => [name, `$${name}`]));
+  return `${JSON.stringify({ private: true, dependencies, overrides }, undefined, 2)}\n`;
 }
