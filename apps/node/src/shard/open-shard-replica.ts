@@ -343,7 +343,7 @@ export class OpenShardReplica implements ShardReplica {
     this.#assertState();
     await this.#barrier.pass(freshness, limits);
     return new Promise((resolve, reject) => {
-      // A full disk can delay the view indefinitely.
+      // A slow disk can delay the view indefinitely.
       let isLate = false;
       const cancel = this.#init.ports.clock.schedule(limits.timeoutMs, () => {
         isLate = true;

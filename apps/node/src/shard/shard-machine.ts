@@ -279,8 +279,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** A frozen view with at least the commands applied so far. The caller releases it. */
   async pin(): Promise<StoreView> {
-    await this.#require().store.write();
-    return this.#require().db.snapshot();
+    return this.#require().store.snapshot();
   }
 
   async snapshot(): Promise<TakenSnapshot> {

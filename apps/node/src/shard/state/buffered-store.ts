@@ -12,12 +12,14 @@
 import { ChurnMap, type Clock } from "@titan/platform";
 import { MAX_KEYSPACE_NUMBER, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
+import { overlayView } from "../store/overlay-view.js";
 import type {
   KeyRange,
   ShardStore,
   StoreChange,
   StoreReader,
   StoreStats,
+  StoreView,
 } from "../store/shard-store.js";
 import { isRetryableWrite } from "../store/store-errors.js";
 import { ShardUsage } from "./shard-usage.js";
@@ -62,6 +64,7 @@ export class BufferedStore implements StoreReader {
   #writing: Promise<void> | undefined;
   #cancelTimer: (() => void) | undefined;
   #wakeRetry: (() => void) | undefined;
+  readonly #stallListeners = new Set<() => void>();
   #isGivenUp = false;
   #failure: { readonly error: unknown } | undefined;
 
@@ -167,6 +170,17 @@ export class BufferedStore implements StoreReader {
     return this.#writing;
   }
 
+  /** A frozen view of all commands so far. On a full disk it keeps a copy of the buffer. */
+  async snapshot(): Promise<StoreView> {
+    let onStall = (): void => {};
+    await new Promise<void>((resolve, reject) => {
+      this.#stallListeners.add((onStall = resolve));
+      this.write().then(resolve, reject);
+    }).finally(() => this.#stallListeners.delete(onStall));
+    this.#throwIfFailed();
+    return overlayView(this.#db.snapshot(), this.#unwritten());
+  }
+
   /** From now on a full disk fails a write. */
   giveUpWaiting(): void {
     this.#isGivenUp = true;
@@ -187,8 +201,7 @@ export class BufferedStore implements StoreReader {
   async #write(): Promise<void> {
     this.#throwIfFailed();
     if (this.#head === undefined) return;
-    const operations = this.#buffer.values();
-    operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
+    const operations = this.#unwritten();
     while (!(await this.#tryBatch(operations))) this.#throwIfFailed();
     this.#buffer.clear();
     this.#bytes = 0;
@@ -196,6 +209,13 @@ export class BufferedStore implements StoreReader {
     this.#walks = 0;
     this.#sorted = [];
     this.#head = undefined;
+  }
+
+  #unwritten(): StoreChange[] {
+    if (this.#head === undefined) return [];
+    const operations = this.#buffer.values();
+    operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
+    return operations;
   }
 
   /** @returns false, after a pause, if the disk had no room */
@@ -210,6 +230,7 @@ export class BufferedStore implements StoreReader {
         throw error;
       }
       this.#deps.onStalled(error);
+      for (const listener of this.#stallListeners) listener();
       await this.#pause();
       return false;
     }

@@ -1,0 +1,49 @@
+/** A view of a store together with changes that a full disk keeps from being written. */
+
+import { toMapKey } from "../../model/kv/keyspace.js";
+import type { KeyRange, StoreChange, StoreView } from "./shard-store.js";
+
+type Row = { readonly key: Uint8Array; readonly value: Uint8Array };
+
+/** @param changes at most one for each key. Releasing the result releases `base`. */
+export function overlayView(base: StoreView, changes: readonly StoreChange[]): StoreView {
+  if (changes.length === 0) return base;
+  const byName = new Map(changes.map((change) => [toMapKey(change.key), change]));
+  const sorted = changes.toSorted((a, b) => Buffer.compare(a.key, b.key));
+  const getSync = (key: Uint8Array): Uint8Array | undefined => {
+    const change = byName.get(toMapKey(key));
+    return change === undefined ? base.getSync(key) : change.value;
+  };
+  function* entriesSync(range: KeyRange): Generator<Row> {
+    const inside = sorted.filter(({ key }) => isInside(key, range));
+    const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
+    let rest = range;
+    for (const { key, value } of range.reverse === true ? inside.reverse() : inside) {
+      yield* base.entriesSync({ ...rest, [end]: key });
+      if (value !== undefined) yield { key, value };
+      rest = { ...range, [start]: key };
+    }
+    yield* base.entriesSync(rest);
+  }
+  return {
+    getSync,
+    entriesSync,
+    has: (key) => getSync(key) !== undefined,
+    *keysSync(range) {
+      for (const { key } of entriesSync(range)) yield key;
+    },
+    get isOpen() {
+      return base.isOpen;
+    },
+    release: () => base.release(),
+  };
+}
+
+function isInside(key: Uint8Array, { gt, gte, lt, prefix }: KeyRange): boolean {
+  return (
+    (gt === undefined || Buffer.compare(key, gt) > 0) &&
+    (gte === undefined || Buffer.compare(key, gte) >= 0) &&
+    (lt === undefined || Buffer.compare(key, lt) < 0) &&
+    (prefix === undefined || Buffer.compare(key.subarray(0, prefix.length), prefix) === 0)
+  );
+}
