@@ -9,7 +9,7 @@ import { type Logger, loggerOf } from "../model/logger.js";
 import type { Self } from "../model/map/genesis.js";
 import { randomHex } from "../model/random-hex.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
-import { memoryPlanOf } from "../model/settings/memory-settings.js";
+import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
@@ -351,6 +351,6 @@ function toKvLimits(settings: Settings): KvLimits {
     scanPageBytes: settings.scanPageBytes,
     scanPageKeys: settings.scanPageKeys,
     // Each scan holds two pages of a shard.
-    scanBytes: memoryPlanOf(settings).scanBytes / settings.maxConcurrentScans / 2,
+    scanBytes: callPlanOf(memoryPlanOf(settings)).scanBytes / settings.maxConcurrentScans / 2,
   };
 }

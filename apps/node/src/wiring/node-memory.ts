@@ -4,7 +4,7 @@ import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, presentNodes } from "../model/map/cluster-map.js";
 import { MemoryBudget } from "../model/memory-budget.js";
-import { type MemoryPlan, replicaPlanOf } from "../model/settings/memory-settings.js";
+import { callPlanOf, type MemoryPlan, replicaPlanOf } from "../model/settings/memory-settings.js";
 import type { Timers } from "../model/waiting.js";
 import type { NodeReports } from "../services/cluster/node-reports.js";
 import { MemoryGovernor } from "../services/limits/memory-governor.js";
@@ -18,10 +18,11 @@ export type CallBudgets = Readonly<Record<"uploads" | "answers" | "peerAnswers",
 
 /** Peers have their own budget, so that nodes which forward to each other cannot deadlock. */
 export function createBudgets(plan: MemoryPlan, clock: Timers): CallBudgets {
+  const { answerBytes, peerAnswerBytes } = callPlanOf(plan);
   return {
     uploads: new MemoryBudget(UPLOAD_SHARE * plan.requestBytes, clock),
-    answers: new MemoryBudget(plan.answerBytes, clock),
-    peerAnswers: new MemoryBudget(plan.peerAnswerBytes, clock),
+    answers: new MemoryBudget(answerBytes, clock),
+    peerAnswers: new MemoryBudget(peerAnswerBytes, clock),
   };
 }
 

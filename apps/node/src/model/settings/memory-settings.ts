@@ -54,14 +54,20 @@ export function memoryPlanOf(settings: MemorySettings, machineBytes: number = me
     indexBytes: Math.max(8 * MiB, Math.floor((maxBytes - PROCESS_BYTES) / 4)),
     cacheBytes: settings.cacheBytes ?? share(16, 1024 * MiB),
     requestBytes: settings.maxRequestBytes ?? share(16, 256 * MiB),
-    /** The values that clients' calls have read and not yet sent. */
-    answerBytes: share(10),
-    /** The same for the calls of other nodes. */
-    peerAnswerBytes: share(20),
-    /** The pages that all scans read ahead, without values that are larger than a page. */
-    scanBytes: share(16),
     /** Each of the log cache, the large values kept for watches, and the marked tombstones. */
     bufferBytes: share(32, 64 * MiB),
+  };
+}
+
+/** What the calls of a node may hold. */
+export function callPlanOf({ maxBytes }: MemoryPlan) {
+  return {
+    /** The values that clients' calls have read and not yet sent. */
+    answerBytes: Math.floor(maxBytes / 10),
+    /** The same for the calls of other nodes. */
+    peerAnswerBytes: Math.floor(maxBytes / 20),
+    /** The pages that all scans read ahead, without values that are larger than a page. */
+    scanBytes: Math.floor(maxBytes / 16),
   };
 }
 
