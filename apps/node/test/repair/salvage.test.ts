@@ -74,3 +74,38 @@ test("replicas that are all salvaged keep their records", async () => {
   expect(rig.values(KEPT)).toEqual(["old", "old", "old", "-"]);
   expect(rig.nodes.some(({ disk }) => disk.isSalvaged)).toBe(false);
 });
+
+test("replicas that are all salvaged keep what any of them has", async () => {
+  const rig = new Rig();
+  const keys = HOLDERS.map((node) => keyOf(`lost by ${node}`));
+  for (const [at, key] of keys.entries()) await rig.store(HOLDERS.toSpliced(at, 1), [key], VALUE);
+  await fence(rig);
+  // They return one after the other, so one of them finishes its refill first.
+  rig.away.add(3);
+  await salvage(rig, [1, 2]);
+  await rig.run(PASS_MS / 2);
+  rig.away.clear();
+  await salvage(rig, [3]);
+  await rig.run(1_000);
+  const { local } = rig.node(3).quorum.parts;
+  expect(keys.map((key) => local.read(key).siblings.length)).toEqual([1, 1, 1]);
+  await rig.run(3 * PASS_MS);
+  expect(keys.map((key) => rig.values(key).join())).toEqual(keys.map(() => "old,old,old,-"));
+  expect(rig.nodes.some(({ disk }) => disk.isSalvaged)).toBe(false);
+});
+
+test("salvaged replicas keep their records when the only other one is replaced", async () => {
+  const rig = new Rig();
+  await rig.store(HOLDERS, [KEPT], VALUE);
+  await fence(rig);
+  rig.away.add(3);
+  await salvage(rig, [1, 2]);
+  const move = { add: 4, remove: 3 };
+  rig.change({ type: "force-leave", node: 3 });
+  rig.change({ type: "begin-move", shard: 0, move });
+  expect((await rig.transfers()).copies.get(0)).toBeUndefined();
+  rig.change({ type: "finish-move", shard: 0, move, replicas: [1, 2, 4] });
+  await rig.run(3 * PASS_MS);
+  expect(rig.values(KEPT)).toEqual(["old", "old", "old", "old"]);
+  expect(rig.nodes.some(({ disk }) => disk.isSalvaged)).toBe(false);
+});

@@ -1,18 +1,14 @@
 /** What this node does for a coordinator, as a holder or as a fallback. Callers check the epoch. */
 
 import { EMPTY } from "@titan/versions";
-import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
+import { DamagedKeys } from "./damaged-keys.js";
 import type { HintStore } from "./hint-store.js";
 import type { LocalParts } from "./quorum-parts.js";
 import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js";
 import { keyspaceOfRecord } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
-
-/** A damaged record is reported as absent only after the other holders have had this long to repair it. */
-const DAMAGE_MEMORY_MS = 60_000;
-const MAX_DAMAGED_KEYS = 1024;
 
 export function keyspaceDropped(): KvError {
   return new KvError({ code: "KEYSPACE_UNKNOWN", message: "the keyspace has been dropped" });
@@ -22,22 +18,19 @@ export class LocalReplica {
   readonly #parts: LocalParts;
   readonly #hints: HintStore;
   readonly #disk: SyncedStore;
-  /** Infinity until a read finds all holders reachable. */
-  readonly #damagedUntil = new Map<string, number>();
+  readonly #damaged: DamagedKeys;
 
   constructor(parts: LocalParts, hints: HintStore, disk: SyncedStore) {
     this.#parts = parts;
     this.#hints = hints;
     this.#disk = disk;
+    this.#damaged = new DamagedKeys(disk, parts.clock);
     parts.store.onDamage((storeKey) => {
       parts.stats.damagedRecords += 1;
-      const [oldest = ""] = this.#damagedUntil.keys();
-      if (this.#damagedUntil.size >= MAX_DAMAGED_KEYS) this.#damagedUntil.delete(oldest);
-      this.#damagedUntil.set(toMapKey(storeKey), Infinity);
+      this.#damaged.add(storeKey);
     });
     parts.store.onChange((storeKey, _before, after) => {
-      if (after !== undefined && this.#damagedUntil.size > 0)
-        this.#damagedUntil.delete(toMapKey(storeKey));
+      if (after !== undefined) this.#damaged.delete(storeKey);
     });
   }
 
@@ -52,7 +45,7 @@ export class LocalReplica {
 
   /** A node that is not a holder answers from its hints. */
   read(storeKey: Uint8Array): QuorumRecord {
-    const { placement, salvage, self, store } = this.#parts;
+    const { calls, placement, salvage, self, store } = this.#parts;
     const { shard, holders } = placement.of(storeKey);
     if (!holders.includes(self)) {
       return holders.reduce<QuorumRecord>(
@@ -63,7 +56,8 @@ export class LocalReplica {
     salvage.assertComplete(shard);
     const record = store.latest(storeKey);
     if (record !== undefined) return record;
-    if (!this.#awaitsRepair(toMapKey(storeKey), holders)) return EMPTY;
+    const canRepair = () => holders.every((node) => node === self || calls.isReachable(node));
+    if (!this.#damaged.awaitsRepair(storeKey, canRepair)) return EMPTY;
     throw new KvError({
       code: "CORRUPT",
       message: "a replica of the key is damaged and awaits repair",
@@ -97,19 +91,6 @@ export class LocalReplica {
       stats.hintsRefused += 1;
       throw error;
     }
-  }
-
-  #awaitsRepair(name: string, holders: readonly number[]): boolean {
-    const { calls, clock, self } = this.#parts;
-    const untilMs = this.#damagedUntil.get(name) ?? -Infinity;
-    const nowMs = clock.monotonicMs();
-    if (untilMs < nowMs) return false;
-    const canRepair = holders.every((node) => node === self || calls.isReachable(node));
-    this.#damagedUntil.set(
-      name,
-      canRepair ? Math.min(untilMs, nowMs + DAMAGE_MEMORY_MS) : Infinity,
-    );
-    return true;
   }
 
   assertHolder(storeKey: Uint8Array): void {

@@ -16,8 +16,10 @@ const nodeAt = (host: string, id: string) => ({
   weight: 1,
 });
 
-function withdraws({ host = "10.0.0.1", isAlone = true, expected = {}, hello = {} }): boolean {
-  const self = nodeAt(host, "n1");
+const DRAWN = { id: "node-0123abcd", expected: { nodeId: "old" } };
+
+function withdraws({ id = "n1", host = "10.0.0.1", isAlone = true, expected = {}, hello = {} }) {
+  const self = nodeAt(host, id);
   const map = genesisMap("second", SHAPE, isAlone ? [self] : [self, nodeAt("10.0.0.2", "n2")]);
   const request = HelloRequest.fromPartial({
     clusterId: "first",
@@ -29,15 +31,16 @@ function withdraws({ host = "10.0.0.1", isAlone = true, expected = {}, hello = {
 
 test.each([
   ["a lone node in a member's place", {}, true],
-  ["a lone node that has drawn a new ID", { expected: { nodeId: "old" } }, true],
-  ["another lone node on loopback", { host: "127.0.0.1", expected: { nodeId: "old" } }, false],
+  ["a lone node that has drawn a new ID", DRAWN, true],
+  ["a lone node with an ID of its own at a reused address", { expected: { nodeId: "old" } }, false],
+  ["another lone node on loopback", { ...DRAWN, host: "127.0.0.1" }, false],
   ["a node at another Raft address", { expected: { raftAddr: "10.0.0.1:1" } }, false],
   ["a member that its own cluster greets", { hello: { clusterId: "second" } }, false],
   ["founders that a majority expects", { isAlone: false, hello: { hasLeader: true } }, true],
   ["founders that an abandoned survivor expects", { isAlone: false }, false],
   [
     "another cluster's node on a reused machine",
-    { isAlone: false, expected: { nodeId: "old" }, hello: { hasLeader: true } },
+    { ...DRAWN, isAlone: false, hello: { hasLeader: true } },
     false,
   ],
 ])("whether to withdraw: %s", (_who, situation, expected) => {

@@ -9,6 +9,9 @@ import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import { isLoopback } from "./reserved-port.js";
 
+/** The IDs that `knowSelf` draws. */
+const DRAWN_ID = /^node-[0-9a-f]{8}$/;
+
 /**
  * A cluster of several nodes yields only to one that has a majority, so that the survivor of an
  * abandoned cluster cannot stop its replacement.
@@ -24,7 +27,7 @@ export function secondClusterRefusal(
   if (expected?.grpcAddr !== self.grpcAddr || expected.raftAddr !== self.raftAddr) return undefined;
   const isAlone = presentNodes(map).length === 1;
   // Without --node-id, a node that has lost its disk has also lost its ID.
-  const mayBeRenamed = isAlone && !isLoopback(self.raftAddr);
+  const mayBeRenamed = isAlone && DRAWN_ID.test(self.id) && !isLoopback(self.raftAddr);
   if (expected.nodeId !== self.id && !mayBeRenamed) return undefined;
   if (!isAlone && hasLeader !== true) return undefined;
   return new NodeError(

@@ -5,14 +5,60 @@ import type { Quorum } from "../../routing/quorum/quorum.js";
 import { AREA, inArea } from "../../routing/quorum/store-keys.js";
 import { END, fromHex, rangeOf } from "./key-range.js";
 import { push } from "./push.js";
+import type { Task } from "./repair-calls.js";
 import type { RepairContext } from "./repair-context.js";
 
-/** Pushes every record that the salvaged node should hold. */
-export async function refill(context: RepairContext, map: ClusterMap, node: number): Promise<void> {
+/** Pushes every record that the salvaged node should hold. @param only a shard */
+export async function refill(
+  context: RepairContext,
+  map: ClusterMap,
+  node: number,
+  only?: number,
+): Promise<void> {
   for (const place of map.shards) {
+    if (only !== undefined && place.shard !== only) continue;
     if (!place.replicas.includes(context.self) || !holdersOf(place).includes(node)) continue;
     for await (const runs of context.records.scan([rangeOf(map, place.shard)]))
       await push(context, map, node, runs);
+  }
+}
+
+type SalvagedStore = Pick<Quorum, "salvage" | "disk">;
+
+/** Durably keeps or removes the hidden records of a shard. @returns how many there were */
+export function resolveShard(
+  { records }: RepairContext,
+  { disk }: SalvagedStore,
+  map: ClusterMap,
+  shard: number,
+  keeps: boolean,
+): Promise<number> {
+  const { from, to } = rangeOf(map, shard);
+  const lt = to === END ? Uint8Array.of(AREA.records + 1) : inArea(AREA.records, fromHex(to));
+  const gte = inArea(AREA.records, fromHex(from));
+  return disk.resolveHidden({ gte, lt }, keeps, () => records.pause());
+}
+
+/**
+ * Keeps the hidden records of moving shards that are left without an intact replica. Otherwise the
+ * new replica would receive nothing, and then count as proof that they were deleted.
+ */
+export async function keepLastCopies(
+  context: RepairContext,
+  store: SalvagedStore,
+  map: ClusterMap,
+  only?: number,
+): Promise<void> {
+  const { self, peers, isReachable } = context;
+  for (const { shard, replicas, move } of map.shards) {
+    if (move === undefined || shard !== (only ?? shard)) continue;
+    if (!store.salvage.shards.has(shard)) continue;
+    const isIntact = async (node: number): Promise<boolean> =>
+      isReachable(node)
+        ? !(await peers.call(node, map.epoch, { type: "salvaged" })).includes(shard)
+        : node !== move.remove;
+    const others = await Promise.all(replicas.filter((node) => node !== self).map(isIntact));
+    if (!others.includes(true)) await resolveShard(context, store, map, shard, true);
   }
 }
 
@@ -25,11 +71,12 @@ export async function refill(context: RepairContext, map: ClusterMap, node: numb
  */
 export async function recoverFromSalvage(
   context: RepairContext,
-  { salvage, disk }: Pick<Quorum, "salvage" | "disk">,
+  store: SalvagedStore,
   map: ClusterMap,
   id: string,
 ): Promise<number> {
   const { self, epochs, records, counters, isReachable } = context;
+  const { salvage, disk } = store;
   const pace = (): Promise<void> => records.pause();
   await disk.resolveHidden({ prefix: Uint8Array.of(AREA.hints) }, false, pace);
   const places = map.shards.filter(({ shard }) => salvage.shards.has(shard));
@@ -47,12 +94,14 @@ export async function recoverFromSalvage(
     const others = replicas.filter((node) => node !== self).map((node) => salvagedShards.get(node));
     if (others.includes(undefined)) continue;
     epochs.check(map.epoch);
-    const keeps = others.every((shards) => shards?.includes(shard));
-    const { from, to } = rangeOf(map, shard);
-    const lt = to === END ? Uint8Array.of(AREA.records + 1) : inArea(AREA.records, fromHex(to));
-    const gte = inArea(AREA.records, fromHex(from));
-    const count = await disk.resolveHidden({ gte, lt }, keeps, pace);
-    if (!keeps) removed += count;
+    if (others.every((shards) => shards?.includes(shard))) {
+      // Once this node has finished, the others take it for intact and remove what it lacks.
+      const nodes = [...new Set([self, ...replicas])];
+      const keep = { kind: "keep", id, shard } as const;
+      await Promise.all(nodes.map((node) => complete(context, map, node, keep)));
+      for (const peer of nodes.slice(1))
+        await complete(context, map, peer, { kind: "refill", id, shard, node: self });
+    } else removed += await resolveShard(context, store, map, shard, false);
     salvage.shards.delete(shard);
   }
   if (salvage.shards.size === 0) await salvage.finish();
@@ -61,13 +110,21 @@ export async function recoverFromSalvage(
 
 /** @returns the shards for which the peer awaits a refill itself */
 async function requestRefill(
-  { self, peers }: RepairContext,
-  { epoch }: ClusterMap,
+  context: RepairContext,
+  map: ClusterMap,
   peer: number,
   id: string,
 ): Promise<readonly number[]> {
-  const shards = await peers.call(peer, epoch, { type: "salvaged" });
-  const task = { kind: "refill", id, node: self } as const;
-  while (!(await peers.call(peer, epoch, { type: "task", task })));
+  const shards = await context.peers.call(peer, map.epoch, { type: "salvaged" });
+  await complete(context, map, peer, { kind: "refill", id, node: context.self });
   return shards;
+}
+
+async function complete(
+  { peers }: RepairContext,
+  { epoch }: ClusterMap,
+  node: number,
+  task: Task,
+): Promise<void> {
+  while (!(await peers.call(node, epoch, { type: "task", task })));
 }

@@ -11,10 +11,10 @@ const count = z.int().min(0);
 const hex = z.string().regex(/^[0-9a-f]*$/);
 
 const taskSchema = z.object({
-  kind: z.enum(["copy", "flush", "leave", "mark", "refill", "sweep"]),
+  kind: z.enum(["copy", "flush", "keep", "leave", "mark", "refill", "sweep"]),
   /** Requests with the same kind and id share one execution. */
   id: z.string(),
-  /** The shard of a copy. Older nodes ignore it and copy all moving shards. */
+  /** The shard to copy, keep or refill. Older nodes ignore it and copy all moving shards. */
   shard: count.optional(),
   /** The node to refill. */
   node: count.optional(),

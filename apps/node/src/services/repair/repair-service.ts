@@ -5,7 +5,7 @@ import type { MapView } from "../../model/map/map-source.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
 import { copyMovingShards, handOver } from "./handover.js";
 import { answerMatch } from "./push.js";
-import { refill } from "./refill.js";
+import { keepLastCopies, refill, resolveShard } from "./refill.js";
 import type { RepairAnswer, RepairMessage, Task } from "./repair-calls.js";
 import type { RepairContext } from "./repair-context.js";
 import type { Tasks } from "./tasks.js";
@@ -13,7 +13,7 @@ import { Tombstones } from "./tombstones.js";
 
 interface RepairServiceDeps {
   readonly map: MapView;
-  readonly quorum: Pick<Quorum, "store" | "hints" | "salvage">;
+  readonly quorum: Pick<Quorum, "store" | "hints" | "salvage" | "disk">;
   readonly tasks: Tasks;
 }
 
@@ -69,9 +69,13 @@ export class RepairService {
     const map = this.#deps.map.current;
     switch (kind) {
       case "copy":
+        await keepLastCopies(this.#context, this.#deps.quorum, map, shard);
         return copyMovingShards(this.#context, map, shard);
       case "refill":
-        return refill(this.#context, map, node);
+        return refill(this.#context, map, node, shard);
+      case "keep":
+        await resolveShard(this.#context, this.#deps.quorum, map, shard ?? 0, true);
+        return;
       case "mark":
         // The fences of a round would interrupt the refill.
         if (this.#deps.quorum.salvage.isActive)

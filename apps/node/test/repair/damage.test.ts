@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { AREA } from "../../src/routing/quorum/store-keys.js";
+import { keyOf, PASS_MS, Rig, VALUE } from "./rig.js";
+
+const KEY = keyOf("damaged");
+const read = (rig: Rig) => rig.node(2).quorum.parts.local.read(KEY).siblings.length;
+const notes = (rig: Rig) => rig.node(2).quorum.disk.keys({ prefix: Buffer.of(AREA.damaged) }, 9);
+
+/** Node 2 has restarted after it removed a damaged record, while node 1 is away. */
+async function restarted(holders: readonly number[]): Promise<Rig> {
+  const rig = new Rig();
+  rig.away.add(1);
+  await rig.store(holders, [KEY], VALUE);
+  rig.node(2).disk.damage(KEY);
+  expect(() => read(rig)).toThrow(/awaits repair/);
+  await rig.run(100);
+  rig.crash(2);
+  await rig.run(100);
+  return rig;
+}
+
+test("a damaged record is not absent after a restart, until it is repaired", async () => {
+  const rig = await restarted([1, 2]);
+  expect(() => read(rig)).toThrow(/awaits repair/);
+  rig.away.clear();
+  await rig.run(2 * PASS_MS);
+  expect([read(rig), notes(rig)]).toEqual([1, []]);
+});
+
+test("a damaged record that no other holder has is absent after a minute", async () => {
+  const rig = await restarted([2]);
+  rig.away.clear();
+  expect(() => read(rig)).toThrow(/awaits repair/);
+  await rig.run(61_000);
+  expect(read(rig)).toBe(0);
+  await rig.run(100);
+  expect(notes(rig)).toEqual([]);
+});
