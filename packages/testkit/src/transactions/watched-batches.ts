@@ -47,8 +47,8 @@ export class WatchedBatches implements Workload {
     if (this.#state === "starting") return caller.sleep(50);
     const keys = sample(caller.dice, this.#keys, caller.dice.pick([1, 2, 2, 3]));
     await this.#write(caller, keys);
-    // Another key of the same shard takes no turn behind the first write's locks.
-    const tag = this.#tagOf(caller.dice.pick(keys));
+    // The lowest shard applies its part after the decision, and its other key has no lock to wait for.
+    const tag = this.#env.tags.find((one) => keys.some((key) => key.endsWith(one)));
     const next = this.#keys.find((key) => this.#tagOf(key) === tag && !keys.includes(key));
     if (next !== undefined && keys.length > 1) await this.#write(caller, [next]);
   }
