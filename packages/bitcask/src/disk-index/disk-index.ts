@@ -357,11 +357,8 @@ export class DiskIndex implements KeyIndex, PoolMember {
       const at = table.versionAt(table.find(this.probe), epoch);
       return at === 0 ? ABSENT : table.read(at, out) ? FOUND : DELETED;
     }
-    try {
-      return table.get(this.probe, epoch, out);
-    } catch (error) {
-      throw this.noteFailure(error);
-    }
+    // A temporary run is not part of the index, so its damage is no reason to rebuild.
+    return table.get(this.probe, epoch, out);
   }
 
   #findBelow(frozen: Table | undefined, runs: RunSet, out: Location): boolean {
