@@ -11,7 +11,7 @@ import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
-/** Reads the first keys for whose values there is memory. */
+/** Reads at least the first key, unless there is no memory for its value. */
 type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
@@ -100,21 +100,29 @@ export class GetBatcher {
     const { shard, keyspace, keys, waiting, timeoutMs } = group;
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + timeoutMs;
-    const memory = { take: (bytes: number, at = 0) => waiting[at]?.memory?.take(bytes) !== false };
+    let refusedAt = -1;
+    const take = (bytes: number, at = 0): boolean => {
+      const own = waiting[at]?.memory;
+      // A get has one value, however often it is read.
+      own?.reuse?.();
+      if (own?.take(bytes) !== false) return true;
+      refusedAt = at;
+      return false;
+    };
     const split = (from: number, size: number): void => {
       for (let at = from; at < keys.length; at += size) {
         const part = { keys: keys.slice(at, at + size), waiting: waiting.slice(at, at + size) };
-        for (const one of part.waiting) one.memory?.reuse?.();
         void this.#run({ ...group, ...part, timeoutMs: endMs - clock.monotonicMs() });
       }
     };
     try {
       const entries = await this.#read(
         { shard, keyspace, keys, freshness: FRESH },
-        { timeoutMs, trace, memory },
+        { timeoutMs, trace, memory: { take } },
       );
       for (const [at, entry] of entries.entries()) waiting[at]?.resolve(entry);
       if (entries.length === keys.length) return;
+      if (refusedAt !== entries.length) return split(entries.length, MAX_KEYS);
       // That get waits for memory. The others may be small, and should not wait with it.
       waiting[entries.length]?.reject(noMemory());
       split(entries.length + 1, 1);

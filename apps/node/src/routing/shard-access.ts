@@ -60,7 +60,7 @@ export class ShardAccess {
     return replicaOf(this.#view, shard).propose(command, limits);
   }
 
-  /** Reads the first keys for whose values `limits` has memory. */
+  /** With `limits.memory`, it reads only the first keys that fit in it and in one answer. */
   async read(node: number, call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
     const { shard, keyspace, keys, freshness } = call;
     if (node === this.#view.nodeNumber) {
@@ -80,6 +80,8 @@ export class ShardAccess {
         if (limits.memory?.take(bytes, entries.length) === false) return entries.map(copyOf);
         entries.push(one);
       }
+      // A timeout of a further call would waste this answer.
+      if (limits.memory !== undefined) break;
     }
     return entries;
   }
