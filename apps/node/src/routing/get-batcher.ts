@@ -122,7 +122,7 @@ export class GetBatcher {
       );
       for (const [at, entry] of entries.entries()) waiting[at]?.resolve(entry);
       if (entries.length === keys.length) return;
-      if (refusedAt !== entries.length) return split(entries.length, MAX_KEYS);
+      if (refusedAt !== entries.length) return split(entries.length, keys.length);
       // That get waits for memory. The others may be small, and should not wait with it.
       waiting[entries.length]?.reject(noMemory());
       split(entries.length + 1, 1);
