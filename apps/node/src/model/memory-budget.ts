@@ -25,6 +25,8 @@ export interface ReadMemory {
   take(bytes: number, at?: number): boolean;
   /** Declares that nothing that was taken so far is held any more. */
   reuse?(): void;
+  /** Whether it holds memory that other calls are waiting for. */
+  readonly isContended?: boolean;
 }
 
 /** Holds memory until a client has read or sent something. */
@@ -77,6 +79,11 @@ export class MemoryBudget {
 
   get heldBytes(): number {
     return this.#total;
+  }
+
+  /** Whether a call waits for memory that `owner` could give back. */
+  isAwaited(owner: string): boolean {
+    return this.#waiting.has(owner) || (this.#waiting.size > 0 && this.#total >= this.#limit);
   }
 
   /** @param share of the original limit */
@@ -194,6 +201,10 @@ export class Reservation implements ReadMemory {
   /** Includes its parts. */
   get bytes(): number {
     return this.#bytes + this.#partBytes;
+  }
+
+  get isContended(): boolean {
+    return this.#bytes > SMALL_BYTES && this.budget.isAwaited(this.owner);
   }
 
   /** A reservation that is released with this one at the latest. Parts have no parts. */

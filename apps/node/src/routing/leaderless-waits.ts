@@ -36,11 +36,15 @@ export class LeaderlessWaits {
     };
   }
 
-  /** Whether a request that waits for this shard should give up now. */
-  isExcessive(shard: number, nowMs: number): boolean {
+  /**
+   * Whether a request that waits for this shard should give up now.
+   * @param blocksOthers whether other calls wait for the request's memory
+   */
+  isExcessive(shard: number, nowMs: number, blocksOthers: boolean): boolean {
     const { electionMs = 0, concurrentRequests = Infinity } = this.#limits;
     const waitedMs = nowMs - (this.#shards.get(shard)?.sinceMs ?? nowMs);
     const hasFailed = waitedMs > ELECTIONS * Math.max(MIN_ELECTION_MS, electionMs);
-    return hasFailed && this.#calls > Math.max(1, SHARE_OF_REQUESTS * concurrentRequests);
+    const isCrowded = this.#calls > Math.max(1, SHARE_OF_REQUESTS * concurrentRequests);
+    return hasFailed && (isCrowded || blocksOthers);
   }
 }

@@ -6,6 +6,7 @@ import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import type { ScanEntry } from "../model/kv/requests.js";
 import {
   readEntry,
+  readLastFlag,
   readList,
   readOptionalEntry,
   readRange,
@@ -129,6 +130,7 @@ export function encodeScan({ shard, range, page, freshness }: ScanCall): Uint8Ar
   writer.flag(page.keysOnly);
   writeFreshness(writer, freshness);
   if (page.freeOnly === true) writer.flag(true);
+  if (page.freeOnly === true && page.stopsAtLock === true) writer.flag(true);
   return writer.finish();
 }
 
@@ -138,11 +140,12 @@ export function decodeScan(body: Uint8Array): ScanCall {
   const range = readRange(reader, reader.varint());
   const page = { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() };
   const freshness = readFreshness(reader);
-  const freeOnly = reader.remaining > 0;
-  if (freeOnly && !reader.flag())
-    throw new MalformedBytes("unexpected zero byte after a scan request");
+  const options = {
+    ...(readLastFlag(reader) && { freeOnly: true }),
+    ...(readLastFlag(reader) && { stopsAtLock: true }),
+  };
   reader.expectEnd();
-  return { shard, range, page: freeOnly ? { ...page, freeOnly } : page, freshness };
+  return { shard, range, page: { ...page, ...options }, freshness };
 }
 
 export function encodePage({ entries, isMore, nowMs, shardRevision }: ShardPage): Uint8Array {

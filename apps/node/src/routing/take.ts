@@ -116,14 +116,15 @@ const PARALLEL_READS = 16;
  */
 async function planTake(
   coordinator: Coordinator,
-  { range, limit, maxBytes }: ShardTake,
+  { range, limit, maxBytes, stopsAtLock = false }: ShardTake,
   shards: readonly number[],
 ): Promise<readonly TakeShare[] | undefined> {
   const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
   const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
   const fill = async (source: Source): Promise<Source> => {
     if (source.entries.length > 0 || source.unread === undefined) return source;
-    const read = await coordinator.read(source.shard, source.unread, { ...page, freeOnly: true });
+    const size = { ...page, freeOnly: true, stopsAtLock };
+    const read = await coordinator.read(source.shard, source.unread, size);
     const last = read.entries.at(-1);
     // Views would keep the values in memory, of which only the sizes are needed.
     source.entries = read.entries.map((one) => ({

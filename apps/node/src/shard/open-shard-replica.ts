@@ -238,7 +238,7 @@ export class OpenShardReplica implements ShardReplica {
         const nowMs = this.#clock.nowMs();
         const locked = this.#lockedReads;
         if (!locked.concerns(freshness)) return read(rest);
-        const cut = size.freeOnly ? locked.untilOverdueLock(rest, nowMs, read) : undefined;
+        const cut = size.stopsAtLock ? locked.untilOverdueLock(rest, nowMs, read) : undefined;
         return cut ?? locked.page(rest, freshness, deadline, () => read(rest));
       });
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };

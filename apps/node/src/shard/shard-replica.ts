@@ -30,6 +30,8 @@ export interface PageSize {
   readonly keysOnly: boolean;
   /** Leaves out the keys that a take holds. Needs feature level 2. */
   readonly freeOnly?: boolean;
+  /** With `freeOnly`, ends at an overdue lock instead of waiting. Needs feature level 7. */
+  readonly stopsAtLock?: boolean;
 }
 
 export interface ShardPage {

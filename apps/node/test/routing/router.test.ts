@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
+import { MemoryBudget, Reservation } from "../../src/model/memory-budget.js";
 import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
 import type { Router } from "../../src/routing/router.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
@@ -109,6 +110,25 @@ describe("writes", () => {
     };
     expect(await appliedAfter(5_000)).toBe(10);
     expect(await appliedAfter(2_000)).toBe(40);
+  });
+
+  test("writes that wait for a failed shard give up the memory that other calls wait for", async () => {
+    const cluster = new FakeCluster({ shards: 2, concurrentRequests: 4096 });
+    cluster.shard(0).leader = undefined;
+    const router = cluster.router(1);
+    const budget = new MemoryBudget(8 * 2 ** 20, cluster.clock);
+    // A compare-and-set reserves its largest response in this way.
+    const write = (shard: number, timeoutMs: number) => {
+      const memory = new Reservation(budget, "client");
+      const request = { key: bytes(keyOf(router, shard)), value: bytes("1"), ttlMs: 0 };
+      const call = { keyspace: router.keyspace(""), writeId: undefined };
+      const attempt = (leftMs: number) =>
+        router.put(request, { ...call, limits: { timeoutMs: leftMs, memory } });
+      return memory.run(2 ** 20, { timeoutMs }, attempt).finally(() => memory.release());
+    };
+    void Promise.allSettled(Array.from({ length: 12 }, () => write(0, 10_000)));
+    await cluster.settled(write(1, 5_000));
+    expect(cluster.shard(1).applied).toBe(1);
   });
 
   test("a write that no leader takes in its time is certainly not applied", async () => {
