@@ -1,4 +1,12 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupError, type BackupManifest } from "@titan/client/backup";
@@ -113,4 +121,15 @@ test("a base stays as long as an incremental backup builds on it", async () => {
   rmSync(elsewhere, { recursive: true });
   await add(4);
   expect(list()).toEqual(["mon", ...[1, 4].map(nameOf)]);
+});
+
+test("a base that is named through a symbolic link stays too", async () => {
+  const { add, write, list } = series(1);
+  const elsewhere = series(1).directory;
+  const [latest, incremental] = [join(elsewhere, "latest"), join(elsewhere, "mon")];
+  symlinkSync((await add(1)).path, latest, "junction");
+  write(incremental, 8, { baseId: "id1" });
+  await noteDependent(latest, "8".repeat(32), incremental);
+  await add(2);
+  expect(list()).toEqual([1, 2].map(nameOf));
 });

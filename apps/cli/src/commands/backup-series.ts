@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { BackupContents, BackupManifest } from "@titan/client/backup";
@@ -66,7 +66,7 @@ export async function addToSeries(
 
 /** Keeps `base` in its series for as long as `path` exists. It does nothing for other bases. */
 export async function noteDependent(base: string, id: string, path: string): Promise<void> {
-  const directory = resolve(base.replace(/manifest\.json$/, ""));
+  const directory = (await realpath(base)).replace(/manifest\.json$/, "");
   if (!COMPLETE.test(basename(directory))) return;
   await writeFile(join(directory, `needed-by-${id}`), resolve(path), { flush: true });
 }

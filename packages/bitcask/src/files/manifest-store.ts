@@ -75,7 +75,8 @@ export class ManifestStore {
 
   /** As `replace`, but after a failure `change` goes with the next replacement. */
   amend(change: (current: Manifest) => Manifest): void {
-    this.#amendments.push(change);
+    // In turn, or an earlier replacement that has not begun could undo it.
+    this.#last = this.#last.then(() => this.#amendments.push(change));
     this.replace((current) => current).catch(() => undefined);
   }
 

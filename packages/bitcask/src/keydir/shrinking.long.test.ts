@@ -63,3 +63,13 @@ test("while a snapshot prevents that, long keys are refused", () => {
   fillWithLongKeys("second");
   expect(keydir.size).toBeGreaterThan(size);
 });
+
+test("a sweep of expiries passes the records that were moved", () => {
+  const { keydir, model, fillWithLongKeys } = rig(true);
+  fillWithLongKeys("long");
+  let sequence = keydir.highestSequence;
+  for (const key of model.keys()) if (key.length > 16) keydir.delete(key, ++sequence);
+  const lasting = [...model].filter(([key, written]) => key.length <= 16 && written % 3 !== 0);
+  Array.from(keydir.expiries.forget(sequence, () => {}));
+  expect(keydir.size).toBe(lasting.length);
+});

@@ -119,11 +119,12 @@ export class SparseColumn {
     return this.#unread !== undefined;
   }
 
-  /** Gives back the blocks that have no row below `end`. */
+  /** Clears the rows from `end` on, and gives back the blocks that have no others. */
   truncate(end: number): void {
     const count = this.#blocks.splice(Math.ceil(end / (1 << CHUNK_BITS))).filter(Boolean).length;
     this.#budget.give(count * (8 << CHUNK_BITS));
     this.#blockCount -= count;
+    this.#blocks[end >>> CHUNK_BITS]?.fill(0, end & CHUNK_MASK);
   }
 
   /** Gives all blocks back; every row reads 0 again. */

@@ -206,6 +206,12 @@ test("an export is recognized by a first line of any length", async () => {
   ]);
 });
 
+test("one mistake in a short encoded file does not make it an export", async () => {
+  const lines = '{"key":"6b31","value":"00ff"}\n{"key":"6b32","value":"02f"}';
+  const options = { keyEncoding: "hex", valueEncoding: "hex" } as const;
+  await expect(read(lines, options)).rejects.toThrow(/could be text or hex/);
+});
+
 test(`checkJson agrees with JSON.parse (seed ${seed})`, () => {
   const random = new SeededRandom(seed);
   const valid = '{"a":[1,-0.5e+3,true,null,{},[]], "b\\u00e9\\n":{"c":"d"}}';

@@ -39,7 +39,9 @@ export function isExport(head: string, options: ImportOptions): boolean {
   const [first] = samples;
   if (first === undefined) return true;
   const invalid = samples.filter(({ text, encoding }) => decodeBytes(text, encoding) === undefined);
-  if (invalid.length >= TEXT_SHARE * samples.length) return true;
+  // In a short file, a single mistake would reach that share.
+  const isTypo = invalid.length === 1 && samples.length > 2;
+  if (invalid.length >= TEXT_SHARE * samples.length && !isTypo) return true;
   if (invalid.length === 0 && isPaddedBase64(samples)) return false;
   const { role, text, encoding } = first;
   throw new InputError(
