@@ -107,7 +107,8 @@ export async function runAttempts<Answer>(
         const nowMs = clock.monotonicMs();
         endWait ??= routes.waits.begin(shard, request.calls ?? 1, nowMs);
         const blocksOthers = deadline.memory?.isContended === true;
-        if (routes.waits.isExcessive(shard, nowMs, blocksOthers)) throw tooManyWaiting(shard, state);
+        if (routes.waits.isExcessive(shard, nowMs, blocksOthers))
+          throw tooManyWaiting(shard, state);
         const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS);
         if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
         round += 1;

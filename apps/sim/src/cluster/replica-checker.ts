@@ -52,7 +52,7 @@ export class ReplicaChecker {
   watch(node: SimNode, group: number, machine: StateMachine): void {
     node.stateMachines.set(group, machine);
     const apply = machine.apply.bind(machine);
-    machine.apply = (commands) => {
+    machine.apply = (commands: readonly Command[]) => {
       const check = (results: ApplyResults) => this.#onApplied(node, group, commands, results);
       const results = apply(commands);
       return results instanceof Promise ? results.then(check) : check(results);

@@ -79,6 +79,10 @@ test("promises are not tracked once no callback runs", async () => {
     return Object.getOwnPropertySymbols(executionAsyncResource()).length;
   };
   const before = await marks();
-  await Promise.all([count(), count(), db.transaction(() => Promise.reject(new Error())).catch(() => {})]);
+  await Promise.all([
+    count(),
+    count(),
+    db.transaction(() => Promise.reject(new Error())).catch(() => {}),
+  ]);
   expect(await marks()).toBe(before);
 });
