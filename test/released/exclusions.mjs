@@ -24,5 +24,11 @@ export const EXCLUSIONS = {
       corrected:
         "Changing an array item without an id dropped its stored fields that the schema does not know.",
     },
+    {
+      file: "apps/node/test/half-received.test.ts",
+      test: "a refused request is reset, so that its client stops sending",
+      corrected:
+        "Stalled uploads got active ones refused. Now a stalled one is reset, and Node.js 20 hangs when this test's client closes during that reset.",
+    },
   ],
 };
