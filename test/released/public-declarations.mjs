@@ -12,6 +12,7 @@ export const FOLDERS = [
   "packages/raft",
   "packages/ring",
   "packages/proto",
+  "packages/versions",
   "packages/client",
   "apps/node",
 ];

@@ -1,4 +1,6 @@
 export {
+  type ActiveTransaction,
+  type ActiveTransactionCallback,
   bytesValues,
   type Change,
   type Clock,

@@ -1,9 +1,9 @@
 /** The public interface of the client. */
 
 import type {
+  ActiveTransactionCallback,
   Change,
   InputOf,
-  Transaction,
   TransactionOptions,
   ValueOf,
   ValuesOption,
@@ -129,7 +129,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
    */
   transaction<T>(
-    callback: (tx: Transaction<V, K, W>) => T | PromiseLike<T>,
+    callback: ActiveTransactionCallback<T, V, K, W>,
     options?: TransactionOptions,
   ): Promise<T>;
 

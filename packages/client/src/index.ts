@@ -1,5 +1,7 @@
 /** The SDK of Titan. */
 export type {
+  ActiveTransaction,
+  ActiveTransactionCallback,
   Change,
   JsonInput,
   JsonValue,

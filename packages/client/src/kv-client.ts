@@ -1,6 +1,7 @@
 /** Turns each method's arguments into a request, and its answer into a result. */
 
 import {
+  type ActiveTransactionCallback,
   type Change,
   checkOptions,
   type OptionNames,
@@ -9,7 +10,6 @@ import {
   resolveValues,
   SKIPPED,
   skippingErrors,
-  type TransactionCallback,
   type TransactionOptions,
   type ValuesOption,
 } from "@titan/platform";
@@ -245,7 +245,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return txn(this.shared, request, options);
   }
 
-  transaction<T>(callback: TransactionCallback<T, V, K>, options?: TransactionOptions): Promise<T> {
+  transaction<T>(
+    callback: ActiveTransactionCallback<T, V, K>,
+    options?: TransactionOptions,
+  ): Promise<T> {
     return this.shared.transactions.run(this.shared, callback, options);
   }
 

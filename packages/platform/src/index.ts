@@ -68,6 +68,8 @@ export {
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
 export type {
+  ActiveTransaction,
+  ActiveTransactionCallback,
   Transaction,
   TransactionCallback,
   TransactionEntry,

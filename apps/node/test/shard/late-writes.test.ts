@@ -5,7 +5,7 @@ import type { Command } from "@titan/raft";
 import { expect, test } from "vitest";
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { groupOfShard } from "../../src/model/map/cluster-map.js";
-import { failure, newWorld, putCommand } from "../support/shard-calls.js";
+import { newWorld, putCommand } from "../support/shard-calls.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
 import { MachineBench } from "../support/shard-machine.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";
@@ -123,7 +123,7 @@ test("a store that is older than the cut of its log is refused", async () => {
   });
 });
 
-test("a pinned view has the buffered writes, and a full disk makes it time out", async () => {
+test("a pinned view has the buffered writes, also on a full disk", async () => {
   const world = newWorld();
   const [replica] = await world.found(1);
   await world.put("a", "1");
@@ -132,7 +132,8 @@ test("a pinned view has the buffered writes, and a full disk makes it time out",
   expect([view.has(storeKey("a")), view.has(storeKey("b"))]).toEqual([true, false]);
   view.release();
   world.node(1).fileSystem.capacityBytes = 0;
-  const late = await failure(world, replica!.pin(LINEARIZABLE, { timeoutMs: 50 }));
-  expect(late.code).toBe("TIMED_OUT");
+  const late = await world.settled(replica!.pin(LINEARIZABLE, LIMITS));
+  expect(late.view.has(storeKey("b"))).toBe(true);
+  late.view.release();
   expect(await world.get(replica!, "b")).toHaveLength(20_000);
 });

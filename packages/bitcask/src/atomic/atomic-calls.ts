@@ -1,11 +1,11 @@
 import {
+  type ActiveTransactionCallback,
   type Change,
   ChurnSet,
   type ConditionContext,
   checkOptions,
   KeyTurns,
   type OptionNames,
-  type TransactionCallback,
   type TransactionCoding,
   type TransactionRunner,
   takeDecodable,
@@ -113,7 +113,7 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    *   written in these cases.
    */
   transaction<T>(
-    callback: TransactionCallback<T, V, K, W>,
+    callback: ActiveTransactionCallback<T, V, K, W>,
     options?: TransactionOptions,
   ): Promise<T> {
     return this.#changes.run(({ state, transactions }) => {

@@ -1,8 +1,8 @@
 /** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
 import {
+  type ActiveTransactionCallback,
   resolveValues,
   spanOf,
-  type TransactionCallback,
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
@@ -41,7 +41,7 @@ export class Transactions {
 
   run<T, V, K extends Key>(
     { codec, keyspace }: { readonly codec: MessageCodec<V, K>; readonly keyspace: string },
-    callback: TransactionCallback<T, V, K>,
+    callback: ActiveTransactionCallback<T, V, K>,
     options: TransactionOptions | undefined,
   ): Promise<T> {
     const { caller } = this.#deps;

@@ -4,8 +4,8 @@ import { checkOptions, type OptionNames } from "../option-names.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
 import type {
+  ActiveTransaction,
   Key,
-  Transaction,
   TransactionEntry,
   TransactionPutOptions,
   TransactionRange,
@@ -70,14 +70,14 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   #state: "open" | "closed" | "abandoned" = "open";
   /** Fails the transaction even if the callback catches it. */
   failure: { readonly error: unknown } | undefined;
-  readonly tx: Transaction<V, K, W>;
+  readonly tx: ActiveTransaction<V, K, W>;
 
   constructor(owner: AttemptOwner<V, K, W, Read>) {
     this.#owner = owner;
     this.tx = this.#view(owner.coding);
   }
 
-  #view(coding: TransactionCoding<V, K, W>): Transaction<V, K, W> {
+  #view(coding: TransactionCoding<V, K, W>): ActiveTransaction<V, K, W> {
     const valueOf = (read: KeyRead): V | undefined => this.#valueOf(coding, read);
     const entryOf = (read: KeyRead) => read.value && this.#entryOf(coding, read);
     return {

@@ -11,7 +11,7 @@ import { KeyTurns, type Turn } from "../key-turns.js";
 import { checkOptions, type OptionNames } from "../option-names.js";
 import type { Clock, Random } from "../ports.js";
 import { isAbortSignal, onAbort } from "../shared-abort.js";
-import type { Key, TransactionCallback, TransactionOptions } from "./api.js";
+import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { Attempt, type AttemptOwner, checkPositive, nameOf } from "./attempt.js";
 import type {
   CommitRequest,
@@ -73,7 +73,7 @@ export class TransactionRunner {
   run<T, V, K extends Key, W, Read extends KeyRead>(
     backend: TransactionBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    callback: TransactionCallback<T, V, K, W>,
+    callback: ActiveTransactionCallback<T, V, K, W>,
     options?: TransactionOptions,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -147,7 +147,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     this.#endMs = this.#attemptStartMs + this.#timeoutMs;
   }
 
-  async run<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
+  async run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
     let settled: Settled<T>;
     let result: CommitResult;
     try {
