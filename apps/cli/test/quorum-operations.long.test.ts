@@ -40,9 +40,9 @@ test("export and import keep siblings, and a repeated import adds none", async (
   await client.quorum("carts").put("a", "milk", { context: "", ttlMs: 3_600_000 });
   await client.quorum("carts").delete("gone");
   const { stdout } = await run("export --keyspace carts --consistency all");
-  expect(stdout.replace(/:\d+/, ":T").split("\n")).toEqual([
+  expect(stdout.replaceAll(/:\d+/g, ":T").split("\n")).toEqual([
     '{"key":"a","value":"tea"}',
-    '{"key":"a","value":"milk","expiresAtMs":T,"sibling":true}',
+    '{"key":"a","value":"milk","ttlMs":T,"expiresAtMs":T,"sibling":true}',
     '{"key":"b","value":"2"}',
     "",
   ]);
@@ -74,7 +74,7 @@ test("doctor, status and metrics show hints until they are delivered", async () 
   const doctor = async () => (await run("doctor")).stdout;
   await cluster.stop("n3");
   await client.keyspace("carts").put("c", "hinted");
-  await expect.poll(doctor, PATIENT).toMatch(/n1 has \d+ undelivered hints? .*\n.*reconnect n3/);
+  await expect.poll(doctor, PATIENT).toMatch(/n3 is down.*Restart it.*- n1 has \d+ undelivered hint/s);
   expect(await doctor()).toContain("titan leave n3 --force");
   expect((await run("status")).stdout).toMatch(/^quorum +\d+ keys, \d tombstones?, [1-9] hints?/m);
   expect((await run("locate c")).stdout).toMatch(/^n3 .*not reachable/m);

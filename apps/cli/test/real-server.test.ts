@@ -197,7 +197,7 @@ test("an export that is imported into another keyspace is the same, byte for byt
   expect([imported.stderr, imported.code]).toEqual(["", 0]);
   await titan(["export", "--keyspace", "copy", "-o", again]);
   const withoutTtl = (path: string): string =>
-    readFileSync(path, "utf8").replaceAll(/(?<="expiresAtMs":)\d+/g, "");
+    readFileSync(path, "utf8").replaceAll(/(?<="(expiresAt|ttl)Ms":)\d+/g, "");
   expect(withoutTtl(again)).toBe(withoutTtl(exported));
   expect(withoutTtl(exported).split("\n").length).toBeGreaterThan(3_001);
 });

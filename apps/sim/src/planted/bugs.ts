@@ -132,9 +132,10 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "peer-is-not-told-of-a-move",
     part: "node",
-    file: "apps/node/src/services/join/peer-finder.ts",
-    before: "&& !isAt(newer)",
-    after: "&& false",
+    // A node announces a move both at its start and later, so the bug is in the receiver.
+    file: "apps/node/src/services/admin/cluster-admin.ts",
+    before: "addresses.hear(known.number, facts);",
+    after: "void addresses;",
     needs: ["new address", "copied folder"],
     suits: ({ nodes }) => nodes === 2,
     wasReal: true, // 3b31b9b
