@@ -1,3 +1,6 @@
+const NO_TTL =
+  "Exports lacked `ttlMs`, which programs for 2b353c36 read. They now have both fields.";
+
 /**
  * Tests of a release that expect a wrong result, and so are not run against today's build. `test` is
  * part of the title, and `corrected` says what was wrong.
@@ -29,6 +32,38 @@ export const EXCLUSIONS = {
       test: "a refused request is reset, so that its client stops sending",
       corrected:
         "Stalled uploads got active ones refused. Now a stalled one is reset, and Node.js 20 hangs when this test's client closes during that reset.",
+    },
+    {
+      file: "apps/node/test/backup/backup.long.test.ts",
+      test: "a restore that runs out of space on a node continues once there is some",
+      corrected:
+        "A restore that could not fit above --min-free-bytes began anyway, and stopped halfway with an unknown outcome.",
+    },
+    {
+      file: "apps/cli/test/bitcask-dumps.test.ts",
+      test: "an export loads into a store, whose dump imports with the same bytes and expiry",
+      corrected: NO_TTL,
+    },
+    {
+      file: "apps/cli/test/bitcask-dumps.test.ts",
+      test: 'expiresAtMs 5,"ttlMs":5 is refused',
+      corrected: NO_TTL,
+    },
+    {
+      file: "apps/cli/test/real-server.test.ts",
+      test: "an export that is imported into another keyspace is the same, byte for byte",
+      corrected: NO_TTL,
+    },
+    {
+      file: "apps/cli/test/quorum-operations.long.test.ts",
+      test: "export and import keep siblings, and a repeated import adds none",
+      corrected: NO_TTL,
+    },
+    {
+      file: "apps/cli/test/quorum-operations.long.test.ts",
+      test: "doctor, status and metrics show hints until they are delivered",
+      corrected:
+        "The text of doctor gave each effect of one stopped node as a finding with its own advice.",
     },
   ],
 };
