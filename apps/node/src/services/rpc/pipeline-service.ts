@@ -71,6 +71,7 @@ class PipelineStream {
   #calls = 0;
   #isReadToEnd = false;
   #failure: { readonly error: unknown } | undefined;
+  readonly #client = { isGone: false };
   #isWakeDue = false;
   #wake: () => void = () => undefined;
   #onRoom: () => void = () => undefined;
@@ -114,6 +115,8 @@ class PipelineStream {
       }
       throw signal.reason;
     } finally {
+      this.#client.isGone = true;
+      this.#answers = [];
       for (const one of [signal, stopping]) one.removeEventListener("abort", wake);
     }
   }
@@ -127,6 +130,7 @@ class PipelineStream {
             this.#onRoom = resolve;
           });
         }
+        if (this.#client.isGone) return;
         this.#begin(call);
       }
     }
@@ -166,6 +170,7 @@ class PipelineStream {
       timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
       traceparent,
       memory,
+      client: this.#client,
       largestReadBytes:
         asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
     };
@@ -195,6 +200,8 @@ class PipelineStream {
 
   #finish(answer: PipelineAnswer): void {
     this.#calls -= 1;
+    // Nobody would read or count the answers of a closed stream.
+    if (this.#client.isGone) return;
     this.#answers.push(answer);
     const bytes = bytesOfAnswer(answer);
     this.#waitingBytes += bytes;
