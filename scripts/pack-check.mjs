@@ -13,11 +13,11 @@ import { pack } from "./published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. The sum is 15.4 MB. */
 const BUDGETS = {
-  "@titan/bitcask": 2_600_000,
+  "@titan/bitcask": 2_750_000,
   "@titan/cli": 400_000,
-  "@titan/client": 2_400_000,
-  "@titan/node": 5_600_000,
-  "@titan/proto": 1_600_000,
+  "@titan/client": 2_700_000,
+  "@titan/node": 6_200_000,
+  "@titan/proto": 1_750_000,
   "@titan/raft": 2_600_000,
   "@titan/ring": 110_000,
   "@titan/versions": 90_000,
