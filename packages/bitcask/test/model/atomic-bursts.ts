@@ -49,7 +49,8 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
     const db = raw.view();
     const model: Model = new Map();
     for (let burst = 0; burst < (needsIndexWork(raw) ? MAX_BURSTS : 8); burst++) {
-      if (random.nextInt(3) === 0) {
+      const hasFault = random.nextInt(3) === 0;
+      if (hasFault) {
         const fault = { type: "error", code: "ENOSPC" } as const;
         const skip = random.nextInt(3);
         bench.fileSystem.faults.add({ fault, kind: "write", path: /\.data$/, skip });
@@ -58,7 +59,10 @@ async function checkCallOrder(index: IndexMode): Promise<void> {
       for (let count = 0; count < 20; count++) {
         const sync = pick(random, ["always", "never"] as const);
         const call = randomCall(random, sync, options.maxQueuedBytes === undefined);
-        calls.push({ call, answer: call.real(db).catch(codeOf) });
+        const answer = call.real(db).catch(codeOf);
+        calls.push({ call, answer });
+        // It repeats a refused batch, and calls made meanwhile may come before or after that.
+        if (hasFault && call.name === "deleteRange") await answer;
         // Some calls come while a group is being written, answered or undone.
         for (let ticks = pick(random, [0, 0, 0, 0, 1, 9]); ticks > 0; ticks--)
           await Promise.resolve();
