@@ -107,28 +107,44 @@ export class ShardFollower implements FeedMember {
       // After leaving a feed it reads alone, because a new feed would stop at the same revision.
       if (this.#hasBegun && !isBehind && (await this.#followFeed())) waitMs = 0;
       if (signal.aborted) return;
-      const read = await reader.read(this.shard, this.at, waitMs, signal, this.#memory);
-      if (read === undefined) return;
-      const answer = untilGone(read, (change) => this.#needsValue(change));
-      if (answer.type === "compacted" && this.isBystander) {
-        this.#at = answer.oldest;
-        this.#memory?.resize(0);
-        continue;
-      }
-      if (answer.type === "compacted") {
-        this.#hold(answer);
-        return;
-      }
-      const idleMs = isBehind ? Math.min(POLL_MS, 2 * waitMs + LAG_WAIT_MS) : POLL_MS;
-      waitMs = answer.progress > this.at ? 0 : idleMs;
-      const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
-      if (changes.length === 0) this.#at = answer.progress;
-      else this.#hold({ ...answer, changes });
-      // The changes may be views of the whole page.
-      this.#memory?.resize(changes.length === 0 ? 0 : bytesOf(answer.changes));
-      this.#begin();
-      await this.#taken(signal);
+      const nextWaitMs = await this.#readPage(waitMs, isBehind, signal);
+      if (nextWaitMs === undefined) return;
+      waitMs = nextWaitMs;
     }
+  }
+
+  /**
+   * Reads a page and waits until it is taken. As a part of `run`, it would leave the page in that
+   * function's variables, uncounted, during the next wait.
+   * @returns how long the next read may wait; undefined if there is none
+   */
+  async #readPage(
+    waitMs: number,
+    isBehind: boolean,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const read = await this.#deps.reader.read(this.shard, this.at, waitMs, signal, this.#memory);
+    if (read === undefined) return undefined;
+    const answer = untilGone(read, (change) => this.#needsValue(change));
+    if (answer.type === "compacted" && this.isBystander) {
+      this.#at = answer.oldest;
+      this.#memory?.resize(0);
+      return waitMs;
+    }
+    if (answer.type === "compacted") {
+      this.#hold(answer);
+      return undefined;
+    }
+    const idleMs = isBehind ? Math.min(POLL_MS, 2 * waitMs + LAG_WAIT_MS) : POLL_MS;
+    const nextWaitMs = answer.progress > this.at ? 0 : idleMs;
+    const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
+    if (changes.length === 0) this.#at = answer.progress;
+    else this.#hold({ ...answer, changes });
+    // The changes may be views of the whole page.
+    this.#memory?.resize(changes.length === 0 ? 0 : bytesOf(answer.changes));
+    this.#begin();
+    await this.#taken(signal);
+    return nextWaitMs;
   }
 
   take(changes: readonly ShardChange[], progress: number): boolean {

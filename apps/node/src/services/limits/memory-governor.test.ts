@@ -98,4 +98,8 @@ test("a burst is collected while the process grows, without waiting for the time
     return state.collections;
   });
   expect(collections).toEqual([0, 1, 1, 2]);
+  // Near the limit, it collects even though the process has not grown.
+  state.residentBytes = 660;
+  for (let count = 0; count < 8; count++) budget.add("client", 10);
+  expect(state.collections).toBe(4);
 });

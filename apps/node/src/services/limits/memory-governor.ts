@@ -38,6 +38,8 @@ const COLLECTION_PAUSE_FACTOR = 10;
 const COLLECTION_STEP = 1 / 64;
 /** Memory is measured whenever calls have reserved this share of the limit. */
 const BURST_STEP = 1 / 128;
+/** Above `GROW_BELOW`, garbage is collected whenever they have reserved this share. */
+const GARBAGE_STEP = 1 / 32;
 /** Above `SHRINK_ABOVE`, a burst is collected without a pause. */
 const BURST_PAUSE_FACTOR = 4;
 const IDLE_COLLECTION_MS = 10_000;
@@ -66,7 +68,7 @@ export class MemoryGovernor {
   #warnedMs = -Infinity;
   #collection = { notBeforeMs: -Infinity, residentBytes: 0, writtenBytes: 0 };
   #budgets: readonly MemoryBudget[] = [];
-  readonly #burst = { takenBytes: 0, residentBytes: 0, notBeforeMs: -Infinity };
+  readonly #burst = { takenBytes: 0, garbageBytes: 0, residentBytes: 0, notBeforeMs: -Infinity };
   #cancel: (() => void) | undefined;
 
   constructor(deps: MemoryGovernorDeps) {
@@ -122,17 +124,21 @@ export class MemoryGovernor {
   #onTaken(bytes: number): void {
     const burst = this.#burst;
     burst.takenBytes += bytes;
+    burst.garbageBytes += bytes;
     if (burst.takenBytes < BURST_STEP * this.maxBytes) return;
     burst.takenBytes = 0;
     const residentBytes = this.#measure() ?? 0;
     burst.residentBytes = Math.min(burst.residentBytes, residentBytes);
     const used = residentBytes / this.maxBytes;
     const hasGrown = residentBytes - burst.residentBytes >= COLLECTION_STEP * this.maxBytes;
-    if (used < BURST_ABOVE || !hasGrown) return;
+    // Freed memory stays resident, so waiting for growth alone would raise the peak each time.
+    const isDue = used > GROW_BELOW && burst.garbageBytes >= GARBAGE_STEP * this.maxBytes;
+    if (used < BURST_ABOVE || !(hasGrown || isDue)) return;
     const { clock, collectGarbage } = this.#deps;
     const startMs = clock.monotonicMs();
     if (startMs < burst.notBeforeMs && used < SHRINK_ABOVE) return;
     collectGarbage?.();
+    burst.garbageBytes = 0;
     burst.residentBytes = residentBytes;
     burst.notBeforeMs = startMs + BURST_PAUSE_FACTOR * (clock.monotonicMs() - startMs);
   }
