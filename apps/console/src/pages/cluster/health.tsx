@@ -52,7 +52,7 @@ export function Health({ findings, causes }: Pick<Overview, "findings" | "causes
                 {withCode(meaning)}
                 {advice && <p class="muted">{withCode(advice)}</p>}
                 {effects.length > 0 && (
-                  <details>
+                  <details open>
                     <summary>{counted(effects.length, "effect")}</summary>
                     {effects.map((effect) => (
                       <p class="muted">{withCode(effect.meaning)}</p>
