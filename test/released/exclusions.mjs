@@ -65,11 +65,5 @@ export const EXCLUSIONS = {
       corrected:
         "The text of doctor gave each effect of one stopped node as a finding with its own advice.",
     },
-    {
-      file: "packages/bitcask/test/model/atomic.test.ts",
-      test: "answers follow call order, and refused calls leave no trace",
-      corrected:
-        "deleteRange gave up on a full disk. It now repeats the refused batch, after calls that were made meanwhile.",
-    },
   ],
 };

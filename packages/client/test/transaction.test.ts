@@ -1,7 +1,7 @@
 /** What the SDK adds to the shared transaction loop. See also examples/test/transactions.test.ts. */
 import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
-import type { Interceptor, Transaction } from "../src/index.js";
+import type { ActiveTransaction, Interceptor, Transaction } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
 
 let server: TestServer;
@@ -196,7 +196,7 @@ test.each([{ consistency: "stale" }, { r: 1 }, { consistent: "yes" }])(
 test("a kept expiry does not move, and a value that expires meanwhile is read again", async () => {
   const client = server.client();
   await client.put("n", "", { ttlMs: 100 });
-  const extend = async (tx: Transaction): Promise<number> => {
+  const extend = async (tx: ActiveTransaction): Promise<number> => {
     const entry = await tx.getEntry("n");
     await server.advance(40);
     tx.put("n", `${entry?.value ?? ""}x`, { initialTtlMs: 500 });
