@@ -74,7 +74,9 @@ test("doctor, status and metrics show hints until they are delivered", async () 
   const doctor = async () => (await run("doctor")).stdout;
   await cluster.stop("n3");
   await client.keyspace("carts").put("c", "hinted");
-  await expect.poll(doctor, PATIENT).toMatch(/n3 is down.*Restart it.*- n1 has \d+ undelivered hint/s);
+  await expect
+    .poll(doctor, PATIENT)
+    .toMatch(/n3 is down.*Restart it.*- n1 has \d+ undelivered hint/s);
   expect(await doctor()).toContain("titan leave n3 --force");
   expect((await run("status")).stdout).toMatch(/^quorum +\d+ keys, \d tombstones?, [1-9] hints?/m);
   expect((await run("locate c")).stdout).toMatch(/^n3 .*not reachable/m);
