@@ -1,4 +1,5 @@
 /** Finds out whether all keys of a range have the same hash tag, and so live together. */
+import { isBytes, isRecord, wrongType } from "./checks.js";
 import { routingKeyEnd, routingKeyStart } from "./routing-key.js";
 
 /**
@@ -13,10 +14,22 @@ export function hashTagOfRange(range: {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
 }): Uint8Array | undefined {
-  const ofPrefix = throughHashTag(range.prefix);
+  if (!isRecord(range)) throw wrongType("range", "an object with prefix, start and end", range);
+  const ofPrefix = throughHashTag(bound("range.prefix", range.prefix));
   if (ofPrefix !== undefined) return ofPrefix;
-  const ofStart = throughHashTag(range.start);
-  return ofStart !== undefined && endsWithin(ofStart, range.end) ? ofStart : undefined;
+  const ofStart = throughHashTag(bound("range.start", range.start));
+  if (ofStart === undefined) return undefined;
+  return endsWithin(ofStart, bound("range.end", range.end)) ? ofStart : undefined;
+}
+
+function bound(name: string, bytes: Uint8Array): Uint8Array {
+  if (isBytes(bytes)) return bytes;
+  throw wrongType(
+    name,
+    "a Uint8Array",
+    bytes,
+    "encode text as UTF-8, and pass no bytes for no bound",
+  );
 }
 
 function throughHashTag(key: Uint8Array): Uint8Array | undefined {

@@ -11,5 +11,5 @@ export { Ring, type RingOptions } from "./ring.js";
 export type { ResolvedNode, RingNode } from "./ring-node.js";
 // Keys and tokens.
 export { routingKey } from "./routing-key.js";
-export { TOKEN_SPACE, type Token, tokenOf, toToken } from "./token.js";
+export { type KeyOptions, TOKEN_SPACE, type Token, tokenOf, toToken } from "./token.js";
 export { TokenRanges } from "./token-ranges.js";

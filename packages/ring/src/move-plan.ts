@@ -1,7 +1,7 @@
 /** Plans the fewest moves that lead from one ring or placement to another. */
 
-import type { Placement } from "./placement.js";
-import type { Ring } from "./ring.js";
+import { checkPlacement, type Placement } from "./placement.js";
+import { checkRing, type Ring } from "./ring.js";
 import { TOKEN_SPACE, type Token } from "./token.js";
 
 /** A replica to be made, and the one that it makes superfluous. Make first, then remove. */
@@ -18,6 +18,8 @@ export interface ReplicaMove {
  * @throws RangeError when the two place different numbers of shards
  */
 export function planReplicaMoves(from: Placement, to: Placement): ReplicaMove[] {
+  checkPlacement("from", from);
+  checkPlacement("to", to);
   if (from.length !== to.length) {
     throw new RangeError(`cannot change the shard count from ${from.length} to ${to.length}`);
   }
@@ -40,8 +42,18 @@ export interface RangeMove {
   readonly to: string | undefined;
 }
 
-/** The ranges of tokens whose owner differs between two rings, ascending and merged. */
+/**
+ * The ranges of tokens whose owner differs between two rings, ascending and merged.
+ * @throws RangeError when the rings differ in `hashTags`, since keys then change their tokens
+ */
 export function planRangeMoves(from: Ring, to: Ring): RangeMove[] {
+  checkRing("from", from);
+  checkRing("to", to);
+  if ((from.hashTags ?? true) !== (to.hashTags ?? true)) {
+    throw new RangeError(
+      "from and to must have the same hashTags; to change it, compare ownerOf() for each key",
+    );
+  }
   const bounds = new Set<bigint>([0n]);
   // A node owns its point itself, so the next owner begins one token after it.
   for (const ring of [from, to]) {

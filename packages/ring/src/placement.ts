@@ -13,9 +13,10 @@
  * The same input gives the same placement on every machine.
  */
 
+import { checkCount, checkNumber, checkOptions, wrongType } from "./checks.js";
 import { assignLeaders } from "./leaders.js";
 import { Loads } from "./loads.js";
-import type { Ring } from "./ring.js";
+import { checkRing, type Ring } from "./ring.js";
 import type { ResolvedNode } from "./ring-node.js";
 
 /** Replicas by shard: ids of different nodes, the one that should lead first. */
@@ -35,20 +36,23 @@ export interface PlacementOptions {
   readonly previous?: Placement | undefined;
 }
 
+const OPTIONS: readonly string[] = ["shards", "replicas", "loadFactor", "previous"];
 const DEFAULT_LOAD_FACTOR = 1.1;
 
 /**
+ * @throws TypeError for an argument of the wrong type
  * @throws RangeError for a number out of range, an empty ring, or a `previous` of another number of
  *   shards
  */
 export function placeShards(ring: Ring, options: PlacementOptions): Placement {
+  checkRing("ring", ring);
+  checkOptions(options, OPTIONS, "placeShards()");
   const { shards, replicas, previous } = options;
   const loadFactor = options.loadFactor ?? DEFAULT_LOAD_FACTOR;
-  requireWhole("shards", shards, 65_536);
-  requireWhole("replicas", replicas, 100);
-  if (!(loadFactor >= 1 && loadFactor <= 10)) {
-    throw new RangeError(`loadFactor must be from 1 to 10: ${loadFactor}`);
-  }
+  checkCount("shards", shards, 65_536);
+  checkCount("replicas", replicas, 100);
+  checkNumber("loadFactor", loadFactor, 1, 10);
+  if (previous !== undefined) checkPlacement("previous", previous);
   if (ring.nodes.length === 0) throw new RangeError("cannot place shards on a ring without nodes");
   if (previous !== undefined && previous.length !== shards) {
     throw new RangeError(`the previous placement has ${previous.length} shards, not ${shards}`);
@@ -95,7 +99,11 @@ function fill(ring: Ring, loads: Loads, lowFirst: boolean): void {
   }
 }
 
-function requireWhole(name: string, value: number, most: number): void {
-  if (Number.isSafeInteger(value) && value >= 1 && value <= most) return;
-  throw new RangeError(`${name} must be an integer from 1 to ${most}: ${value}`);
+export function checkPlacement(name: string, placement: Placement): void {
+  if (!Array.isArray(placement)) throw wrongType(name, "a result of placeShards()", placement);
+  for (const [shard, ids] of placement.entries()) {
+    if (!Array.isArray(ids)) throw wrongType(`${name}[${shard}]`, "an array of node ids", ids);
+    const at = ids.findIndex((id) => typeof id !== "string");
+    if (at >= 0) throw wrongType(`${name}[${shard}][${at}]`, "a node's id as a string", ids[at]);
+  }
 }

@@ -1,5 +1,7 @@
 /** The nodes of a ring, and their defaults. */
 
+import { checkNumber, isRecord, warnOnce, wrongType } from "./checks.js";
+
 /** A node that takes a share of the keys. */
 export interface RingNode {
   /** Unique on the ring, not empty. Points are made from it: a renamed node is another node. */
@@ -20,17 +22,30 @@ export interface ResolvedNode {
 
 const WEIGHTS = { least: 0.01, most: 1000 };
 
-/** @throws TypeError for a wrong type; RangeError for an empty id and a weight out of range */
-export function resolveNode({ id, weight = 1, zone }: RingNode): ResolvedNode {
-  if (typeof id !== "string") throw new TypeError(`a node's id must be a string, not ${typeof id}`);
-  if (id === "") throw new RangeError("a node's id must not be empty");
-  if (!(weight >= WEIGHTS.least && weight <= WEIGHTS.most)) {
-    throw new RangeError(
-      `weight of ${id} must be from ${WEIGHTS.least} to ${WEIGHTS.most}: ${weight}`,
-    );
-  }
+/** Nodes may have other fields, such as an address. These were probably meant for the ring. */
+const MISNAMED: readonly (readonly [field: "weight" | "zone", names: RegExp])[] = [
+  ["weight", /^(w[eight]{4,6}s?|vnodes|virtualNodes)$/i],
+  ["zone", /^zones?$/i],
+];
+
+/**
+ * @param name of the argument, for messages
+ * @throws TypeError for a wrong type; RangeError for an empty id and a weight out of range
+ */
+export function resolveNode(node: RingNode, name: string): ResolvedNode {
+  if (!isRecord(node)) throw wrongType(name, 'an object such as { id: "cache-1" }', node);
+  const { id, weight = 1, zone } = node;
+  if (typeof id !== "string") throw wrongType(`${name}.id`, "a string", id);
+  if (id === "") throw new RangeError(`${name}.id must not be empty`);
+  checkNumber(`weight of ${id}`, weight, WEIGHTS.least, WEIGHTS.most);
   if (zone !== undefined && typeof zone !== "string") {
-    throw new TypeError(`zone of ${id} must be a string, not ${typeof zone}`);
+    throw wrongType(`zone of ${id}`, "a string", zone);
+  }
+  for (const [field, names] of MISNAMED) {
+    if (node[field] !== undefined) continue;
+    const given = Object.keys(node).find((other) => other !== field && names.test(other));
+    if (given !== undefined)
+      warnOnce(`a ring ignores the field "${given}" of a node; use ${field}`);
   }
   return { id, weight, zone };
 }

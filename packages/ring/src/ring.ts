@@ -6,13 +6,14 @@
  * Each point owns the tokens after the previous point, up to and including itself.
  */
 
+import { checkCount, checkOptions, wrongType } from "./checks.js";
 import { createPoints, type Points, pointAt } from "./points.js";
 import { choosePreferred } from "./preference.js";
 import { compareIds, type ResolvedNode, type RingNode, resolveNode } from "./ring-node.js";
-import { hashKey, split, type Token } from "./token.js";
+import { hashKey, KEY_OPTIONS, type KeyOptions, split, type Token, usesHashTags } from "./token.js";
 import { U64 } from "./u64.js";
 
-export interface RingOptions {
+export interface RingOptions extends KeyOptions {
   /**
    * Virtual nodes per unit of weight, from 1 to 10,000. More spread the load more evenly and cost
    * memory (48 bytes each). Rings only agree if this is the same. @default 150
@@ -20,6 +21,7 @@ export interface RingOptions {
   readonly virtualNodes?: number | undefined;
 }
 
+const OPTIONS: readonly string[] = ["virtualNodes", ...KEY_OPTIONS];
 const DEFAULT_VIRTUAL_NODES = 150;
 const MAX_VIRTUAL_NODES = 10_000;
 /** Points are counted in 32 bits, and more than this is a mistake. */
@@ -29,6 +31,8 @@ export class Ring {
   /** The nodes, sorted by id. */
   readonly nodes: readonly ResolvedNode[];
   readonly virtualNodes: number;
+  /** Always set. The type is optional so that the rings of earlier releases fit it. */
+  readonly hashTags?: boolean;
   readonly #places: ReadonlyMap<string, number>;
   readonly #points: Points;
 
@@ -36,21 +40,27 @@ export class Ring {
    * @throws TypeError, RangeError for an option or a node that makes no sense, or an id given twice
    */
   constructor(nodes: Iterable<RingNode> = [], options: RingOptions = {}) {
-    const { virtualNodes = DEFAULT_VIRTUAL_NODES } = options;
-    if (
-      !Number.isSafeInteger(virtualNodes) ||
-      virtualNodes < 1 ||
-      virtualNodes > MAX_VIRTUAL_NODES
-    ) {
-      throw new RangeError(`virtualNodes must be from 1 to ${MAX_VIRTUAL_NODES}: ${virtualNodes}`);
+    if (typeof nodes !== "object" || typeof nodes?.[Symbol.iterator] !== "function") {
+      throw wrongType("nodes", 'a list such as [{ id: "cache-1" }]', nodes);
     }
+    checkOptions(options, OPTIONS, "new Ring()");
+    const { virtualNodes = DEFAULT_VIRTUAL_NODES } = options;
+    checkCount("virtualNodes", virtualNodes, MAX_VIRTUAL_NODES);
     this.virtualNodes = virtualNodes;
-    this.nodes = [...nodes].map(resolveNode).toSorted((a, b) => compareIds(a.id, b.id));
+    this.hashTags = usesHashTags(options);
+    this.nodes = [...nodes]
+      .map((node, at) => resolveNode(node, `nodes[${at}]`))
+      .toSorted((a, b) => compareIds(a.id, b.id));
     this.#places = new Map(this.nodes.map(({ id }, place) => [id, place]));
-    if (this.#places.size < this.nodes.length) throw new RangeError("two nodes have the same id");
+    const repeated = this.nodes.find(({ id }, place) => this.#places.get(id) !== place);
+    if (repeated !== undefined) {
+      throw new RangeError(`two nodes have the same id "${repeated.id}"; list each node once`);
+    }
     const counts = this.nodes.map(({ weight }) => Math.max(1, Math.round(weight * virtualNodes)));
     if (counts.reduce((sum, count) => sum + count, 0) > MAX_VIRTUAL_NODES_IN_ALL) {
-      throw new RangeError(`more than ${MAX_VIRTUAL_NODES_IN_ALL} virtual nodes`);
+      throw new RangeError(
+        `more than ${MAX_VIRTUAL_NODES_IN_ALL} virtual nodes; lower virtualNodes or the weights`,
+      );
     }
     const ids = this.nodes.map(({ id }) => id);
     this.#points = createPoints(ids, counts);
@@ -58,25 +68,27 @@ export class Ring {
 
   /** A ring with `node`, which replaces one of the same id, for example to change its weight. */
   withNode(node: RingNode): Ring {
-    const others = this.nodes.filter(({ id }) => id !== node.id);
-    return new Ring([...others, node], { virtualNodes: this.virtualNodes });
+    const added = resolveNode(node, "node");
+    return this.#with([...this.nodes.filter(({ id }) => id !== added.id), added]);
   }
 
   /** A ring without the node of that id; the same one if there is none. */
   withoutNode(id: string): Ring {
+    if (typeof id !== "string") throw wrongType("id", "a string", id);
     if (!this.#places.has(id)) return this;
-    const others = this.nodes.filter((node) => node.id !== id);
-    return new Ring(others, { virtualNodes: this.virtualNodes });
+    return this.#with(this.nodes.filter((node) => node.id !== id));
   }
 
   node(id: string): ResolvedNode | undefined {
+    // An empty ring's `ownerOf` returns undefined, which is no node's id.
+    if (typeof id !== "string" && id !== undefined) throw wrongType("id", "a string", id);
     const place = this.#places.get(id);
     return place === undefined ? undefined : this.nodes[place];
   }
 
   /** The id of the node that owns a key, by its routing key; undefined on an empty ring. */
   ownerOf(key: string | Uint8Array): string | undefined {
-    return this.#ownerAt(hashKey(key, hash));
+    return this.#ownerAt(hashKey(key, this.hashTags === true, hash));
   }
 
   /** The id of the node that owns a token; undefined on an empty ring. */
@@ -92,7 +104,7 @@ export class Ring {
    * @throws RangeError when `count` is not a whole number from 0
    */
   preferenceList(key: string | Uint8Array, count: number): string[] {
-    return this.#preferred(hashKey(key, hash), count);
+    return this.#preferred(hashKey(key, this.hashTags === true, hash), count);
   }
 
   /** As {@link preferenceList}, for a token. */
@@ -109,12 +121,17 @@ export class Ring {
     }
   }
 
+  #with(nodes: readonly RingNode[]): Ring {
+    return new Ring(nodes, { virtualNodes: this.virtualNodes, hashTags: this.hashTags });
+  }
+
   #ownerAt(token: U64): string | undefined {
     if (this.#points.count === 0) return undefined;
     return this.#node(this.#points.owner[pointAt(this.#points, token)] as number).id;
   }
 
   #preferred(token: U64, count: number): string[] {
+    if (typeof count !== "number") throw wrongType("count", "the number of nodes to list", count);
     if (!Number.isSafeInteger(count) || count < 0) {
       throw new RangeError(`count must be a non-negative integer: ${count}`);
     }
@@ -138,6 +155,12 @@ export class Ring {
   #node(place: number): ResolvedNode {
     return this.nodes[place] as ResolvedNode;
   }
+}
+
+/** Accepts the rings of another copy of this package too. */
+export function checkRing(name: string, ring: Ring): void {
+  if (typeof ring?.preferenceList === "function") return;
+  throw wrongType(name, "a Ring", ring, "create one with new Ring(nodes)");
 }
 
 // One scratch value serves all calls, since nothing yields while it is in use.

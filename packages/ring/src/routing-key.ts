@@ -6,6 +6,8 @@
  * strings and for bytes.
  */
 
+import { checkKey } from "./checks.js";
+
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
@@ -25,6 +27,7 @@ export function routingKeyEnd(key: Uint8Array, start: number, length: number): n
 /** The routing key itself, for people and for tests; a view of `key` when that is bytes. */
 export function routingKey<Key extends string | Uint8Array>(key: Key): Key;
 export function routingKey(key: string | Uint8Array): string | Uint8Array {
+  checkKey(key);
   if (typeof key !== "string") {
     const start = routingKeyStart(key, key.length);
     return key.subarray(start, routingKeyEnd(key, start, key.length));

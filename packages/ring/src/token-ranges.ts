@@ -3,7 +3,17 @@
  * and do not compute them again, so that one can be split.
  */
 
-import { hashKey, split, TOKEN_SPACE, type Token } from "./token.js";
+import { checkCount, checkOptions, wrongType } from "./checks.js";
+import {
+  checkToken,
+  hashKey,
+  KEY_OPTIONS,
+  type KeyOptions,
+  split,
+  TOKEN_SPACE,
+  type Token,
+  usesHashTags,
+} from "./token.js";
 import { U64 } from "./u64.js";
 
 const MAX_RANGES = 1_000_000;
@@ -11,11 +21,18 @@ const MAX_RANGES = 1_000_000;
 export class TokenRanges {
   /** Where each range begins: the first at 0, ascending. A range ends before the next begins. */
   readonly starts: readonly Token[];
+  readonly #hashTags: boolean;
   readonly #hi: Uint32Array;
   readonly #lo: Uint32Array;
 
   /** @throws RangeError unless `starts` begins with 0 and ascends */
-  constructor(starts: readonly Token[]) {
+  constructor(starts: readonly Token[], options: KeyOptions = {}) {
+    if (!Array.isArray(starts) && !ArrayBuffer.isView(starts)) {
+      throw wrongType("starts", "an array of tokens", starts, "or use TokenRanges.even(count)");
+    }
+    checkOptions(options, KEY_OPTIONS, "TokenRanges");
+    this.#hashTags = usesHashTags(options);
+    for (const [at, start] of starts.entries()) checkToken(`starts[${at}]`, start);
     if (starts[0] !== 0n) throw new RangeError("the first range must begin at token 0");
     if (starts.length > MAX_RANGES) throw new RangeError(`more than ${MAX_RANGES} ranges`);
     this.#hi = new Uint32Array(starts.length);
@@ -26,7 +43,6 @@ export class TokenRanges {
       if (before !== undefined && before >= start) {
         throw new RangeError(`range ${at} begins at ${start}, but must begin after ${before}`);
       }
-      if (start >= TOKEN_SPACE) throw new RangeError(`invalid token: ${start}`);
       split(start, half);
       this.#hi[at] = half.hi;
       this.#lo[at] = half.lo;
@@ -38,13 +54,15 @@ export class TokenRanges {
    * `count` ranges of the same size, give or take one token. @throws RangeError for no ranges or
    * too many
    */
-  static even(count: number): TokenRanges {
-    if (!Number.isSafeInteger(count) || count < 1 || count > MAX_RANGES) {
-      throw new RangeError(`count must be from 1 to ${MAX_RANGES}: ${count}`);
-    }
+  static even(this: void, count: number, options: KeyOptions | undefined): TokenRanges;
+  static even(this: void, count: number): TokenRanges;
+  static even(this: void, count: number, options?: KeyOptions): TokenRanges {
+    checkCount("count", count, MAX_RANGES);
     const total = BigInt(count);
     return new TokenRanges(
       Array.from({ length: count }, (_, at) => ((BigInt(at) * TOKEN_SPACE) / total) as Token),
+      // As a callback of `map`, this function gets an index in second place.
+      typeof options === "number" ? {} : options,
     );
   }
 
@@ -54,7 +72,7 @@ export class TokenRanges {
 
   /** The number of the range that a key falls into, from 0. */
   rangeOf(key: string | Uint8Array): number {
-    return this.#rangeAt(hashKey(key, hash));
+    return this.#rangeAt(hashKey(key, this.#hashTags, hash));
   }
 
   /** The number of the range that a token falls into, from 0. */

@@ -5,6 +5,7 @@
  */
 
 import { TextEncoder } from "node:util";
+import { checkKey, checkOptions, wrongType } from "./checks.js";
 import { KeyHasher } from "./key-hasher.js";
 import { routingKeyEnd, routingKeyStart } from "./routing-key.js";
 import { U64 } from "./u64.js";
@@ -18,23 +19,56 @@ export type Token = bigint & { readonly [brand]: "Token" };
 /** One more than the largest token. */
 export const TOKEN_SPACE = 2n ** 64n;
 
-/** @throws RangeError when `value` is not in [0, 2^64) */
+/** How keys are hashed. */
+export interface KeyOptions {
+  /**
+   * Whether a key with a `{tag}` is placed by that tag alone. Pass `false` for keys whose braces
+   * mean something else, such as JSON text. Changing it moves the keys that have a tag.
+   * @default true
+   */
+  readonly hashTags?: boolean | undefined;
+}
+
+export const KEY_OPTIONS: readonly string[] = ["hashTags"];
+
+export function usesHashTags({ hashTags = true }: KeyOptions): boolean {
+  if (typeof hashTags !== "boolean") throw wrongType("hashTags", "true or false", hashTags);
+  return hashTags;
+}
+
+/** @throws TypeError unless `value` is a bigint; RangeError when it is not in [0, 2^64) */
 export function toToken(value: bigint): Token {
-  if (value < 0n || value >= TOKEN_SPACE) throw new RangeError(`invalid token: ${value}`);
+  checkToken("a token", value);
   return value as Token;
 }
 
+export function checkToken(name: string, value: bigint): void {
+  if (typeof value !== "bigint") {
+    throw wrongType(name, "a bigint", value, "use tokenOf(key) or toToken(BigInt(value))");
+  }
+  if (value < 0n || value >= TOKEN_SPACE) {
+    throw new RangeError(`invalid token: ${value}; ${name} must be from 0 to 2^64 - 1`);
+  }
+}
+
+/** The token of a key. Pass the `hashTags` of the ring or the ranges that the token is for. */
+export function tokenOf(key: string | Uint8Array, options: KeyOptions | undefined): Token;
 /** The token of a key, which is that of its routing key. A lone surrogate counts as U+FFFD. */
-export function tokenOf(key: string | Uint8Array): Token {
-  hashKey(key, scratch);
-  return join(scratch);
+export function tokenOf(key: string | Uint8Array): Token;
+export function tokenOf(key: string | Uint8Array, options?: KeyOptions): Token {
+  // As a callback of `map` or `forEach`, this function gets an index or a key in second place.
+  const hasOptions = typeof options === "object" ? options !== null : typeof options === "boolean";
+  if (!hasOptions || options === undefined) return join(hashKey(key, true, scratch));
+  checkOptions(options, KEY_OPTIONS, "tokenOf()");
+  return join(hashKey(key, usesHashTags(options), scratch));
 }
 
 /** The token of a key as two halves, without a bigint. */
-export function hashKey(key: string | Uint8Array, into: U64): U64 {
+export function hashKey(key: string | Uint8Array, hashTags: boolean, into: U64): U64 {
+  checkKey(key);
   const bytes = typeof key === "string" ? encode(key) : key;
   const length = typeof key === "string" ? encodedBytes : key.length;
-  const start = routingKeyStart(bytes, length);
+  const start = hashTags ? routingKeyStart(bytes, length) : 0;
   return keyHasher.hash(bytes, start, routingKeyEnd(bytes, start, length), into);
 }
 
@@ -49,6 +83,7 @@ export function join({ hi, lo }: U64): Token {
 }
 
 export function split(token: Token, into: U64): U64 {
+  checkToken("token", token);
   return into.setHalves(Number(token >> 32n), Number(token & 0xffff_ffffn));
 }
 

@@ -1,5 +1,7 @@
 /** Bounds-checked reading of encoded versions. */
 
+import { isBytes, wrongType } from "./checks.js";
+
 /** The bytes are not the encoding of a context or record. */
 export class VersionFormatError extends Error {
   override readonly name = "VersionFormatError";
@@ -15,7 +17,7 @@ export class ByteReader {
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
-    if (!ArrayBuffer.isView(bytes)) throw new TypeError("an encoded version must be a Uint8Array");
+    if (!isBytes(bytes)) throw wrongType("bytes", "a Uint8Array", bytes);
     this.#bytes = bytes;
   }
 

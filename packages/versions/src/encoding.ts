@@ -3,20 +3,25 @@
  * versions have equal bytes, and the decoders accept only what the encoders can produce.
  */
 import { ByteReader, VersionFormatError } from "./byte-reader.js";
+import { checkFunction, isBytes, wrongType } from "./checks.js";
 import {
   type Actor,
+  checkContext,
   checkDot,
-  compareDots,
-  covers,
   type Dot,
   isActor,
   MAX_ACTOR_LENGTH,
   type VersionVector,
 } from "./version-vector.js";
-import type { Sibling, Versioned } from "./versioned.js";
+import {
+  checkRecord,
+  isValidSibling,
+  SIBLING_RULE,
+  type Sibling,
+  type Versioned,
+} from "./versioned.js";
 
 const FORMAT = 1;
-const SIBLING_RULE = "siblings must be sorted by dot, distinct, and covered by the context";
 
 function pushVarint(out: number[], value: number): void {
   let rest = value;
@@ -59,13 +64,9 @@ function readContext(reader: ByteReader): VersionVector {
   return context;
 }
 
-function isValidSibling(context: VersionVector, previous: Dot | undefined, dot: Dot): boolean {
-  if (!Number.isInteger(dot.counter) || dot.counter < 1 || !covers(context, dot)) return false;
-  return previous === undefined || compareDots(previous, dot) < 0;
-}
-
 /** Encodes a context. The result has no checksum and is not authenticated. */
 export function encodeContext(context: VersionVector): Uint8Array {
+  checkContext("context", context);
   const out: number[] = [];
   pushContext(out, context);
   return new Uint8Array(out);
@@ -81,17 +82,19 @@ export function decodeContext(bytes: Uint8Array): VersionVector {
 
 /** Encodes a record, using `encodeValue` for the value of each sibling. */
 export function encodeVersioned<T>(
-  { context, siblings }: Versioned<T>,
+  record: Versioned<T>,
   encodeValue: (value: T) => Uint8Array,
 ): Uint8Array {
+  checkRecord("record", record);
+  checkFunction("encodeValue", encodeValue);
+  const { context, siblings } = record;
   const header: number[] = [];
   const actors = pushContext(header, context);
   pushVarint(header, siblings.length);
   let actorIndex = 0;
-  const values = siblings.map(({ dot, value }, at) => {
-    if (!isValidSibling(context, siblings[at - 1]?.dot, dot)) throw new RangeError(SIBLING_RULE);
+  const values = siblings.map(({ dot, value }) => {
     const encoded = encodeValue(value);
-    if (!ArrayBuffer.isView(encoded)) throw new TypeError("encodeValue must return a Uint8Array");
+    if (!isBytes(encoded)) throw wrongType("the result of encodeValue", "a Uint8Array", encoded);
     actorIndex = actors.indexOf(dot.actor, actorIndex);
     pushVarint(header, actorIndex);
     pushVarint(header, dot.counter);
@@ -116,6 +119,7 @@ export function decodeVersioned<T>(
   bytes: Uint8Array,
   decodeValue: (bytes: Uint8Array) => T,
 ): Versioned<T> {
+  checkFunction("decodeValue", decodeValue);
   const reader = new ByteReader(bytes);
   const context = readContext(reader);
   const actors = [...context.keys()];

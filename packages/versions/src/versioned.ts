@@ -2,17 +2,21 @@
  * Records with dotted version vectors. A record's context covers every write that the record
  * reflects. A covered write that is not among the siblings has been replaced or deleted.
  */
+import { checkFunction, refusePromise, wrongType } from "./checks.js";
 import {
   type Actor,
-  compareDots,
-  covers,
+  checkContext,
   type Dot,
+  dotOrder,
   EMPTY_CONTEXT,
   includesContext,
-  mergeContexts,
+  includesDot,
+  isDot,
   nextDot,
+  notADot,
   type Order,
   toOrder,
+  unionOf,
   type VersionVector,
 } from "./version-vector.js";
 
@@ -25,22 +29,48 @@ export interface Sibling<T> {
 /** One replica's state of a key. A record without siblings is a tombstone. */
 export interface Versioned<T> {
   readonly context: VersionVector;
-  /** Sorted by {@link compareDots}, and all covered by `context`. */
+  /** Sorted by `compareDots`, and all covered by `context`. */
   readonly siblings: readonly Sibling<T>[];
 }
 
 /** The record of a key that was never written. */
 export const EMPTY: Versioned<never> = { context: EMPTY_CONTEXT, siblings: [] };
 
+export const SIBLING_RULE = "siblings must be sorted by dot, distinct, and covered by the context";
+
+export function isValidSibling(
+  context: VersionVector,
+  previous: Dot | undefined,
+  dot: Dot,
+): boolean {
+  if (dot.counter < 1 || !includesDot(context, dot)) return false;
+  return previous === undefined || dotOrder(previous, dot) < 0;
+}
+
+export function checkRecord(name: string, record: Versioned<unknown>): void {
+  if (!Array.isArray(record?.siblings)) {
+    throw wrongType(name, "a record, { context, siblings }", record, "start with EMPTY");
+  }
+  const { context, siblings }: Versioned<unknown> = record;
+  checkContext(name, context, ".context");
+  let previous: Dot | undefined;
+  for (let at = 0; at < siblings.length; at++) {
+    const dot = siblings[at]?.dot as Dot;
+    if (!isDot(dot)) throw notADot(`${name}.siblings[${at}].dot`, dot);
+    if (!isValidSibling(context, previous, dot)) throw new RangeError(`${name}.${SIBLING_RULE}`);
+    previous = dot;
+  }
+}
+
 function byDot(a: Sibling<unknown>, b: Sibling<unknown>): number {
-  return compareDots(a.dot, b.dot);
+  return dotOrder(a.dot, b.dot);
 }
 
 function hasRemoved({ context, siblings }: Versioned<unknown>, dot: Dot): boolean {
-  if (!covers(context, dot)) return false;
+  if (!includesDot(context, dot)) return false;
   for (let low = 0, high = siblings.length; low < high; ) {
     const middle = (low + high) >>> 1;
-    const order = compareDots((siblings[middle] as Sibling<unknown>).dot, dot);
+    const order = dotOrder((siblings[middle] as Sibling<unknown>).dot, dot);
     if (order === 0) return false;
     if (order < 0) low = middle + 1;
     else high = middle;
@@ -54,6 +84,8 @@ function includes(a: Versioned<unknown>, b: Versioned<unknown>): boolean {
 
 /** The position of `a` relative to `b`, considering both writes and removals. */
 export function compare(a: Versioned<unknown>, b: Versioned<unknown>): Order {
+  checkRecord("a", a);
+  checkRecord("b", b);
   return toOrder(includes(a, b), includes(b, a));
 }
 
@@ -62,12 +94,18 @@ export function compare(a: Versioned<unknown>, b: Versioned<unknown>): Order {
  * @returns `a` itself if `b` adds nothing; otherwise `b` itself if `a` adds nothing
  */
 export function merge<T>(a: Versioned<T>, b: Versioned<T>): Versioned<T> {
+  checkRecord("a", a);
+  checkRecord("b", b);
+  return combine(a, b);
+}
+
+function combine<T>(a: Versioned<T>, b: Versioned<T>): Versioned<T> {
   if (includes(a, b)) return a;
   if (includes(b, a)) return b;
   const kept = a.siblings.filter(({ dot }) => !hasRemoved(b, dot));
-  const added = b.siblings.filter(({ dot }) => !covers(a.context, dot));
+  const added = b.siblings.filter(({ dot }) => !includesDot(a.context, dot));
   return {
-    context: mergeContexts(a.context, b.context),
+    context: unionOf(a.context, b.context),
     siblings: [...kept, ...added].sort(byDot),
   };
 }
@@ -77,7 +115,9 @@ export function merge<T>(a: Versioned<T>, b: Versioned<T>): Versioned<T> {
  * @returns `record` itself if nothing changes
  */
 export function remove<T>(record: Versioned<T>, seen: VersionVector): Versioned<T> {
-  return merge(record, { context: seen, siblings: [] });
+  checkRecord("record", record);
+  checkContext("seen", seen);
+  return combine(record, { context: seen, siblings: [] });
 }
 
 /**
@@ -106,7 +146,9 @@ export function discard<T>(
   record: Versioned<T>,
   matches: (sibling: Sibling<T>) => boolean,
 ): Versioned<T> {
-  const siblings = record.siblings.filter((sibling) => !matches(sibling));
+  checkRecord("record", record);
+  checkFunction("matches", matches);
+  const siblings = record.siblings.filter((one) => !refusePromise("matches", matches(one)));
   return siblings.length === record.siblings.length
     ? record
     : { context: record.context, siblings };

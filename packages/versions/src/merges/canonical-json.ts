@@ -1,13 +1,28 @@
 /** Equality of values that survives serialization. */
 
-function refuseLossy(_key: string, value: unknown): unknown {
-  if (typeof value === "number" && !Number.isFinite(value)) {
-    throw new TypeError(`JSON cannot represent ${value}`);
-  }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  if (Symbol.iterator in value)
-    throw new TypeError(`JSON cannot represent a ${value.constructor.name}`);
-  return value;
+import { kindOf } from "../checks.js";
+
+/** What JSON would drop or turn into another element, which would make distinct elements equal. */
+function lossOf(holder: object, key: string, value: unknown): string | undefined {
+  if (typeof value === "number") return Number.isFinite(value) ? undefined : String(value);
+  if (value === undefined) return key === "" || Array.isArray(holder) ? "undefined" : undefined;
+  if (value === null)
+    return kindOf(Reflect.get(holder, key)) === "Date" ? "an invalid Date" : undefined;
+  if (typeof value === "string" || typeof value === "boolean" || Array.isArray(value))
+    return undefined;
+  if (typeof value !== "object") return `a ${typeof value}`;
+  const kind = kindOf(value);
+  const isOpaque = !PLAIN_KINDS.has(kind) && Object.keys(value).length === 0;
+  return isOpaque || Symbol.iterator in value ? `a ${kind}` : undefined;
+}
+
+const PLAIN_KINDS: ReadonlySet<string> = new Set(["Object", "Number", "Boolean"]);
+
+function refuseLossy(this: object, key: string, value: unknown): unknown {
+  const loss = lossOf(this, key, value);
+  if (loss === undefined) return value;
+  const place = key === "" ? "element" : `the field "${key}" of element`;
+  throw new TypeError(`${place} must be a JSON value, but JSON cannot represent ${loss}`);
 }
 
 function sortProperties(_key: string, value: unknown): unknown {
@@ -17,8 +32,6 @@ function sortProperties(_key: string, value: unknown): unknown {
 
 /** JSON that does not depend on the order of properties. Refuses values that JSON would lose. */
 export function canonicalJson(value: unknown): string {
-  const text: string | undefined = JSON.stringify(value, refuseLossy);
-  if (text === undefined)
-    throw new TypeError(`JSON cannot represent a value of type ${typeof value}`);
+  const text = JSON.stringify(value, refuseLossy);
   return typeof value === "object" ? JSON.stringify(JSON.parse(text, sortProperties)) : text;
 }

@@ -3,6 +3,7 @@
  * tags that it observed. A version vector cannot replace those tombstones, because a client may
  * read a state that lacks its own earlier change.
  */
+import { wrongType } from "../checks.js";
 import { type ChangeOptions, currentTime } from "./tag.js";
 import { isChained, nextTag, type Tombstone, Tombstones } from "./tombstones.js";
 
@@ -16,10 +17,30 @@ function byTag([a]: readonly [string, unknown], [b]: readonly [string, unknown])
   return a < b ? -1 : Number(a > b);
 }
 
-function checked<T>(state: Observed<T> | undefined): Observed<T> {
+const isTagged = (entry: unknown): boolean => Array.isArray(entry) && typeof entry[0] === "string";
+const isTombstone = (entry: Tombstone): boolean => isTagged(entry) && typeof entry[1] === "number";
+
+/**
+ * Treats `undefined` as empty, and refuses a value of another type.
+ * @param name of the argument, for the message
+ */
+export function checked<T>(
+  name: string,
+  state: Observed<T> | undefined,
+  isItem?: (item: T) => boolean,
+): Observed<T> {
   if (state === undefined) return { items: [], removed: [] };
-  if (state !== null && Array.isArray(state.items) && Array.isArray(state.removed)) return state;
-  throw new TypeError("the value was not created by ORSet or ORMap");
+  const { items, removed }: Observed<T> = state ?? {};
+  const isValid =
+    Array.isArray(items) &&
+    Array.isArray(removed) &&
+    items.every((entry: readonly [string, T]) => isTagged(entry) && (isItem?.(entry[1]) ?? true)) &&
+    removed.every(isTombstone);
+  if (isValid) return state;
+  const type = isItem === undefined ? "ORSet" : "ORMap";
+  throw new TypeError(
+    `${name} was not created by ${type}; pass a result of its functions, or undefined to start`,
+  );
 }
 
 /** Drops the items that are removed, and the tombstones that others imply. */
@@ -28,17 +49,13 @@ function compact<T>(items: Observed<T>["items"], removed: readonly Tombstone[]):
   return { items: items.filter(([tag]) => !tombstones.cover(tag)), removed: tombstones.needed };
 }
 
-/**
- * Treats `undefined` as empty, and refuses a value of another type. A merge by an older release
- * can leave removed items behind.
- */
-export function stateOf<T>(state: Observed<T> | undefined): Observed<T> {
-  const { items, removed } = checked(state);
+/** A merge by an older release can leave removed items behind. */
+export function stateOf<T>({ items, removed }: Observed<T>): Observed<T> {
   return items.some(([tag]) => isChained(tag)) ? compact(items, removed) : { items, removed };
 }
 
 export function removeItems<T>(
-  state: Observed<T> | undefined,
+  state: Observed<T>,
   matches: (item: T) => boolean,
   options?: ChangeOptions,
 ): Observed<T> {
@@ -55,31 +72,32 @@ export function removeItems<T>(
 
 /** @param key is equal for exactly the items that `matches` accepts */
 export function replaceItems<T>(
-  state: Observed<T> | undefined,
+  state: Observed<T>,
   key: string,
   matches: (item: T) => boolean,
   item: T,
   options?: ChangeOptions,
 ): Observed<T> {
   const { items, removed } = removeItems(state, matches, options);
-  const tag = nextTag(key, checked(state).items.at(-1)?.[0], removed, options);
+  const tag = nextTag(key, state.items.at(-1)?.[0], removed, options);
   return { items: [...items, [tag, item]], removed };
 }
 
-export function mergeObserved<T>(a: Observed<T>, b: Observed<T>): Observed<T> {
-  const [first, second] = [checked(a), checked(b)];
+export function mergeObserved<T>(first: Observed<T>, second: Observed<T>): Observed<T> {
   const removed = new Map(first.removed);
   for (const [tag, time] of second.removed) removed.set(tag, Math.max(time, removed.get(tag) ?? 0));
   const items = new Map([...first.items, ...second.items]);
   return compact([...items].sort(byTag), [...removed].sort(byTag));
 }
 
-export function pruneObserved<T>(
-  state: Observed<T> | undefined,
-  removedBeforeMs: number,
-): Observed<T> {
+export function pruneObserved<T>(state: Observed<T>, removedBeforeMs: number): Observed<T> {
   if (typeof removedBeforeMs !== "number" || Number.isNaN(removedBeforeMs)) {
-    throw new TypeError("prune() takes a time in milliseconds since 1970");
+    throw wrongType(
+      "removedBeforeMs",
+      "a number",
+      removedBeforeMs,
+      "prune() takes a time in milliseconds since 1970",
+    );
   }
   const { items, removed } = stateOf(state);
   return { items, removed: removed.filter(([, time]) => time >= removedBeforeMs) };

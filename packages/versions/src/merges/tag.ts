@@ -1,5 +1,7 @@
 /** Tags identify changes without naming the client. They sort by time, then by 62 random bits. */
 
+import { checkFunction, isRecord, kindOf, warnOnce, wrongType } from "../checks.js";
+
 /** Combines two concurrent values. It must be commutative, associative and idempotent. */
 export type Merge<V> = (a: V, b: V) => V;
 
@@ -16,6 +18,7 @@ export interface ChangeOptions {
   readonly keepTombstones?: boolean;
 }
 
+const OPTIONS: readonly string[] = ["now", "random", "keepTombstones"];
 const RADIX = 36;
 export const TIME_DIGITS = 9;
 const RANDOM_DIGITS = 6;
@@ -29,10 +32,46 @@ function toDigits(value: number, length: number): string {
   return Math.floor(value).toString(RADIX).padStart(length, "0");
 }
 
-export function currentTime({ now = Date.now }: ChangeOptions = {}): number {
-  const time = now();
+/** Unknown options only warn, because earlier releases ignored them. */
+export function checkOptions(options: ChangeOptions | undefined, call: string): void {
+  if (options === undefined || options === null) return;
+  const valid = OPTIONS.join(", ");
+  if (typeof options === "number") {
+    // This is the index if the function is a callback of `reduce`, which has always worked.
+    warnOnce(`${call} ignores a number in place of its options; valid options are ${valid}`);
+    return;
+  }
+  if (!isRecord(options) || kindOf(options) !== "Object") {
+    throw wrongType(`the options of ${call}`, `an object with any of ${valid}`, options);
+  }
+  const { now, random, keepTombstones } = options;
+  if (now !== undefined) checkFunction("now", now);
+  if (random !== undefined && random !== null) checkFunction("random", random);
+  if (keepTombstones !== undefined && typeof keepTombstones !== "boolean") {
+    throw wrongType("keepTombstones", "true or false", keepTombstones);
+  }
+  for (const name in options) {
+    if (OPTIONS.includes(name) || Reflect.get(options, name) === undefined) continue;
+    warnOnce(`${call} ignores the option "${name}"; valid options are ${valid}`);
+  }
+}
+
+export function currentTime(options: ChangeOptions | undefined): number {
+  const time = (options?.now ?? Date.now)();
+  if (typeof time !== "number" && kindOf(time) !== "Date") {
+    throw wrongType("the result of now()", "a number of milliseconds since 1970", time);
+  }
   if (time >= 0 && time < RADIX ** TIME_DIGITS) return Math.floor(time);
   throw new RangeError(`now() must return milliseconds since 1970, not ${time}`);
+}
+
+function drawDigits(random: () => number): string {
+  const value = random();
+  if (typeof value !== "number") throw wrongType("the result of random()", "a number", value);
+  if (value >= 0 && value < 1) return toDigits(value * RADIX ** RANDOM_DIGITS, RANDOM_DIGITS);
+  throw new RangeError(
+    `random() must return a number in [0, 1), as Math.random does, not ${value}`,
+  );
 }
 
 /** Creates a tag that sorts after `previous`, even if the clock is behind. */
@@ -40,6 +79,6 @@ export function createTag(previous: string | undefined, options?: ChangeOptions)
   const earliest =
     previous === undefined ? 0 : Number.parseInt(previous.slice(0, TIME_DIGITS), RADIX) + 1;
   const random = options?.random ?? secureRandom;
-  const draw = (): string => toDigits(random() * RADIX ** RANDOM_DIGITS, RANDOM_DIGITS);
-  return toDigits(Math.max(currentTime(options), earliest), TIME_DIGITS) + draw() + draw();
+  const time = toDigits(Math.max(currentTime(options), earliest), TIME_DIGITS);
+  return time + drawDigits(random) + drawDigits(random);
 }
