@@ -28,6 +28,7 @@ export type { CompactionOptions, GroupOptions, RaftHostOptions } from "./host/op
 export type { GroupLogs, HostPorts } from "./host/ports.js";
 export { nodeFreeBytes, nodeHostPorts } from "./host/ports.js";
 export type {
+  AddMemberOptions,
   CallOptions,
   ChangeConfigOptions,
   GroupStatus,

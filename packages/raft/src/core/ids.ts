@@ -1,6 +1,6 @@
 /**
  * The three numbers Raft is made of, each with a brand so that they cannot be mixed up, and the
- * only functions that may create them.
+ * functions that check and create them.
  *
  * All are safe integers (below 2^53): at a million entries a second a log index lasts 285 years.
  */
@@ -14,8 +14,11 @@ export type Term = Brand<number, "Term">;
 /** Log position: the first entry is 1, 0 means "before the log". Safe integer. */
 export type LogIndex = Brand<number, "LogIndex">;
 
-/** Member of one group: positive, unique for the life of the group, never reused. Safe integer. */
-export type NodeId = Brand<number, "NodeId">;
+/**
+ * Member of one group: positive, unique for the life of the group, never reused. Safe integer. The
+ * brand is optional, so a plain number is accepted, but not a term or an index.
+ */
+export type NodeId = number & { readonly [brand]?: "NodeId" };
 
 /** A place in some log. Two logs that agree on a position agree on all before it (paper §5.3). */
 export interface LogPosition {
@@ -47,7 +50,7 @@ export function toLogIndex(value: number): LogIndex {
 /** @throws RangeError when `value` is not a safe integer of at least 1 */
 export function toNodeId(value: number): NodeId {
   if (!Number.isSafeInteger(value) || value < 1) throw new RangeError(`invalid node id: ${value}`);
-  return value as NodeId;
+  return value;
 }
 
 /** The term before any election. */

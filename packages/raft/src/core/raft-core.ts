@@ -163,6 +163,19 @@ export class RaftCore {
     startElection(this.#node, this.#node.options.preVote ? "pre-vote" : "election");
   }
 
+  /** Whether this node is the only voter and may campaign, so that it needs nobody to be elected. */
+  get canElectItself(): boolean {
+    const node = this.#node;
+    return node.isOnlyVoter && node.isPromotable && node.reluctanceTicks < Infinity;
+  }
+
+  /** Campaigns now if this node can elect itself and knows no leader. Cheap to repeat. */
+  campaignIfAlone(): void {
+    const node = this.#node;
+    if (node.role !== "follower" || node.leader !== undefined || !this.canElectItself) return;
+    startElection(node, node.options.preVote ? "pre-vote" : "election");
+  }
+
   /**
    * Hands leadership to `id`, or asks the leader to. Proposals are refused meanwhile, for at most
    * one election timeout. Learners and strangers are ignored.
@@ -341,9 +354,15 @@ export class RaftCore {
 
   #refusal(code: RaftErrorCode): RaftError {
     const { id, term, leader } = this.#node;
-    const message = `node ${id} at term ${term}: ${code}`;
+    const message = `node ${id} at term ${term}: ${code}${adviceFor(code, leader)}`;
     return new RaftError({ code, message, ...(leader === undefined ? {} : { leader }) });
   }
+}
+
+function adviceFor(code: RaftErrorCode, leader: NodeId | undefined): string {
+  if (code === "RAFT_NO_LEADER") return ": no leader has been elected or heard yet; retry later";
+  if (code !== "RAFT_NOT_LEADER") return "";
+  return `: make this call on ${leader === undefined ? "the leader" : `node ${leader}, the leader`}`;
 }
 
 /** An append task, and all before it, is durable. */

@@ -65,6 +65,8 @@ export class RaftHostError extends Error {
   override readonly name: string = "RaftHostError";
   readonly code: RaftHostErrorCode;
   readonly outcome: ProposalOutcome;
+  /** Only a `RaftError` names a leader. Declared so that `error.leader` compiles for both. */
+  declare readonly leader?: undefined;
 
   constructor(init: RaftHostErrorInit, options?: ErrorOptions) {
     super(init.message, options);

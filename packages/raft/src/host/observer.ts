@@ -47,13 +47,23 @@ export interface HostMeter {
   onFrameReceived?(from: NodeId, bytes: number): void;
 }
 
-/** Receives the host's events. Its methods must not throw, nor call back into the host. */
+/**
+ * Receives the host's events. Its methods must not call back into the host; use
+ * `RaftGroup.onLeaderChange` for that. An exception becomes a process warning, except in
+ * `onGroupFailed` and `onLogFailed`.
+ */
 export interface HostObserver extends HostMeter {
-  /** Reports an election, a configuration change or a snapshot in one group. */
+  /**
+   * Reports an election, a configuration change or a snapshot in one group. Every member gets a
+   * `"became"` event when its role, its term or its leader changes.
+   */
   onGroupEvent?(group: number, event: CoreEvent): void;
-  /** A group has stopped on this host. */
+  /** A group has stopped on this host. Without this method, a process warning is emitted. */
   onGroupFailed?(group: number, error: unknown): void;
-  /** The log failed: all groups have stopped. Whoever runs the host should end the process. */
+  /**
+   * The log failed: all groups have stopped, and the process should end. Without this method, a
+   * process warning is emitted.
+   */
   onLogFailed?(error: unknown): void;
   /** Space on the log's disk has become short, or sufficient again. */
   onSpace?(isShort: boolean): void;

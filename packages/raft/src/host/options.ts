@@ -3,6 +3,7 @@
 import type { RaftCoreOptions } from "../core/options.js";
 import { ENVELOPE_BYTES } from "./envelope.js";
 import { RaftHostError } from "./errors.js";
+import { guardObserver } from "./guarded-observer.js";
 import type { HostObserver } from "./observer.js";
 
 const KIB = 1024;
@@ -195,7 +196,7 @@ const MAX_CLOCK_DRIFT = 0.5;
 export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
   const merged = { ...DEFAULTS, ...given(options) };
   const { diskStallMs = merged.electionTicks * merged.tickMs } = options;
-  const resolved = { ...merged, diskStallMs };
+  const resolved = { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
   for (const [name, value] of Object.entries(resolved)) {
     if (value === 0 && name === "minorityAppendDelayMs") continue;
     if (!NOT_COUNTS.has(name)) requirePositive(name, value);

@@ -14,6 +14,7 @@ import {
 } from "./envelope.js";
 import { RaftHostError } from "./errors.js";
 import type { HostedGroup } from "./group/hosted-group.js";
+import { MemberChanger } from "./group/member-changes.js";
 import type { Applied, AppliedConfig } from "./group/proposals.js";
 import type { HostEngine } from "./host-engine.js";
 
@@ -31,6 +32,13 @@ export interface CallOptions {
 
 export interface ChangeConfigOptions extends CallOptions, ConfigChangeOptions {}
 
+export interface AddMemberOptions {
+  /** A learner receives the log, but does not vote. @default "voter" */
+  readonly role?: "voter" | "learner";
+  /** Milliseconds for the whole call, including the member's catching up. @default 60_000 */
+  readonly timeoutMs?: number;
+}
+
 /** The state of a group on this host. */
 export interface GroupStatus extends NodeStatus {
   readonly group: number;
@@ -43,6 +51,7 @@ export interface GroupStatus extends NodeStatus {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
+const ADD_MEMBER_TIMEOUT_MS = 60_000;
 
 /**
  * A group on this host. Calls fail with an error that has a `code` and an `outcome`: a `RaftError`
@@ -66,6 +75,11 @@ export class RaftGroup {
   /** As in {@link RaftGroup.status}, which costs much more. */
   get state(): GroupStatus["state"] {
     return this.#hosted.state;
+  }
+
+  /** Why the group has stopped on this host, if its `state` is `"failed"`. */
+  get failure(): RaftHostError | undefined {
+    return this.#hosted.state === "failed" ? this.#hosted.refusal : undefined;
   }
 
   /** A group that does not run on this host counts as a follower. */
@@ -96,6 +110,26 @@ export class RaftGroup {
   /** Term of the entry at `index`; undefined if this host's log does not have it. */
   termAt(index: number): number | undefined {
     return this.#isRunning ? this.#hosted.core.termAt(toLogIndex(index)) : undefined;
+  }
+
+  /**
+   * Resolves as soon as this member knows a leader. On the leader itself, it also waits until all
+   * earlier commands are applied.
+   * @returns the leader's node ID
+   * @throws RaftError `RAFT_NO_LEADER` with the reason, after `timeoutMs`; RaftHostError
+   *   `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_CLOSED`
+   */
+  async waitForLeader(options: CallOptions = {}): Promise<NodeId> {
+    return this.#hosted.leadership.wait(timeoutOf(options));
+  }
+
+  /**
+   * Calls `listener` after each change of {@link RaftGroup.leader}, on every member. It gets
+   * undefined while no leader is known, and when the group fails or closes. It may call the group.
+   * @returns a function that removes the listener
+   */
+  onLeaderChange(listener: (leader: NodeId | undefined) => void): () => void {
+    return this.#hosted.leadership.listen(listener);
   }
 
   /**
@@ -164,7 +198,8 @@ export class RaftGroup {
   /**
    * Changes the group's members, and resolves when the change is applied on this host. A change of
    * several members goes through a joint configuration that ends by itself. Call it at the leader,
-   * which hands over first if it removes itself.
+   * which hands over first if it removes itself. A new voter counts at once, even if it is not
+   * running, so prefer {@link RaftGroup.addMember}.
    * @throws RaftError as `propose`, and `RAFT_CONFIG_CHANGE_REFUSED` with a `reason`; RaftHostError
    *   as `propose`
    */
@@ -177,7 +212,34 @@ export class RaftGroup {
     // A change that cannot be encoded must throw here, where it does not stop the group.
     encodeConfigChange(change);
     const { timeoutMs: _, ...coreOptions } = options;
-    return this.#hosted.changeConfig(change, coreOptions, this.#deadline(options));
+    const deadlineMs = this.#deadline(options);
+    const { leadership, core } = this.#hosted;
+    if (core.canElectItself && !leadership.isReady) await leadership.wait(timeoutOf(options));
+    return this.#hosted.changeConfig(change, coreOptions, deadlineMs);
+  }
+
+  /**
+   * Adds a member safely: as a learner, which is promoted once it has caught up. Call it at the
+   * leader, after `transport.setPeer` on every host. The new host opens the group without
+   * `founders`. Idempotent, so repeat it at the next leader after any failure.
+   *
+   * The group keeps working if the member never appears: the call times out and removes the learner
+   * that it added. A learner that is still catching up stays.
+   * @throws RaftError `RAFT_NOT_LEADER` with `leader`, `RAFT_NO_LEADER`; RaftHostError
+   *   `RAFT_HOST_TIMEOUT` with the reason, and as `propose`
+   */
+  async addMember(node: number, options: AddMemberOptions = {}): Promise<AppliedConfig> {
+    const { role = "voter", timeoutMs = ADD_MEMBER_TIMEOUT_MS } = options;
+    return this.#changer(node, { timeoutMs }).add(role);
+  }
+
+  /**
+   * Removes a member, once a majority of the remaining voters is connected. Call it at the leader,
+   * which hands over first if it removes itself. Idempotent.
+   * @throws as `addMember`; RaftError `RAFT_CONFIG_CHANGE_REFUSED` for the last voter
+   */
+  async removeMember(node: number, options: CallOptions = {}): Promise<AppliedConfig> {
+    return this.#changer(node, options).remove();
   }
 
   /**
@@ -219,6 +281,13 @@ export class RaftGroup {
     const applied = this.#hosted.proposals.enqueue(data, this.#deadline(options));
     this.#wake();
     return applied;
+  }
+
+  #changer(node: number, options: CallOptions): MemberChanger {
+    const changer = new MemberChanger(this.#hosted, toNodeId(node), timeoutOf(options));
+    const refusal = this.#refusal(true);
+    if (refusal !== undefined) throw refusal;
+    return changer;
   }
 
   #wake(): void {

@@ -172,16 +172,24 @@ export class RaftHost {
   }
 
   /**
-   * Gives up the leadership of all groups for good, for a clean shutdown.
+   * Gives up the leadership of all groups for good, for a clean shutdown. It does not wait for a
+   * group whose only voter is this host, because nobody could take over.
    * @param timeoutMs how long to wait for successors @default 5_000
    * @returns whether all groups have been handed over
    */
   async resign(timeoutMs = 5_000): Promise<boolean> {
-    const { ports, options } = this.#engine;
+    const { ports, options, groups } = this.#engine;
     const endMs = ports.clock.monotonicMs() + timeoutMs;
     this.#engine.health.resign();
     for (;;) {
-      if (this.status().leads === 0) return true;
+      const led = [...groups.values()].filter(
+        ({ state, core }) => state === "running" && core.role === "leader",
+      );
+      if (
+        led.every(({ config }) => config.voters.length === 1 && config.votersOutgoing.length === 0)
+      ) {
+        return led.length === 0;
+      }
       const leftMs = endMs - ports.clock.monotonicMs();
       if (leftMs <= 0 || this.#closing !== undefined) return false;
       const pauseMs = Math.min(leftMs, options.tickMs / RESIGN_POLLS_PER_TICK);

@@ -95,6 +95,10 @@ export class LossyTransport implements Transport {
     this.#deps.inner.setPeer(id, address);
   }
 
+  whyDown(peer: NodeId): string | undefined {
+    return this.#deps.inner.whyDown?.(peer);
+  }
+
   removePeer(id: NodeId): void {
     this.#deps.inner.removePeer(id);
   }

@@ -147,7 +147,7 @@ export class MemoryTransport implements Transport {
   }
 
   setPeer(id: NodeId, _address: string): void {
-    if (id === this.#id) throw new RangeError(`node ${id} is this node`);
+    if (toNodeId(id) === this.#id) return;
     if (!this.#peers.has(id)) this.#peers.set(id, { reported: "down", queuedBytes: 0, batch: [] });
     this.lookAround();
   }
@@ -158,6 +158,10 @@ export class MemoryTransport implements Transport {
     this.#peers.delete(id);
     for (const stream of this.#streams) if (stream.ends.includes(id)) stream.abort();
     if (peer.reported === "up") this.#network.later(() => this.#report(id, "down", "removed"));
+  }
+
+  whyDown(peer: NodeId): string | undefined {
+    return this.#peers.has(peer) ? undefined : `node ${peer} is unknown: call transport.setPeer()`;
   }
 
   queuedBytes(to: NodeId): number {

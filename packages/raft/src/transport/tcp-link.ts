@@ -3,6 +3,7 @@
  * back-off whenever it is lost.
  */
 
+import { reasonOf } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import { type AgreedSocket, TcpConnection } from "./tcp-connection.js";
 import { dial } from "./tcp-dial.js";
@@ -18,6 +19,8 @@ const MAX_DOUBLINGS = 30;
 export class TcpLink {
   readonly peer: NodeId;
   readonly address: PeerAddress;
+  /** The last failure; undefined while the link is connected. */
+  whyDown: string | undefined;
   readonly #context: TcpContext;
   readonly #onState: OnState;
   readonly #closed = new AbortController();
@@ -32,6 +35,7 @@ export class TcpLink {
     this.address = address;
     this.#context = context;
     this.#onState = onState;
+    this.whyDown = `node ${peer} at ${address}: still connecting`;
   }
 
   get queuedBytes(): number {
@@ -80,7 +84,8 @@ export class TcpLink {
       const agreed = await dial(this.#context, target, signal);
       if (signal.aborted) agreed.socket.destroy();
       else this.#onConnected(agreed);
-    } catch {
+    } catch (error) {
+      this.whyDown = reasonOf(error);
       // `dial` has counted the failure if it is a fault. A peer that is down is not one.
       if (!signal.aborted) this.#onLost();
     }
@@ -99,10 +104,12 @@ export class TcpLink {
         // A connection that breaks at once does not reset the back-off.
         if (heldMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
+        this.whyDown = `node ${this.peer} at ${this.address}: disconnected (${reason})`;
         this.#onState("down", reason);
         this.#onLost();
       },
     });
+    this.whyDown = undefined;
     this.#onState("up");
   }
 

@@ -45,6 +45,10 @@ export class TcpPeer {
     return this.#link?.queuedBytes ?? 0;
   }
 
+  get whyDown(): string | undefined {
+    return this.#link?.whyDown;
+  }
+
   get connections(): number {
     const { size: outgoing } = this.#outgoingStreams;
     const frames = (this.#state === "up" ? 1 : 0) + (this.#incoming === undefined ? 0 : 1);

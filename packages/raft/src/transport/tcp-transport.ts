@@ -58,7 +58,7 @@ export class TcpTransport implements Transport {
       onAgreed: (purpose, agreed) => this.#peer(agreed.peer).accept(purpose, agreed),
     });
     for (const [id, address] of Object.entries(options.peers ?? {})) {
-      if (Number(id) !== this.#context.nodeId) this.setPeer(toNodeId(Number(id)), address);
+      this.setPeer(Number(id), address);
     }
   }
 
@@ -115,17 +115,22 @@ export class TcpTransport implements Transport {
   }
 
   setPeer(id: NodeId, address: PeerAddress): void {
+    if (toNodeId(id) === this.#context.nodeId) return;
     toHostPort(address);
-    if (id === this.#context.nodeId) throw new RangeError(`node ${id} is this node`);
     if (this.#isClosed) return;
     this.#addresses.set(id, address);
     if (this.#state === "running") this.#peer(id).moveTo(address);
   }
 
   removePeer(id: NodeId): void {
-    this.#addresses.delete(id);
+    this.#addresses.delete(toNodeId(id));
     this.#peers.get(id)?.close("removed");
     this.#peers.delete(id);
+  }
+
+  whyDown(peer: NodeId): string | undefined {
+    if (this.#addresses.has(peer)) return this.#peers.get(peer)?.whyDown;
+    return `node ${peer} has no address here: add it to peers, or call transport.setPeer()`;
   }
 
   queuedBytes(to: NodeId): number {

@@ -85,11 +85,14 @@ export interface Transport {
   openStream(to: NodeId, header: Uint8Array): Promise<OutgoingStream>;
   /**
    * Adds a peer, or moves it to another address; frames under way to the old one may be lost.
-   * @throws RangeError for an address that cannot be read, and for this node's own id
+   * This node's own ID is ignored, so the same call can be made on every host.
+   * @throws RangeError for an address that cannot be read
    */
   setPeer(id: NodeId, address: PeerAddress): void;
   /** Forgets a peer and ends all connections with it. Nothing happens when there is none. */
   removePeer(id: NodeId): void;
+  /** Why frames cannot be sent to `peer`, as a phrase for error messages that names the peer. */
+  whyDown?(peer: NodeId): string | undefined;
   /** Bytes of frames accepted for `to` and not yet handed on; 0 for an unknown peer. */
   queuedBytes(to: NodeId): number;
   /** Ends everything; the handler is not called any more once it has resolved. Idempotent. */

@@ -10,7 +10,7 @@
 
 import type { ConfigChange } from "../../core/config-change.js";
 import type { Entry } from "../../core/entry.js";
-import { isRaftError } from "../../core/errors.js";
+import { isRaftError, type RaftErrorCode } from "../../core/errors.js";
 import { INDEX_ZERO, type LogPosition, type NodeId, TERM_ZERO } from "../../core/ids.js";
 import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { Message, PeerMessage } from "../../core/message.js";
@@ -39,6 +39,8 @@ import type { GroupHost } from "./group-host.js";
 import { type GroupState, restoreState } from "./group-state.js";
 import { HandOver, StepDown } from "./hand-over.js";
 import type { TimedLease } from "./leader-lease.js";
+import { Leadership } from "./leadership.js";
+import { explained } from "./no-leader.js";
 import { type AppliedConfig, Proposals } from "./proposals.js";
 import { Quiescence } from "./quiescence.js";
 import { ReadProbes } from "./read-probes.js";
@@ -67,6 +69,7 @@ export class HostedGroup implements GroupState {
   readonly lease: TimedLease | undefined;
   readonly proposals: Proposals;
   readonly reads: Reads;
+  readonly leadership: Leadership;
   readonly appends: AppendTasks;
   readonly pipeline: ApplyPipeline;
   readonly compaction: Compaction;
@@ -101,6 +104,7 @@ export class HostedGroup implements GroupState {
     this.applied = { index, term };
     this.proposals = new Proposals(this, limits);
     this.reads = new Reads(this);
+    this.leadership = new Leadership(this);
     this.appends = new AppendTasks({
       group: id,
       write: (job) => host.writer.add(job),
@@ -154,7 +158,7 @@ export class HostedGroup implements GroupState {
       this.quiescence.hearPeer(message);
       if (message.type === "heartbeat-response") this.#probes?.hear(message);
       if (message.type === "append-response") this.#deferred?.hear(message);
-      const code = this.core.step(message);
+      const code = this.#stepCore(message);
       if (code === undefined) return;
       this.host.observer.onDropped?.(message.from, "refused", `${message.type}: ${code}`);
     });
@@ -166,6 +170,7 @@ export class HostedGroup implements GroupState {
       const { core } = this;
       core.tick();
       this.#hasTicked = core.hasReady;
+      this.leadership.update();
       this.#notices?.tick();
       this.proposals.expire(nowMs);
       this.reads.tick(nowMs);
@@ -226,7 +231,7 @@ export class HostedGroup implements GroupState {
     try {
       return run();
     } catch (error) {
-      if (isRaftError(error) && error.code !== "RAFT_INVARIANT") throw error;
+      if (isRaftError(error) && error.code !== "RAFT_INVARIANT") throw explained(this, error);
       // The call's effects have not left the core, and a failed group sends nothing more.
       this.fail(error);
       throw this.refusal ?? error;
@@ -254,11 +259,15 @@ export class HostedGroup implements GroupState {
       const { core } = this;
       this.appends.release();
       this.reads.release(this.core.appliedIndex);
-      this.proposals.submit(nowMs);
-      this.reads.submit(nowMs);
+      this.leadership.campaignIfAlone();
+      if (!this.leadership.isStarting) {
+        this.proposals.submit(nowMs);
+        this.reads.submit(nowMs);
+      }
       while (core.hasReady && this.state === "running") this.#collect();
       this.#hasTicked = false;
       this.#handOver.checkRole();
+      this.leadership.update();
       if (!this.isSnapshotWanted) return;
       this.isSnapshotWanted = false;
       this.compaction.request();
@@ -272,8 +281,8 @@ export class HostedGroup implements GroupState {
     this.refusal = toGroupFailure(this.id, cause);
     this.#rejectAll(this.refusal);
     this.host.writer.drop(this.id);
-    this.host.observer.onGroupFailed?.(this.id, cause);
     void Promise.all([this.compaction.stop(), this.pipeline.stop()]);
+    this.host.observer.onGroupFailed?.(this.id, cause);
   }
 
   /** Closes the group and rejects the waiting calls. @returns its last checkpoint, if asked for */
@@ -289,6 +298,19 @@ export class HostedGroup implements GroupState {
     await Promise.all([this.compaction.stop(), this.pipeline.stop(), checkpoint]);
     await onMachine(async () => this.machine.close?.());
     return checkpoint;
+  }
+
+  /** The core reports no event when a follower first hears the leader of its current term. */
+  #stepCore(message: PeerMessage): RaftErrorCode | undefined {
+    const { core } = this;
+    if (core.leader !== undefined || core.role !== "follower") return core.step(message);
+    const { term } = core;
+    const code = core.step(message);
+    const { role, leader } = core as RaftCore;
+    if (leader !== undefined && core.term === term) {
+      this.host.observer.onGroupEvent?.(this.id, { type: "became", role, term, leader });
+    }
+    return code;
   }
 
   #collect(): void {
@@ -362,6 +384,8 @@ export class HostedGroup implements GroupState {
     this.core.step(task.response);
     this.reads.release(this.core.appliedIndex);
     this.compaction.consider();
+    this.leadership.campaignIfAlone();
+    this.leadership.update();
     if (this.hasWork) this.host.markDirty(this);
   }
 
@@ -387,6 +411,7 @@ export class HostedGroup implements GroupState {
       return new RaftHostError({ code, message, outcome }, { cause: error.cause });
     });
     this.reads.rejectAll(error);
+    this.leadership.update();
     this.#handOver.end();
     this.appends.end();
   }

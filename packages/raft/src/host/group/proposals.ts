@@ -18,6 +18,7 @@ import { RaftHostError } from "../errors.js";
 import type { GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { HostedGroup } from "./hosted-group.js";
+import { explained } from "./no-leader.js";
 
 /** A command that was applied on this member, and so is committed. */
 export interface Applied {
@@ -190,7 +191,8 @@ export class Proposals {
       proposed = this.#group.core.proposeBatch(batch.map(({ data }) => data));
     } catch (error) {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
-      for (const { reject } of batch) reject(error);
+      const refusal = explained(this.#group, error);
+      for (const { reject } of batch) reject(refusal);
       return;
     }
     let index = proposed.index - batch.length + 1;

@@ -15,6 +15,7 @@ import type { LogIndex } from "../../core/ids.js";
 import { RaftHostError } from "../errors.js";
 import { ignore } from "../log-writer.js";
 import type { HostedGroup } from "./hosted-group.js";
+import { explained } from "./no-leader.js";
 
 /** Reads of one turn with one timeout. They share a promise, and the deadline of the last. */
 interface Waiter {
@@ -149,7 +150,8 @@ export class Reads {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
       this.#rounds.delete(context);
       this.#count -= countOf(waiters);
-      for (const { reject } of waiters) reject(error);
+      const refusal = explained(this.#group, error);
+      for (const { reject } of waiters) reject(refusal);
     }
   }
 

@@ -66,7 +66,8 @@ export class HostWorld {
         snapshots: { fileSystem, directory: "/data/snapshots" },
         ...(freeBytes && { freeBytes: () => Promise.resolve(freeBytes(id)) }),
       },
-      { ...this.#options.host, ...host },
+      // A power loss fails the log, which would otherwise cause a process warning.
+      { observer: { onLogFailed: () => undefined }, ...this.#options.host, ...host },
     );
     const machine = { id, fileSystem, wal, host: await this.settled(started) };
     this.machines.set(id, machine);

@@ -1,0 +1,68 @@
+/**
+ * Wraps the application's observer. Its exceptions become process warnings instead of stopping a
+ * group, and so do the failures that it has no method for.
+ */
+
+import { guardListener, type OptionNames, reasonOf } from "@titan/platform";
+import { isRaftHostError } from "./errors.js";
+import type { HostObserver } from "./observer.js";
+
+export const OBSERVER_METHODS: OptionNames<HostObserver> = {
+  onGroupEvent: true,
+  onGroupFailed: true,
+  onLogFailed: true,
+  onSpace: true,
+  onIndexFull: true,
+  onDropped: true,
+  onStall: true,
+  onDiskStall: true,
+  onCompacted: true,
+  onSnapshotFailed: true,
+  onWrite: true,
+  onApplied: true,
+  onCommands: true,
+  onReads: true,
+  onFrameSent: true,
+  onFrameReceived: true,
+};
+
+export function guardObserver(observer: HostObserver): HostObserver {
+  const guarded = guardMethods(observer, OBSERVER_METHODS);
+  // These two are not guarded, because throwing from them is a way to end the process.
+  const onGroupFailed: HostObserver["onGroupFailed"] = (group, error) => {
+    const isOfLog = isRaftHostError(error) && error.code === "RAFT_HOST_LOG_FAILED";
+    if (observer.onGroupFailed !== undefined) observer.onGroupFailed(group, error);
+    else if (!isOfLog) warn(`group ${group} has stopped on this host`, error, "onGroupFailed");
+  };
+  const onLogFailed: HostObserver["onLogFailed"] = (error) => {
+    if (observer.onLogFailed !== undefined) observer.onLogFailed(error);
+    else warn("the log has failed, and all groups have stopped", error, "onLogFailed");
+  };
+  return Object.create(guarded, {
+    onGroupFailed: { value: onGroupFailed },
+    onLogFailed: { value: onLogFailed },
+  }) as HostObserver;
+}
+
+/** A method that is absent stays so, which callers use to skip measurements. */
+export function guardMethods<Observer extends object>(
+  observer: Observer,
+  names: OptionNames<Observer>,
+): Observer {
+  const methods = observer as Record<string, ((...args: unknown[]) => unknown) | undefined>;
+  const guarded = {};
+  for (const name of Object.keys(names)) {
+    const call = guardListener(`observer.${name}`, (...args: unknown[]) =>
+      methods[name]?.(...args),
+    );
+    Object.defineProperty(guarded, name, { get: () => methods[name] && call });
+  }
+  return guarded as Observer;
+}
+
+/** Reports a failure that the observer has no `method` for. */
+export function warn(what: string, error: unknown, method: keyof HostObserver): void {
+  const message = `${what}: ${reasonOf(error)}. Handle this in the host's observer.${method}`;
+  const stack = (error as Partial<Error> | undefined)?.stack;
+  process.emitWarning(message, { type: "TitanRaftWarning", detail: stack });
+}

@@ -1,0 +1,92 @@
+/** `addMember` and `removeMember` never leave a group without a working majority. */
+
+import { afterEach, expect, test } from "vitest";
+import type { RaftGroup } from "../../src/index.js";
+import { HostWorld } from "./support/host-world.js";
+import { bytes, JournalMachine } from "./support/journal-machine.js";
+
+let world = new HostWorld();
+
+afterEach(async () => {
+  await world.close();
+});
+
+async function groupOf(count: number): Promise<RaftGroup> {
+  world = new HostWorld({ host: { tickMs: 10 } });
+  const options = { compaction: { everyEntries: 2, keepEntries: 0 } };
+  await world.startGroup(count, () => new JournalMachine(), { options });
+  const leader = await world.leader();
+  for (const line of "abc") await world.settled(leader.propose(bytes(line)));
+  return leader;
+}
+
+async function join(id: number): Promise<JournalMachine> {
+  const machine = new JournalMachine();
+  await world.start(id);
+  await world.open(id, machine);
+  return machine;
+}
+
+test("members that start late are added at the same time, and again without effect", async () => {
+  const leader = await groupOf(1);
+  const added = Promise.all([2, 3].map((id) => leader.addMember(id)));
+  await world.run(200);
+  expect(leader.status().config).toMatchObject({ voters: [1], learners: [2, 3] });
+  const machines = [await join(2), await join(3)];
+  await world.settled(added);
+  await world.run(50);
+  for (const { lines } of machines) expect(lines).toEqual(["a", "b", "c"]);
+  const { config } = leader.status();
+  expect(config).toMatchObject({ voters: [1, 2, 3], learners: [] });
+  expect(await world.settled(leader.addMember(2))).toEqual({ index: config.changedAt, config });
+});
+
+test("a member that never appears is removed again, and commits continue meanwhile", async () => {
+  const leader = await groupOf(1);
+  const failed = expect(leader.addMember(2, { timeoutMs: 300 })).rejects.toMatchObject({
+    code: "RAFT_HOST_TIMEOUT",
+    message: expect.stringMatching(/node 2 is not connected. The members are unchanged/),
+  });
+  await world.run(100);
+  await world.settled(leader.propose(bytes("d")));
+  await world.settled(failed);
+  expect(leader.status().config).toMatchObject({ voters: [1], learners: [] });
+});
+
+test("a learner that had caught up and then died is not promoted", async () => {
+  const leader = await groupOf(1);
+  await join(2);
+  const { config } = await world.settled(leader.addMember(2, { role: "learner" }));
+  expect(config).toMatchObject({ voters: [1], learners: [2] });
+  await world.kill(2);
+  const promoted = world.settled(leader.addMember(2, { timeoutMs: 200 }));
+  await expect(promoted).rejects.toThrow("It remains a learner");
+  await world.settled(leader.propose(bytes("d")));
+});
+
+test("a follower names the leader, and a leader removes itself", async () => {
+  const leader = await groupOf(3);
+  const { id } = leader.status();
+  const follower = world.host((id % 3) + 1).group(1)!;
+  await expect(follower.addMember(4)).rejects.toMatchObject({
+    code: "RAFT_NOT_LEADER",
+    leader: id,
+  });
+  const { config } = await world.settled(leader.removeMember(id));
+  expect(config.voters).toEqual([1, 2, 3].filter((voter) => voter !== id));
+});
+
+test("a voter that the majority needs is not removed", async () => {
+  const leader = await groupOf(3);
+  const { id } = leader.status();
+  const [dead = 0, live = 0] = [1, 2, 3].filter((voter) => voter !== id);
+  await world.kill(dead);
+  world.network.tellDown(id, dead);
+  const removed = world.settled(leader.removeMember(live, { timeoutMs: 100 }));
+  await expect(removed).rejects.toThrow(`node ${dead} is not connected`);
+  await world.settled(leader.removeMember(dead));
+  await world.settled(leader.removeMember(live));
+  await expect(world.settled(leader.removeMember(id))).rejects.toMatchObject({
+    reason: "all-voters-removed",
+  });
+});
