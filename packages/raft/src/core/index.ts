@@ -70,4 +70,4 @@ export type { ConfigChangeOptions, Proposed } from "./raft-core.js";
 export { RaftCore } from "./raft-core.js";
 export type { AppendTask, ApplyTask, ReadState, Ready, SoftState } from "./ready.js";
 export type { MemberStatus, NodeStatus } from "./status.js";
-export type { HardState, LogStorage, Snapshot, SnapshotMeta } from "./storage.js";
+export type { HardState, History, LogStorage, Snapshot, SnapshotMeta } from "./storage.js";

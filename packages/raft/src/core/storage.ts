@@ -21,6 +21,20 @@ export interface HardState {
    * neither leads nor votes. It is never cleared.
    */
   readonly forgotten?: LogPosition | undefined;
+  /** Which founding the log descends from. The host writes it; the core neither reads nor keeps it. */
+  readonly history?: History | undefined;
+}
+
+/** Identifies one founding of a group; see `host/history/group-history.ts`. */
+export interface History {
+  /** Drawn at random by a leader; 0 while there is none. */
+  readonly id: number;
+  /** A checksum of the founders; 0 if they are unknown. */
+  readonly founders: number;
+  /** The entry that the ID belongs to. */
+  readonly start: LogPosition;
+  /** Whether that entry is known to be committed. Until then, the ID may be replaced with it. */
+  readonly isCommitted: boolean;
 }
 
 /** Where a snapshot stands and who was in the group at that point. */

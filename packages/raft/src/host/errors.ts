@@ -40,6 +40,8 @@ export type RaftHostErrorCode =
   /** This member has less than it acknowledged: its disk was lost, or set back. Remove it from the
    *  group and add a new one, with a node id never used before. */
   | "RAFT_HOST_STATE_LOST"
+  /** This member and its peers come from different foundings of the group, so it has stopped. */
+  | "RAFT_HOST_OTHER_HISTORY"
   /** Two settings contradict each other; the message names both and their values. */
   | "RAFT_HOST_SETTINGS_CONFLICT"
   /** The snapshot that the log names is missing or damaged. */
@@ -128,13 +130,19 @@ const REPLACE =
   "remove this node from the group and add a new one, with a node id never used before" +
   " (docs/raft/operations.md)";
 
+/** Causes of a group's failure whose code callers get instead of `RAFT_HOST_GROUP_FAILED`. */
+const KEPT_CODES: ReadonlySet<RaftHostErrorCode> = new Set([
+  "RAFT_HOST_LOG_FAILED",
+  "RAFT_HOST_OTHER_HISTORY",
+] as const);
+
 export function toGroupFailure(group: number, cause: unknown): RaftHostError {
   const stopped = `group ${group} has stopped: ${reasonOf(cause)}`;
   if (isRaftError(cause) && cause.reason === "acknowledged-lost") {
     const message = `${stopped}; ${REPLACE}`;
     return new RaftHostError({ code: "RAFT_HOST_STATE_LOST", message }, { cause });
   }
-  const isOfLog = isRaftHostError(cause) && cause.code === "RAFT_HOST_LOG_FAILED";
-  const code = isOfLog ? "RAFT_HOST_LOG_FAILED" : "RAFT_HOST_GROUP_FAILED";
+  const isKept = isRaftHostError(cause) && KEPT_CODES.has(cause.code);
+  const code = isKept ? cause.code : "RAFT_HOST_GROUP_FAILED";
   return new RaftHostError({ code, message: stopped }, { cause });
 }

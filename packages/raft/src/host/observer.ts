@@ -13,6 +13,8 @@ export type DropReason =
   | "no-member"
   /** The group has stopped on this host. */
   | "group-failed"
+  /** The sender comes from another founding of the group. */
+  | "other-history"
   /** The inbox is full. */
   | "inbox-full"
   /** The core refused the message; the code is in `detail`. */

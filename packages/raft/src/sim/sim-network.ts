@@ -137,7 +137,7 @@ export class SimNetwork {
       if (this.isCut(from, to)) return;
       trace.number(way);
       trace.bytes(frame);
-      receiver.handler?.onFrame(from as NodeId, frame);
+      receiver.handler?.onFrame(from, frame);
     });
   }
 

@@ -70,7 +70,7 @@ describe("reads", () => {
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
     node.core.proposeConfigChange({
       transition: "auto",
-      changes: [{ operation: "remove", node: 1 as never }],
+      changes: [{ operation: "remove", node: 1 }],
     });
     node.drain();
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 2 }));
@@ -231,7 +231,7 @@ describe("reads", () => {
     node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
     node.core.proposeConfigChange({
       transition: "auto",
-      changes: [{ operation: "remove", node: 2 as never }],
+      changes: [{ operation: "remove", node: 2 }],
     });
     node.core.readIndex(1);
     node.drain();
@@ -243,9 +243,7 @@ describe("reads", () => {
 
 describe("a follower's read", () => {
   const typesSentFor = (node: TestNode, from: number) =>
-    node
-      .step({ type: "read-request", from, to: 1, context: 7 } as PeerMessage)
-      .map(({ type }) => type);
+    node.step({ type: "read-request", from, to: 1, context: 7 }).map(({ type }) => type);
 
   test.each([2, 3])("needs no heartbeat in a group of %i", (size) => {
     expect(typesSentFor(leaderOf(size), 2)).toEqual(["read-response"]);
@@ -267,8 +265,8 @@ describe("a follower's read", () => {
     node.core.proposeConfigChange({
       transition: "explicit",
       changes: [
-        { operation: "remove", node: 3 as never },
-        { operation: "add-voter", node: 4 as never },
+        { operation: "remove", node: 3 },
+        { operation: "add-voter", node: 4 },
       ],
     });
     node.drain();
@@ -285,9 +283,7 @@ describe("a follower's read", () => {
     cluster.isolate(1);
     cluster.campaign(3);
     cluster.propose(3, "newer");
-    const stale = cluster
-      .node(1)
-      .step({ type: "read-request", from: 2, to: 1, context: 7 } as PeerMessage);
+    const stale = cluster.node(1).step({ type: "read-request", from: 2, to: 1, context: 7 });
     expect(stale).toMatchObject([{ type: "read-response", index: 1 }]);
     for (const answer of stale) cluster.node(2).step(answer);
     expect(cluster.node(2).readStates).toEqual([]);

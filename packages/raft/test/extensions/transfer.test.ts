@@ -181,7 +181,7 @@ describe("leadership transfer", () => {
     cluster.isolate(3);
     cluster.node(1).core.proposeConfigChange({
       transition: "auto",
-      changes: [{ operation: "remove", node: 3 as never }],
+      changes: [{ operation: "remove", node: 3 }],
     });
     cluster.node(1).core.transferLeadership(3);
     cluster.settle();

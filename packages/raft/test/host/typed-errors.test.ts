@@ -62,7 +62,7 @@ async function unreadable() {
   world.network.isolate(3, VOTERS);
   await world.settled(group.propose(bytes("x")));
   // The third stops being heard of, and is probed from now on.
-  world.network.tellDown(1, 3 as never);
+  world.network.tellDown(1, 3);
   await world.run(150);
   Object.assign(leading.log.storage(1), {
     entries: () => {

@@ -306,7 +306,7 @@ export class HostedGroup implements GroupState {
     if (core.leader !== undefined || core.role !== "follower") return core.step(message);
     const { term } = core;
     const code = core.step(message);
-    const { role, leader } = core as RaftCore;
+    const { role, leader } = this.core;
     if (leader !== undefined && core.term === term) {
       this.host.observer.onGroupEvent?.(this.id, { type: "became", role, term, leader });
     }
