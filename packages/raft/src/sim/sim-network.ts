@@ -4,7 +4,6 @@
  * ends hear of, a while later and not at the same time.
  */
 
-import type { NodeId } from "../core/ids.js";
 import { SeededRandom } from "../testing/seeded-random.js";
 import type { SimStream, SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";

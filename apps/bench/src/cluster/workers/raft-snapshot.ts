@@ -1,5 +1,4 @@
 /** A large snapshot that is cut off again and again on its way to a new member, while others work. */
-import type { NodeId } from "@titan/raft";
 import type { OutgoingStream, Transport } from "@titan/raft/transport";
 import { median } from "../../figures.js";
 import { measure, pick } from "../load.js";
@@ -84,7 +83,7 @@ export async function sendSnapshot(place: Place, mebibytes: number) {
   const newcomer = new Large(mebibytes);
   await pick(hosts, 2).openGroup({ group: GROUP, stateMachine: newcomer });
   const startedAt = performance.now();
-  const changes = [{ operation: "add-learner", node: 3 as NodeId }] as const;
+  const changes = [{ operation: "add-learner", node: 3 }] as const;
   await leader.changeConfig({ transition: "auto", changes });
   const meanwhile: number[] = [];
   while (newcomer.restored < size) meanwhile.push(await p99Over(1_000));
