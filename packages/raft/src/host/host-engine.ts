@@ -29,7 +29,7 @@ import { SnapshotReceiver } from "./snapshot-receiver.js";
 import { SnapshotSender } from "./snapshot-sender.js";
 import { Ticker } from "./ticker.js";
 import { decodeFrame } from "./wire/frame-codec.js";
-import { isResumeMessage, type WireMessage } from "./wire/host-message.js";
+import { isHistoryMessage, isResumeMessage, type WireMessage } from "./wire/host-message.js";
 
 /** Messages that only a member of the group may send. */
 const MEMBERS_ONLY: ReadonlySet<WireMessage["type"]> = new Set([
@@ -231,6 +231,7 @@ export class HostEngine implements GroupHost {
         else this.sender.onResumeResponse(id, message);
         continue;
       }
+      if (isHistoryMessage(message)) continue;
       const group = this.groups.get(id);
       if (group === undefined || group.state !== "running") {
         const reason = group === undefined ? "unknown-group" : "group-failed";

@@ -39,6 +39,11 @@ export function nodeFreeBytes(directory: string): () => Promise<number> {
 export interface GroupLogs {
   /** Bytes of the largest batch. */
   readonly maxBatchBytes: number;
+  /**
+   * Records that the log belongs to `nodeId`, and rejects if it belongs to another node. A log that
+   * wraps another should pass the call on.
+   */
+  bindTo?(nodeId: number): Promise<void>;
   /** The groups that the log holds anything of, removed ones included, in ascending order. */
   groupIds(): readonly number[];
   /** The group's log, as of the last batch that was written. */

@@ -182,6 +182,7 @@ export function watchLog(inner: GroupLogs, node: SimNode, checker: Checker): Gro
   const { model } = node;
   return {
     maxBatchBytes: inner.maxBatchBytes,
+    bindTo: async (nodeId) => inner.bindTo?.(nodeId),
     groupIds: () => inner.groupIds(),
     storage: (group) => inner.storage(group),
     async append(updates, options) {

@@ -49,8 +49,9 @@ export class SimTransport implements Transport {
           reject(transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} is not responding`));
           return;
         }
-        const { offset } = decodeHeader(copy, { from: this.id as NodeId, to });
-        if (offset > 0) this.#network.world.coverage.hit("snapshot-resumed");
+        // The streams of the service layer begin with 0xff.
+        const isResumed = copy[0] !== 0xff && decodeHeader(copy, { from: this.id, to }).offset > 0;
+        if (isResumed) this.#network.world.coverage.hit("snapshot-resumed");
         resolve(new SimStream(this.#network, this, receiver, copy));
       });
     });
@@ -80,11 +81,11 @@ export class SimTransport implements Transport {
     if (known === generation) return;
     if (known !== undefined) {
       this.#peers.delete(peer);
-      this.handler?.onPeerState(peer as NodeId, "down", "the connection is lost");
+      this.handler?.onPeerState(peer, "down", "the connection is lost");
     }
     if (generation === undefined) return;
     this.#peers.set(peer, generation);
-    this.handler?.onPeerState(peer as NodeId, "up");
+    this.handler?.onPeerState(peer, "up");
   }
 }
 
@@ -108,7 +109,7 @@ export class SimStream implements OutgoingStream {
     this.ends = [from.id, to.id];
     network.streams.add(this);
     to.process.after(0, () => {
-      const work = to.handler?.onStream(from.id as NodeId, header, this.#channel);
+      const work = to.handler?.onStream(from.id, header, this.#channel);
       work?.then(
         () => this.#answer(undefined),
         (error: unknown) => this.#answer(reasonOf(error)),

@@ -27,7 +27,7 @@ const UNAUTHORIZED =
   "the peer rejected this node: unauthorized; it requires TLS with a node certificate (see its log)";
 
 /** Ends an attempt unless it is over, and counts `fault` if there is one. */
-type Fail = (why: string, fault?: TcpFault) => void;
+type Fail = (why: string, fault?: TcpFault, found?: number) => void;
 
 /**
  * Resolves when the peer has agreed to talk.
@@ -48,12 +48,13 @@ export function dial(
       cancelTimeout();
       signal.removeEventListener("abort", giveUp);
     };
-    const fail: Fail = (why, fault) => {
+    const fail: Fail = (why, fault, found) => {
       if (isSettled) return;
       settle();
       socket.destroy();
       const message = `node ${peer} at ${address}: ${why}`;
-      if (fault !== undefined) context.faults.add(fault, { peer, address, message });
+      const detail = { peer, address, message, ...(found !== undefined && { found }) };
+      if (fault !== undefined) context.faults.add(fault, detail);
       const isLimit = fault === "stream-limit";
       reject(
         transportError(
@@ -64,7 +65,7 @@ export function dial(
     };
     const giveUp = (): void => fail("given up");
     const onWelcome = ({ verdict, from, to }: Welcome, rest: Buffer): void => {
-      if (from !== peer) fail(`the address belongs to node ${from}`, "wrong-node");
+      if (from !== peer) fail(`the address belongs to node ${from}`, "wrong-node", from);
       else if (verdict === "unauthorized") fail(UNAUTHORIZED, verdict);
       else if (verdict !== "welcome") fail(`the peer rejected this node: ${verdict}`, verdict);
       else if (to !== nodeId) fail("the response is addressed to another node", "bad-handshake");

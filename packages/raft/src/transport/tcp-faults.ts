@@ -49,6 +49,8 @@ export interface TcpFaultDetail {
   readonly peer?: NodeId;
   /** The other end's address. */
   readonly address?: string;
+  /** With `"wrong-node"`, the node that answered at `address`. */
+  readonly found?: number;
   /** A description for people. */
   readonly message?: string;
 }

@@ -8,6 +8,8 @@ export type RaftWalErrorCode =
   | "RAFT_WAL_CLOSED"
   /** Another process (or this one) has the directory open; the message names it. */
   | "RAFT_WAL_LOCKED"
+  /** The log belongs to another node ID; the message names both. Nothing was changed. */
+  | "RAFT_WAL_WRONG_NODE"
   /** A write or file creation failed. The log is unusable until it is reopened. */
   | "RAFT_WAL_WRITE_FAILED"
   /** An fsync failed and is not retried. The log is unusable until it is reopened. */

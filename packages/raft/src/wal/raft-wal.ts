@@ -19,6 +19,7 @@ import {
   toRecords,
 } from "./group-update.js";
 import { WalHealth } from "./health.js";
+import { bindDirectory } from "./log-owner.js";
 import { LogsByGroup } from "./logs-by-group.js";
 import { type LockedDirectory, openDirectory } from "./open-directory.js";
 import { type RaftWalOptions, resolveWalOptions } from "./options.js";
@@ -114,6 +115,16 @@ export class RaftWal {
   /** The largest encoded size of a batch that `append` accepts. */
   get maxBatchBytes(): number {
     return this.#context.options.maxBatchBytes;
+  }
+
+  /**
+   * Records that the log belongs to `nodeId`, unless it has an owner. `RaftHost.start` calls it.
+   * @throws RaftWalError `RAFT_WAL_WRONG_NODE` if that is another node; `RAFT_WAL_DAMAGED`,
+   *   `RAFT_WAL_READ_FAILED`, `RAFT_WAL_WRITE_FAILED`, `RAFT_WAL_CLOSED`, `RAFT_WAL_POISONED`
+   */
+  async bindTo(nodeId: number): Promise<void> {
+    this.#assertUsable();
+    await bindDirectory(this.#context.fileSystem, this.#context.directory, nodeId);
   }
 
   /** Groups that the log holds anything of, ascending. */

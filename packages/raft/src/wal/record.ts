@@ -24,6 +24,7 @@
  * In these payloads every number takes 8 bytes:
  *
  *     hard state   term, vote (0: none), commit; then, if a log was forgotten, the position where it ended
+ *                  (0, 0: none); then, if there is a history, its ID, founders, position, committed (0 or 1)
  *     position     index, term
  *     config       changedAt, autoLeave (0 or 1), then voters, votersOutgoing, learners,
  *                  learnersNext: each a count and its ids
@@ -34,7 +35,7 @@ import { isRangeError } from "@titan/platform";
 import type { Entry } from "../core/entry.js";
 import { type LogPosition, type NodeId, toLogIndex, toNodeId, toTerm } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
-import type { HardState, Snapshot } from "../core/storage.js";
+import type { HardState, History, Snapshot } from "../core/storage.js";
 import {
   alignUp,
   checksum,
@@ -51,6 +52,8 @@ export const RECORD_HEADER_BYTES = 32;
 const CRC_AT = 28;
 const HARD_STATE_BYTES = 24;
 const POSITION_BYTES = 16;
+const HISTORY_AT = HARD_STATE_BYTES + POSITION_BYTES;
+const HISTORY_BYTES = 40;
 const CONFIG_FIXED_BYTES = 48;
 const SNAPSHOT_FIXED_BYTES = 24;
 
@@ -184,6 +187,7 @@ function payloadBytes(record: WalRecord): number {
     case "relocated":
       return entriesBytes(record.entries);
     case "hard-state":
+      if (record.hardState.history !== undefined) return HISTORY_AT + HISTORY_BYTES;
       return HARD_STATE_BYTES + (record.hardState.forgotten === undefined ? 0 : POSITION_BYTES);
     case "snapshot":
     case "install":
@@ -234,17 +238,34 @@ function encodeHardState(buffer: Buffer, hardState: HardState, at: number): void
   if (hardState.forgotten !== undefined) {
     encodePosition(buffer, hardState.forgotten, at + HARD_STATE_BYTES);
   }
+  if (hardState.history !== undefined) encodeHistory(buffer, hardState.history, at + HISTORY_AT);
+}
+
+function encodeHistory(buffer: Buffer, history: History, at: number): void {
+  writeU64(buffer, history.id, at);
+  writeU64(buffer, history.founders, at + 8);
+  encodePosition(buffer, history.start, at + 16);
+  writeU64(buffer, history.isCommitted ? 1 : 0, at + 32);
+}
+
+function decodeHistory(payload: Buffer): History {
+  return {
+    id: readU64(payload, 0),
+    founders: readU64(payload, 8),
+    start: decodePosition(payload.subarray(16)),
+    isCommitted: readU64(payload, 32) === 1,
+  };
 }
 
 function decodeHardState(payload: Buffer): HardState {
   const vote = readU64(payload, 8);
+  const hasForgotten = payload.length > HARD_STATE_BYTES && readU64(payload, HARD_STATE_BYTES) > 0;
   return {
     term: toTerm(readU64(payload, 0)),
     vote: vote === 0 ? undefined : toNodeId(vote),
     commit: toLogIndex(readU64(payload, 16)),
-    ...(payload.length > HARD_STATE_BYTES && {
-      forgotten: decodePosition(payload.subarray(HARD_STATE_BYTES)),
-    }),
+    ...(hasForgotten && { forgotten: decodePosition(payload.subarray(HARD_STATE_BYTES)) }),
+    ...(payload.length > HISTORY_AT && { history: decodeHistory(payload.subarray(HISTORY_AT)) }),
   };
 }
 

@@ -4,9 +4,10 @@
  * waits until the state machine has restored it.
  */
 
+import { INITIAL_HARD_STATE } from "../../core/memory-storage.js";
 import type { Message } from "../../core/message.js";
 import type { AppendTask } from "../../core/ready.js";
-import type { HardState, Snapshot } from "../../core/storage.js";
+import type { HardState, History, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import type { WriteJob } from "../log-writer.js";
 
@@ -17,6 +18,8 @@ interface Waiting {
 
 export interface AppendTasksDeps {
   readonly group: number;
+  /** The hard state in the log. @default that of an empty log */
+  readonly stored?: HardState;
   readonly write: (job: WriteJob) => void;
   readonly deliver: (message: Message) => void;
   /** Restores the state machine from a snapshot that is in the log, and then calls `done`. */
@@ -32,18 +35,29 @@ export class AppendTasks {
   readonly #waiting: Waiting[] = [];
   /** The newest hard state, if only its commit index has changed and it has not been written. */
   #unwritten: HardState | undefined;
+  /** The newest hard state, written or not. */
+  #latest: HardState;
   /** Callers of `settleCommit` that are still waiting. */
   readonly #settling = new Set<() => void>();
 
   constructor(deps: AppendTasksDeps) {
     this.#deps = deps;
+    this.#latest = deps.stored ?? INITIAL_HARD_STATE;
   }
 
-  /** Queues a task for the disk. */
-  add(task: AppendTask): void {
-    const { entries, snapshot, responses, mustSync } = task;
+  /**
+   * Queues a task for the disk.
+   * @param history that of the log after the task. A new one is written with the task's entries
+   */
+  add(task: AppendTask, history?: History): void {
+    const { entries, snapshot, responses } = task;
+    const isHistoryNew = history !== this.#latest.history;
+    const mustSync = task.mustSync || isHistoryNew;
     const { group, write, restore, onRefused } = this.#deps;
-    if (task.hardState !== undefined) this.#unwritten = task.hardState;
+    if (task.hardState !== undefined || isHistoryNew) {
+      this.#latest = withHistory(task.hardState ?? this.#latest, history);
+      this.#unwritten = this.#latest;
+    }
     const waiting: Waiting = { responses, isDone: false };
     this.#waiting.push(waiting);
     if (!mustSync && snapshot === undefined) {
@@ -108,4 +122,10 @@ export class AppendTasks {
     this.#unwritten = undefined;
     return hardState === undefined ? {} : { hardState };
   }
+}
+
+function withHistory(state: HardState, history: History | undefined): HardState {
+  const { term, vote, commit, forgotten } = state;
+  const base = history === undefined ? { term, vote, commit } : { term, vote, commit, history };
+  return forgotten === undefined ? base : { ...base, forgotten };
 }

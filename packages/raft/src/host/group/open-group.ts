@@ -36,9 +36,10 @@ export interface GroupInit {
    * even as a removed one. Without it, this host waits for the members to add it.
    *
    * Never found a group again on a host that has lost its disk: it has forgotten its vote. Remove
-   * the member and add a new one with another node id.
+   * the member and add a new one with another node id. Each founding has its own identity; members
+   * of different ones refuse each other, and one side stops with `RAFT_HOST_OTHER_HISTORY`.
    */
-  readonly founders?: Founders;
+  readonly founders?: Founders | undefined;
   /**
    * The members in the order in which they should take over from a leader that fails or resigns,
    * the same on all hosts. Groups with the same order move to the same host, at the same time.

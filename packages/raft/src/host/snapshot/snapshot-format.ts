@@ -10,6 +10,7 @@
 import { crc32 } from "node:zlib";
 import { NO_BYTES } from "../../core/entry.js";
 import type { Addressed, SnapshotRequest } from "../../core/message.js";
+import type { History } from "../../core/storage.js";
 import { readU64, writeU64 } from "../../wal/byte-layout.js";
 import { RaftHostError } from "../errors.js";
 import type { SnapshotChunks } from "../state-machine.js";
@@ -194,15 +195,17 @@ export interface StreamHeader {
   readonly message: SnapshotRequest;
   readonly name: string;
   readonly offset: number;
+  /** The sender's history; earlier releases state none. */
+  readonly history?: History | undefined;
 }
 
-export function encodeHeader({ group, message, name, offset }: StreamHeader): Uint8Array {
+export function encodeHeader({ group, message, name, offset, history }: StreamHeader): Uint8Array {
   const { from, to } = message;
   // The data name a local file, which means nothing to another host.
   const snapshot = { meta: message.snapshot.meta, data: NO_BYTES };
   return encodeFrame([
-    { group, message: { ...message, snapshot } },
-    { group, message: { type: "resume-response", from, to, name, offset } },
+    { group, message: { ...message, snapshot }, history },
+    { group, message: { type: "resume-response", from, to, name, offset }, history },
   ]);
 }
 
@@ -217,7 +220,8 @@ export function decodeHeader(header: Uint8Array, ends: Addressed): StreamHeader 
     throw noHeader("unexpected messages");
   }
   const { name, offset } = second.message;
-  return { group: first.group, message: first.message, name, offset };
+  const { group, history } = first;
+  return { group, message: first.message, name, offset, ...(history && { history }) };
 }
 
 function noHeader(what: string): RaftHostError {

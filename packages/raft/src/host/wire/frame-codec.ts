@@ -5,23 +5,37 @@
  *     version (1 byte), then sections: [bytes that follow, u32][code, u8][group, varint][body]
  *
  * A section of unknown code is skipped, so that a newer release may add some; a frame with anything
- * else wrong is dropped whole.
+ * else wrong is dropped whole. A history section holds for the messages of its group that directly
+ * follow it.
  */
 
 import { ByteReader, ByteWriter, isRangeError, MalformedBytes } from "@titan/platform";
 import type { Addressed } from "../../core/message.js";
+import type { History } from "../../core/storage.js";
 import type { WireMessage } from "./host-message.js";
-import { MESSAGE_CODES, readMessageBody, writeMessageBody } from "./message-codec.js";
+import {
+  HISTORY_CODE,
+  MESSAGE_CODES,
+  readHistory,
+  readMessageBody,
+  writeHistory,
+  writeMessageBody,
+} from "./message-codec.js";
 
 export const FRAME_VERSION = 1;
 
 export interface GroupMessage {
   readonly group: number;
   readonly message: WireMessage;
+  /** The sender's history; earlier releases state none. */
+  readonly history?: History | undefined;
 }
 
 export class FrameBuilder {
   readonly #writer = new ByteWriter(512);
+  /** The history that was stated last, and of which group. */
+  #history: History | undefined;
+  #group = 0;
 
   constructor() {
     this.#writer.u8(FRAME_VERSION);
@@ -31,23 +45,41 @@ export class FrameBuilder {
     return this.#writer.length;
   }
 
-  add({ group, message }: GroupMessage): void {
+  add({ group, message, history }: GroupMessage): void {
     const writer = this.#writer;
-    const start = writer.length;
-    writer.u32(0);
-    writer.u8(MESSAGE_CODES[message.type]);
-    writer.varint(group);
+    if (history !== undefined && (history !== this.#history || group !== this.#group)) {
+      const start = this.#beginSection(HISTORY_CODE, group);
+      writeHistory(writer, history);
+      this.#endSection(start);
+    }
+    this.#history = history;
+    this.#group = group;
+    const start = this.#beginSection(MESSAGE_CODES[message.type], group);
     writeMessageBody(writer, message);
-    writer.patchU32(writer.length - start - 4, start);
+    this.#endSection(start);
   }
 
   /** Takes back the messages that came after the frame had this length. */
   cutTo(length: number): void {
     this.#writer.cutTo(length);
+    this.#history = undefined;
   }
 
   finish(): Uint8Array {
     return this.#writer.finish();
+  }
+
+  #beginSection(code: number, group: number): number {
+    const writer = this.#writer;
+    const start = writer.length;
+    writer.u32(0);
+    writer.u8(code);
+    writer.varint(group);
+    return start;
+  }
+
+  #endSection(start: number): void {
+    this.#writer.patchU32(this.#writer.length - start - 4, start);
   }
 }
 
@@ -82,6 +114,8 @@ function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   if (frame[0] !== FRAME_VERSION) return { problem: `frame version ${frame[0] ?? "missing"}` };
   const messages: GroupMessage[] = [];
   let unknownSections = 0;
+  let history: History | undefined;
+  let lastGroup = 0;
   let at = 1;
   while (at < frame.length) {
     const length = new ByteReader(frame, at).u32();
@@ -91,14 +125,21 @@ function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
     const code = section.u8();
     const group = section.varint();
     if (group === 0) return { problem: "group 0" };
+    if (group !== lastGroup) history = undefined;
+    lastGroup = group;
+    at = end;
+    if (code === HISTORY_CODE) {
+      history = readHistory(section);
+      section.expectEnd();
+      continue;
+    }
     const message = readMessageBody(code, section, ends);
     if (message === undefined) {
       unknownSections += 1;
     } else {
       section.expectEnd();
-      messages.push({ group, message });
+      messages.push(history === undefined ? { group, message } : { group, message, history });
     }
-    at = end;
   }
   return { messages, unknownSections };
 }

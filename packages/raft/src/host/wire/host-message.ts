@@ -40,10 +40,30 @@ interface NoticeRequest extends Addressed {
   readonly type: "notice-request";
 }
 
+/** Asks for, or states, the history that every message carries. A response repeats the `round`. */
+export interface HistoryQuery extends Addressed {
+  readonly type: "history-request" | "history-response";
+  readonly round: number;
+}
+
+/** A leader that has just heard from a quorum of its `voters` has the addressee as a member. */
+interface HistoryClaim extends Addressed {
+  readonly type: "history-claim";
+  readonly voters: number;
+}
+
+/** Sent only when two histories have met; see `history/conflict.ts`. */
+export type HistoryMessage = HistoryQuery | HistoryClaim;
+
 /** The messages that a hosted group handles itself, without its core. */
 export type HostMessage = SleepMessage | LeaseMessage | NoticeRequest;
 
-export type WireMessage = PeerMessage | HostMessage | ResumeMessage;
+export type WireMessage = PeerMessage | HostMessage | ResumeMessage | HistoryMessage;
+
+export function isHistoryMessage(message: WireMessage): message is HistoryMessage {
+  const { type } = message;
+  return type === "history-request" || type === "history-response" || type === "history-claim";
+}
 
 export function isSleepMessage(message: WireMessage): message is SleepMessage {
   return message.type === "sleep-request" || message.type === "sleep-response";

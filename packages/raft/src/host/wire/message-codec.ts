@@ -13,8 +13,14 @@ import {
   toNodeId,
 } from "../../core/ids.js";
 import type { ConfigState } from "../../core/membership.js";
-import type { Addressed, AppendRequest, VoteRequest, VoteResponse } from "../../core/message.js";
-import type { Snapshot } from "../../core/storage.js";
+import type {
+  Addressed,
+  AppendRequest,
+  PeerMessage,
+  VoteRequest,
+  VoteResponse,
+} from "../../core/message.js";
+import type { History, Snapshot } from "../../core/storage.js";
 import type { WireMessage } from "./host-message.js";
 
 /** The codes on the wire. A code is never reused. */
@@ -40,7 +46,13 @@ export const MESSAGE_CODES = {
   "lease-request": 19,
   "lease-response": 20,
   "notice-request": 21,
+  "history-request": 23,
+  "history-response": 24,
+  "history-claim": 25,
 } as const satisfies Record<WireMessage["type"], number>;
+
+/** The code of the section that states the history of the messages after it. */
+export const HISTORY_CODE = 22;
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "config-change", "single-config-change"];
 /** Type, term and length take a byte each at least. */
@@ -77,7 +89,6 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
       writer.varint(message.readPosition);
       return;
     case "timeout-now":
-    case "notice-request":
       return;
     case "transfer-request":
       writer.varint(message.transferee);
@@ -95,6 +106,23 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
       return;
     case "snapshot-request":
       writeSnapshot(writer, message.snapshot);
+      return;
+    default:
+      writeHostBody(writer, message);
+  }
+}
+
+/** Writes the messages that hosts add to the protocol. */
+function writeHostBody(writer: ByteWriter, message: Exclude<WireMessage, PeerMessage>): void {
+  switch (message.type) {
+    case "notice-request":
+      return;
+    case "history-request":
+    case "history-response":
+      writer.varint(message.round);
+      return;
+    case "history-claim":
+      writer.varint(message.voters);
       return;
     case "sleep-request":
     case "sleep-response":
@@ -202,9 +230,31 @@ function readHostBody(
     }
     case 21:
       return { type: "notice-request", from, to };
+    case 23:
+      return { type: "history-request", from, to, round: reader.varint() };
+    case 24:
+      return { type: "history-response", from, to, round: reader.varint() };
+    case 25:
+      return { type: "history-claim", from, to, voters: reader.varint() };
     default:
       return undefined;
   }
+}
+
+export function writeHistory(writer: ByteWriter, history: History): void {
+  writer.varint(history.id);
+  writer.u32(history.founders);
+  writePosition(writer, history.start);
+  writer.flag(history.isCommitted);
+}
+
+export function readHistory(reader: ByteReader): History {
+  const id = reader.varint();
+  const founders = reader.u32();
+  const start = readPosition(reader);
+  const isCommitted = reader.flag();
+  if (id === 0 && isCommitted) throw new MalformedBytes("a committed history without an ID");
+  return { id, founders, start, isCommitted };
 }
 
 function readTerm(reader: ByteReader): Term {

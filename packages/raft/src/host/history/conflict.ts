@@ -1,0 +1,113 @@
+/**
+ * Decides which side stops when two histories meet. Their messages are dropped in any case, so this
+ * concerns only availability: a member that cannot win must say so, and a stray must not stop a
+ * group that works.
+ *
+ * While foreign messages arrive, a member asks its voters for their histories, in at most one round
+ * per election timeout. A leader that a quorum has answered claims its foreign members. A member
+ * stops if
+ * - so many of its voters are foreign that no quorum is left; or
+ * - it is claimed by a leader with at least as many voters; or
+ * - it is claimed by any leader, and has had none of its own for `PATIENCE` election timeouts.
+ */
+
+import type { NodeId } from "../../core/ids.js";
+import { type ConfigState, isMember } from "../../core/membership.js";
+import { jointVote, type VoteResult } from "../../core/quorum.js";
+import type { HistoryQuery, WireMessage } from "../wire/host-message.js";
+import type { HistoryGroup } from "./history-group.js";
+
+const PATIENCE = 3;
+
+export class Conflict {
+  readonly #group: HistoryGroup;
+  #round = 0;
+  #roundStartMs = Number.NEGATIVE_INFINITY;
+  /** Of this round: members that are foreign, voters that are not, and members that were claimed. */
+  readonly #foreign = new Set<NodeId>();
+  readonly #confirmed = new Set<NodeId>();
+  readonly #claimed = new Set<NodeId>();
+  /** When the first of the claims came that have found this member without a leader. */
+  #leaderlessSinceMs: number | undefined;
+
+  constructor(group: HistoryGroup) {
+    this.#group = group;
+  }
+
+  /** @returns why this member must stop; undefined if it continues */
+  hearForeign(message: WireMessage): string | undefined {
+    const { host, config } = this.#group;
+    const nowMs = host.ports.clock.monotonicMs();
+    if (nowMs - this.#roundStartMs >= this.#electionMs) this.#beginRound(nowMs, message.from);
+    if (isMember(config, message.from)) this.#foreign.add(message.from);
+    if (message.type === "history-claim" && this.#yieldsTo(message.voters, nowMs)) {
+      return `node ${message.from} leads another founding of this group, which counts this node as a member`;
+    }
+    if (this.#isOutvoted) {
+      const nodes = [...this.#foreign].sort((a, b) => a - b).join(", ");
+      return `no quorum is left, because these members come from another founding of this group: ${nodes}`;
+    }
+    this.#claim();
+    return undefined;
+  }
+
+  /** Notes an answer from a member with the same history. */
+  hearConfirmation({ from, round }: HistoryQuery): void {
+    if (round !== this.#round) return;
+    this.#confirmed.add(from);
+    this.#claim();
+  }
+
+  get #electionMs(): number {
+    const { electionTicks, tickMs } = this.#group.host.options;
+    return electionTicks * tickMs;
+  }
+
+  #beginRound(nowMs: number, foreigner: NodeId): void {
+    const { host, config } = this.#group;
+    const from = host.nodeId;
+    // After a long pause, this is a new conflict.
+    if (nowMs - this.#roundStartMs > PATIENCE * this.#electionMs)
+      this.#leaderlessSinceMs = undefined;
+    this.#round += 1;
+    this.#roundStartMs = nowMs;
+    for (const nodes of [this.#foreign, this.#confirmed, this.#claimed]) nodes.clear();
+    this.#confirmed.add(from);
+    for (const to of new Set([foreigner, ...config.voters, ...config.votersOutgoing])) {
+      if (to !== from) this.#group.send({ type: "history-request", from, to, round: this.#round });
+    }
+  }
+
+  /** A follower trusts its leader, whose configuration may be newer. */
+  get #isOutvoted(): boolean {
+    const { config, core } = this.#group;
+    const { role, leader } = core;
+    if (role !== "leader" && leader !== undefined && !this.#foreign.has(leader)) return false;
+    return tally(config, (voter) => !this.#foreign.has(voter)) === "lost";
+  }
+
+  #yieldsTo(voters: number, nowMs: number): boolean {
+    const { config, core } = this.#group;
+    if (voters >= config.voters.length) return true;
+    this.#leaderlessSinceMs =
+      core.leader === undefined ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
+    return nowMs - (this.#leaderlessSinceMs ?? nowMs) >= PATIENCE * this.#electionMs;
+  }
+
+  #claim(): void {
+    const { config, core, host } = this.#group;
+    if (core.role !== "leader" || core.termAt(core.commitIndex) !== core.term) return;
+    if (tally(config, (voter) => this.#confirmed.has(voter)) !== "won") return;
+    const voters = config.voters.length;
+    for (const to of this.#foreign) {
+      if (this.#claimed.has(to)) continue;
+      this.#claimed.add(to);
+      this.#group.send({ type: "history-claim", from: host.nodeId, to, voters });
+    }
+  }
+}
+
+function tally(config: ConfigState, cast: (voter: NodeId) => boolean): VoteResult {
+  const voters = { incoming: new Set(config.voters), outgoing: new Set(config.votersOutgoing) };
+  return jointVote(voters, cast);
+}

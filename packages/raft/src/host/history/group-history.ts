@@ -1,0 +1,209 @@
+/**
+ * Keeps apart the histories of groups that were founded separately. Their terms and indexes
+ * coincide, so Raft's log matching would join them without an error.
+ *
+ * A group's first leader draws a random ID for the first entry of its term, and the ID shares the
+ * fate of that entry: it is stored in the same write, dropped if another first leader overwrites
+ * the entry, and final once the entry is committed. So the members of one founding never have two
+ * committed IDs. Every message carries the sender's; `relation.ts` compares them.
+ *
+ * The ID is not part of the entry, which earlier releases could not apply. Their logs have none,
+ * and their messages are not checked. A leader with such a log takes a committed ID from a member,
+ * or draws one for a new empty entry once all members have reported that they have none.
+ */
+
+import { crc32 } from "node:zlib";
+import { NO_BYTES } from "../../core/entry.js";
+import { isRaftError } from "../../core/errors.js";
+import { INDEX_ZERO, type LogIndex, type NodeId, TERM_ZERO, toLogIndex } from "../../core/ids.js";
+import { type ConfigState, isMember } from "../../core/membership.js";
+import type { PeerMessage } from "../../core/message.js";
+import type { History } from "../../core/storage.js";
+import { RaftHostError } from "../errors.js";
+import {
+  type HistoryMessage,
+  type HostMessage,
+  isHistoryMessage,
+  type WireMessage,
+} from "../wire/host-message.js";
+import { Conflict } from "./conflict.js";
+import type { HistoryGroup } from "./history-group.js";
+import { haveOtherFounders, judge } from "./relation.js";
+
+const NO_HISTORY: History = {
+  id: 0,
+  founders: 0,
+  start: { index: INDEX_ZERO, term: TERM_ZERO },
+  isCommitted: false,
+};
+
+/** The founding snapshot stands at index 1. */
+const FIRST_ENTRY = toLogIndex(2);
+
+export class GroupHistory {
+  /** This member's history. It is replaced, never changed. */
+  own: History;
+  readonly #group: HistoryGroup;
+  #conflict: Conflict | undefined;
+  /** The term in which an ID was last dropped. Earlier messages were made for other entries. */
+  #droppedInTerm = 0;
+  /** The members that have told this leader, in `term`, that they have no ID. */
+  #withoutId: { readonly term: number; readonly members: Set<NodeId> } | undefined;
+
+  constructor(group: HistoryGroup, stored: History | undefined) {
+    this.#group = group;
+    this.own = stored ?? NO_HISTORY;
+    this.update();
+  }
+
+  /** What to store with the hard state. */
+  get durable(): History | undefined {
+    return this.own.id === 0 ? undefined : this.own;
+  }
+
+  /** Whether a message has waited so long that `own` does not describe it. It must not be sent. */
+  isOutdated(message: WireMessage): boolean {
+    return this.#droppedInTerm > 0 && "term" in message && message.term < this.#droppedInTerm;
+  }
+
+  /**
+   * Checks a message before the group sees it. It may stop the group.
+   * @param theirs the sender's history; undefined from an earlier release
+   * @returns what to handle, if anything
+   */
+  admit(
+    message: PeerMessage | HostMessage | HistoryMessage,
+    theirs: History | undefined,
+  ): PeerMessage | HostMessage | undefined {
+    if (theirs === undefined) return isHistoryMessage(message) ? undefined : message;
+    const { core, host, id } = this.#group;
+    const verdict = judge(this.own, theirs, message, core);
+    if (message.type === "history-request") {
+      const { from, to, round } = message;
+      this.#group.send({ type: "history-response", from: to, to: from, round });
+    }
+    if (verdict === "accept") {
+      const isConfirmation = message.type === "history-response" && theirs.id === this.own.id;
+      if (isConfirmation) this.#conflict?.hearConfirmation(message);
+      return isHistoryMessage(message) ? undefined : message;
+    }
+    if (verdict === "needs-snapshot" && message.type === "append-request") {
+      // No entry has term 0, so the core answers that it has nothing in common with the leader.
+      return { ...message, previous: { ...message.previous, term: TERM_ZERO }, entries: [] };
+    }
+    const hasOtherFounders = haveOtherFounders(this.own, theirs);
+    if (verdict === "ignore" && !hasOtherFounders) return undefined;
+    const difference = hasOtherFounders ? "other founders" : `history ${hex(theirs)}`;
+    const detail = `group ${id}: ${message.type} from another founding (${difference})`;
+    host.observer.onDropped?.(message.from, "other-history", detail);
+    if (verdict === "ignore") return undefined;
+    this.#conflict ??= new Conflict(this.#group);
+    const reason =
+      verdict === "overruled"
+        ? `node ${message.from} leads another founding of this group`
+        : this.#conflict.hearForeign(message);
+    if (reason !== undefined) this.#stop(reason, theirs);
+    return undefined;
+  }
+
+  /** Follows the core after it has handled a message that `admit` let through. */
+  learn(message: PeerMessage, theirs: History | undefined): void {
+    if (this.own.isCommitted) return;
+    this.update();
+    if (theirs === undefined || haveOtherFounders(this.own, theirs)) return;
+    const { core, config } = this.#group;
+    const { id } = this.own;
+    if (id !== 0) {
+      if (id === theirs.id && theirs.isCommitted) this.own = theirs;
+      return;
+    }
+    if (!("term" in message) || message.term !== core.term) return;
+    if (core.role !== "leader") {
+      if (message.from === core.leader) this.#adopt(theirs);
+    } else if (message.type === "heartbeat-response" && isMember(config, message.from)) {
+      if (theirs.isCommitted) this.own = theirs;
+      else if (theirs.id === 0) this.#membersWithoutId().add(message.from);
+    }
+  }
+
+  /** Brings `own` in line with the core's log. Call it before the core's work is handed out. */
+  update(): void {
+    if (this.own.isCommitted) return;
+    const { core, config } = this.#group;
+    const { id, start } = this.own;
+    if (id !== 0) {
+      if (core.termAt(start.index) === start.term) {
+        if (core.commitIndex >= start.index) this.own = { ...this.own, isCommitted: true };
+        return;
+      }
+      this.own = NO_HISTORY;
+      this.#droppedInTerm = core.term;
+    }
+    const isFirstLeader = core.role === "leader" && core.termAt(FIRST_ENTRY) === core.term;
+    if (isFirstLeader) {
+      this.#draw(FIRST_ENTRY, checksumOf(config));
+      return;
+    }
+    const founders = core.lastIndex === 1 ? checksumOf(config) : 0;
+    if (founders !== this.own.founders) this.own = { ...NO_HISTORY, founders };
+  }
+
+  /** Gives an ID to a group that an earlier release has founded. */
+  tick(): void {
+    if (this.own.id !== 0) return;
+    this.update();
+    const { core, config } = this.#group;
+    // Until the leader has applied an entry of its term, its configuration may lack a member.
+    const isReady = core.role === "leader" && core.termAt(core.appliedIndex) === core.term;
+    if (this.own.id !== 0 || !isReady) return;
+    const without = this.#membersWithoutId();
+    const members = [...config.voters, ...config.votersOutgoing, ...config.learners];
+    if (!members.every((member) => member === core.id || without.has(member))) return;
+    try {
+      this.#draw(core.propose(NO_BYTES).index, 0);
+    } catch (error) {
+      // After a refusal, such as during a leadership transfer, the next tick tries again.
+      if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
+    }
+  }
+
+  #adopt(theirs: History): void {
+    if (theirs.id === 0) return;
+    const { index, term } = theirs.start;
+    if (theirs.isCommitted || this.#group.core.termAt(index) === term) this.own = theirs;
+  }
+
+  #draw(index: LogIndex, founders: number): void {
+    const { host, core } = this.#group;
+    const { random } = host.ports;
+    const id = 1 + random.nextInt(2 ** 32) + random.nextInt(2 ** 20) * 2 ** 32;
+    this.own = { id, founders, start: { index, term: core.term }, isCommitted: false };
+  }
+
+  #membersWithoutId(): Set<NodeId> {
+    const { term } = this.#group.core;
+    if (this.#withoutId?.term !== term) this.#withoutId = { term, members: new Set() };
+    return this.#withoutId.members;
+  }
+
+  #stop(reason: string, theirs: History): void {
+    const advice = haveOtherFounders(this.own, theirs)
+      ? "Their `founders` differ: give all founders the same list, and later members none"
+      : `This node has history ${hex(this.own)} and they have ${hex(theirs)}, as after directories were emptied`;
+    const message =
+      `${reason}. ${advice}. Nothing was mixed, and this node's data is unchanged. To keep the other ` +
+      "history, replace this node by one with an empty directory and a new node ID; to keep this " +
+      "one, stop the other's members and restart this node (docs/raft/operations.md)";
+    this.#group.fail(new RaftHostError({ code: "RAFT_HOST_OTHER_HISTORY", message }));
+  }
+}
+
+/** Never 0, except for a member that has no configuration yet. */
+function checksumOf({ voters, learners }: ConfigState): number {
+  if (voters.length === 0) return 0;
+  return crc32(`${voters.join(",")};${learners.join(",")}`) || 1;
+}
+
+function hex({ id }: History): string {
+  return id === 0 ? "none" : id.toString(16);
+}

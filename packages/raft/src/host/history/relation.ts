@@ -1,0 +1,77 @@
+/** What a member does with a message, given its own history and the sender's. */
+
+import type { LogPosition } from "../../core/ids.js";
+import type { RaftCore } from "../../core/raft-core.js";
+import type { History } from "../../core/storage.js";
+import type { WireMessage } from "../wire/host-message.js";
+
+export type Verdict =
+  | "accept"
+  /** One side has committed nothing, and can still take over the other's history. */
+  | "ignore"
+  /** This member has no entries, but other founders. Only a snapshot replaces those. */
+  | "needs-snapshot"
+  /** The sender has another history. */
+  | "foreign"
+  /** As `foreign`, and this member has committed nothing that could oppose the sender's leader. */
+  | "overruled";
+
+type Log = Pick<RaftCore, "termAt" | "commitIndex">;
+
+export function judge(own: History, theirs: History, message: WireMessage, log: Log): Verdict {
+  if (haveOtherFounders(own, theirs)) {
+    if (own.id === 0) return judgeWithoutEntries(theirs, message);
+    return theirs.id === 0 ? acceptOnlyResponse(message) : "foreign";
+  }
+  if (theirs.id === 0 || theirs.id === own.id) return "accept";
+  if (own.id === 0) return contradictsCommitted(theirs, log) ? "foreign" : "accept";
+  // A term has one leader, which draws one ID.
+  const isSameStart =
+    own.start.index === theirs.start.index && own.start.term === theirs.start.term;
+  if (isSameStart || (own.isCommitted && theirs.isCommitted)) return "foreign";
+  // The sender may be a first leader that was deposed. It must not lead, but it can catch up.
+  if (own.isCommitted) return acceptOnlyResponse(message);
+  if (!reliesOnEntry(message, own.start.index, log)) return "accept";
+  return theirs.isCommitted ? "overruled" : "foreign";
+}
+
+export function haveOtherFounders(own: History, theirs: History): boolean {
+  return own.founders !== 0 && theirs.founders !== 0 && own.founders !== theirs.founders;
+}
+
+/** A new member is often given `founders` that include itself. It joins as if it had none. */
+function judgeWithoutEntries(theirs: History, message: WireMessage): Verdict {
+  const { type } = message;
+  if (!theirs.isCommitted) {
+    // Only a campaign shows that the sender counts this member among its founders.
+    return type === "pre-vote-request" || type === "vote-request" ? "foreign" : "ignore";
+  }
+  if (type === "append-request") return "needs-snapshot";
+  if (type === "snapshot-request") return message.snapshot.meta.index > 1 ? "accept" : "overruled";
+  return type === "heartbeat-request" ? "accept" : "ignore";
+}
+
+function acceptOnlyResponse({ type }: WireMessage): Verdict {
+  return type.endsWith("-response") ? "accept" : "ignore";
+}
+
+/** For a log of an earlier release, which has entries but no ID. */
+function contradictsCommitted({ start, isCommitted }: History, log: Log): boolean {
+  if (!isCommitted || log.commitIndex < start.index) return false;
+  return (log.termAt(start.index) ?? start.term) !== start.term;
+}
+
+/**
+ * Whether the core would conclude that the sender has the same entries up to `index` or beyond. In
+ * one history it would then have the same ID, so the terms agree only by chance.
+ */
+function reliesOnEntry(message: WireMessage, index: number, log: Log): boolean {
+  const has = (position: LogPosition | undefined): boolean =>
+    position !== undefined &&
+    position.index >= index &&
+    log.termAt(position.index) === position.term;
+  if (message.type === "append-request") return has(message.previous);
+  if (message.type === "snapshot-request") return has(message.snapshot.meta);
+  if (message.type === "heartbeat-request") return message.commit >= index;
+  return "committed" in message && has(message.committed);
+}
