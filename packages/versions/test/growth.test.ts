@@ -9,9 +9,9 @@ const stored = <V>(value: V): V => JSON.parse(JSON.stringify(value)) as V;
 const sizeOf = (value: unknown): number => JSON.stringify(value).length;
 /** With its own random source, a change knows nothing of earlier ones, like a new process. */
 const newWriter = (): ChangeOptions => ({ random: () => Math.random() });
-const WRITERS: [string, () => ChangeOptions, number][] = [
-  ["one writer", () => ({}), 3_000],
-  ["a new writer for each change", newWriter, 8_000],
+const WRITERS: [string, () => ChangeOptions][] = [
+  ["one writer", () => ({})],
+  ["a new writer for each change", newWriter],
 ];
 
 function repeat<V>(value: V, times: number, change: (value: V, at: number) => V): V {
@@ -41,15 +41,24 @@ const released = {
   },
 };
 
-describe.each(WRITERS)("with %s", (_, options, mostBytes) => {
-  test("a map and a set stay small when the same key keeps changing", () => {
-    const assign = (map: ORMap<number>, at: number) => ORMap.set(map, "tea", at, options());
-    const toggle = (set: ORSet<string>, at: number) =>
-      (at % 3 === 0 ? ORSet.remove : ORSet.add)(set, "tea", options());
-    expect(sizeOf(repeat(ORMap.empty<number>(), 400, assign))).toBeLessThan(mostBytes);
-    expect(sizeOf(repeat(ORSet.empty<string>(), 400, toggle))).toBeLessThan(mostBytes);
-  });
+test.each([1, 20])("a map and a set stay small when %i writers keep changing a key", (count) => {
+  const writers = Array.from({ length: count }, newWriter);
+  const assign = (map: ORMap<number>, at: number) => ORMap.set(map, "tea", at, writers[at % count]);
+  const toggle = (set: ORSet<string>, at: number) =>
+    (at % 3 === 0 ? ORSet.remove : ORSet.add)(set, "tea", writers[at % count]);
+  expect(sizeOf(repeat(ORMap.empty<number>(), 400, assign))).toBeLessThan(3_000);
+  expect(sizeOf(repeat(ORSet.empty<string>(), 400, toggle))).toBeLessThan(3_000);
+});
 
+test("pruning drops the tombstones of past writers by their age", () => {
+  const map = repeat(ORMap.empty<number>(), 200, (old, at) =>
+    ORMap.set(old, "tea", at, { ...newWriter(), now: () => at }),
+  );
+  expect(map.removed).toHaveLength(199);
+  expect(ORMap.prune(map, 190).removed).toHaveLength(10);
+});
+
+describe.each(WRITERS)("with %s", (_, options) => {
   test("no earlier copy restores a removed key, even through an older release", () => {
     const copies = [ORMap.set(undefined, "other", -1, options())];
     for (let at = 0; at < 170; at++) copies.push(ORMap.set(copies.at(-1), "tea", at, options()));
@@ -69,7 +78,7 @@ describe.each(WRITERS)("with %s", (_, options, mostBytes) => {
   });
 });
 
-test("a concurrent assignment survives any number of changes by fewer than 128 writers", () => {
+test("a concurrent assignment survives any number of changes by any number of writers", () => {
   const base = ORMap.set(seasoned(), "tea", [-2]);
   const quiet = ORMap.set(base, "tea", [-1]);
   const later = { now: () => Date.now() + 60_000 };
@@ -77,8 +86,24 @@ test("a concurrent assignment survives any number of changes by fewer than 128 w
   const crowded = (writers: number) =>
     repeat(busy, writers, (map) => ORMap.set(map, "tea", [7], newWriter()));
   expect(ORMap.get(ORMap.merge(quiet, busy), "tea", concat)).toEqual([-1, 199]);
-  expect(ORMap.get(ORMap.merge(quiet, crowded(126)), "tea", concat)).toEqual([-1, 7]);
-  expect(ORMap.get(ORMap.merge(quiet, crowded(128)), "tea", concat)).toEqual([7]);
+  expect(ORMap.get(ORMap.merge(quiet, crowded(300)), "tea", concat)).toEqual([-1, 7]);
+});
+
+test("an addition survives the removals of 200 writers that have not seen it", () => {
+  const toggle = (set: ORSet<string>) => ORSet.remove(ORSet.add(set, "tea", newWriter()), "tea");
+  const base = repeat(ORSet.empty<string>(), 20, toggle);
+  const quiet = ORSet.add(base, "tea");
+  expect(ORSet.values(ORSet.merge(quiet, repeat(base, 200, toggle)))).toEqual(["tea"]);
+});
+
+test("an older release that merges a stale copy and prunes does not restore a removed key", () => {
+  const copy = ORMap.set(seasoned(), "tea", [0]);
+  const changed = repeat(copy, 100, (map, at) => ORMap.set(map, "tea", [at]));
+  const { items, removed } = released.merge(copy, ORMap.remove(changed, "tea"));
+  const tomorrow = Date.now() + 86_400_000;
+  const pruned = { items, removed: removed.filter(([, time]) => time >= tomorrow) };
+  expect(ORMap.has(pruned, "tea")).toBe(false);
+  expect(ORMap.prune(pruned, tomorrow)).toEqual(ORMap.empty());
 });
 
 test("with keepTombstones, an older release restores nothing from a copy of any age", () => {
@@ -101,10 +126,10 @@ const bursts = (lengths: number[]) =>
   );
 
 test("merging is commutative, associative and idempotent, whoever wrote and however much", () => {
-  // Two branches that each are close to the most writers, so that merges and changes exceed them.
+  // Two branches that each have more tombstones than are kept for older releases.
   const base = seasoned();
   const crowd = (_: unknown, branch: number) =>
-    repeat(base, 124, (map) => ORMap.set(map, "tea", [0], { ...newWriter(), now: () => branch }));
+    repeat(base, 40, (map) => ORMap.set(map, "tea", [0], { ...newWriter(), now: () => branch }));
   const starts = [base, ...Array.from({ length: 2 }, crowd)];
   checkProperty(bursts([1, 3, 6]), (list) => {
     const states = [...starts];

@@ -5,7 +5,14 @@
  */
 import { wrongType } from "../checks.js";
 import { type ChangeOptions, currentTime } from "./tag.js";
-import { isChained, nextTag, type Tombstone, Tombstones } from "./tombstones.js";
+import {
+  isChained,
+  nextTag,
+  removedAtOf,
+  type Tombstone,
+  Tombstones,
+  toStored,
+} from "./tombstones.js";
 
 /** Tagged items and the tombstones of removed ones, both sorted by tag. */
 export interface Observed<T> {
@@ -84,8 +91,10 @@ export function replaceItems<T>(
 }
 
 export function mergeObserved<T>(first: Observed<T>, second: Observed<T>): Observed<T> {
-  const removed = new Map(first.removed);
-  for (const [tag, time] of second.removed) removed.set(tag, Math.max(time, removed.get(tag) ?? 0));
+  const removed = new Map(first.removed.map(toStored));
+  for (const [tag, time] of second.removed.map(toStored)) {
+    removed.set(tag, Math.max(time, removed.get(tag) ?? 0));
+  }
   const items = new Map([...first.items, ...second.items]);
   return compact([...items].sort(byTag), [...removed].sort(byTag));
 }
@@ -100,5 +109,5 @@ export function pruneObserved<T>(state: Observed<T>, removedBeforeMs: number): O
     );
   }
   const { items, removed } = stateOf(state);
-  return { items, removed: removed.filter(([, time]) => time >= removedBeforeMs) };
+  return { items, removed: removed.filter((one) => removedAtOf(one) >= removedBeforeMs) };
 }

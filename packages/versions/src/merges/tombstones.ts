@@ -5,9 +5,8 @@
  * chain replaces the one before, so the chain's last tombstone stands for all earlier ones. Only
  * the process that made a chain's last tag may continue it, once, so a chain never forks.
  *
- * Short-lived writers each leave a chain. Of those, a key keeps the latest {@link MOST_CHAINS}, and
- * everything of that key before them counts as removed. No bounded state can tell such an old
- * change that it has seen from one that it has not.
+ * Each writer of a key leaves one tombstone until it is pruned. Fewer cannot tell a change that was
+ * replaced from one that was never seen.
  *
  * All rules only ever remove more as tombstones are added, which keeps merging associative.
  */
@@ -17,12 +16,15 @@ export type Tombstone = readonly [tag: string, removedAtMs: number];
 
 /** A value with fewer tombstones uses plain tags, which are shorter. */
 const PLAIN_TOMBSTONES = 16;
-/** Twice the siblings that a key has by default, so that contention alone does not reach it. */
-const MOST_CHAINS = 128;
 /** The latest tombstones always stay, since older releases know nothing of chains. */
 const RECENT = 32;
 /** A process remembers this many of its chains. Forgetting one costs a tombstone. */
-const MOST_OWN_CHAINS = 16_384;
+const MOST_OWN_CHAINS = 65_536;
+/**
+ * Added to the time of a chain's tombstones, so that an older release does not prune them. Its
+ * merge can leave earlier items of the chain in the value, and pruning would restore those.
+ */
+const CHAIN_TIME_OFFSET = 1e15;
 
 /**
  * The last tag of each chain that this process may continue, the least recently used first. Each
@@ -35,6 +37,15 @@ const chainOf = (tag: string): string => tag.slice(TIME_DIGITS);
 const keyOf = (tag: string): string => tag.slice(TAG_LENGTH);
 
 export const isChained = (tag: string): boolean => tag.length > TAG_LENGTH;
+
+export const removedAtOf = ([, time]: Tombstone): number =>
+  time >= CHAIN_TIME_OFFSET ? time - CHAIN_TIME_OFFSET : time;
+
+/** The form in which a tombstone is stored. Older releases write them without the offset. */
+export function toStored(tombstone: Tombstone): Tombstone {
+  const [tag, time] = tombstone;
+  return isChained(tag) && time < CHAIN_TIME_OFFSET ? [tag, time + CHAIN_TIME_OFFSET] : tombstone;
+}
 
 /** FNV-1a with 64 bits. */
 function hashOf(key: string): string {
@@ -77,11 +88,8 @@ export class Tombstones {
   readonly needed: Tombstone[] = [];
   /** The last removed tag of each chain. A plain tag is a chain by itself. */
   readonly #lastOf = new Map<string, string>();
-  /** For each key with too many chains, the tag up to which everything is removed. */
-  readonly #floors = new Map<string, string>();
 
   constructor(removed: readonly Tombstone[]) {
-    const chainCounts = new Map<string, number>();
     let chained = 0;
     for (const tombstone of [...removed].reverse()) {
       const [tag] = tombstone;
@@ -92,13 +100,8 @@ export class Tombstones {
       }
       const isImplied = this.cover(tag);
       chained += 1;
-      if (!isImplied || chained <= RECENT) this.needed.push(tombstone);
-      if (isImplied) continue;
-      this.#lastOf.set(chainOf(tag), tag);
-      const key = keyOf(tag);
-      const chains = (chainCounts.get(key) ?? 0) + 1;
-      chainCounts.set(key, chains);
-      if (chains === MOST_CHAINS) this.#floors.set(key, tag);
+      if (!isImplied || chained <= RECENT) this.needed.push(toStored(tombstone));
+      if (!isImplied) this.#lastOf.set(chainOf(tag), tag);
     }
     this.needed.reverse();
   }
@@ -106,8 +109,6 @@ export class Tombstones {
   /** Whether the item with this tag has been removed. */
   cover(tag: string): boolean {
     if (!isChained(tag)) return this.#lastOf.has(tag);
-    return (
-      tag <= (this.#lastOf.get(chainOf(tag)) ?? "") || tag <= (this.#floors.get(keyOf(tag)) ?? "")
-    );
+    return tag <= (this.#lastOf.get(chainOf(tag)) ?? "");
   }
 }
