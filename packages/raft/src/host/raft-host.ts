@@ -72,7 +72,8 @@ export class RaftHost {
   /**
    * Starts a host without groups.
    * @throws RangeError for an option out of range; RaftHostError `RAFT_HOST_SETTINGS_CONFLICT` for
-   *   a `maxFrameBytes` above the transport's, `RAFT_HOST_FILES_FAILED`; RaftTransportError
+   *   a `maxFrameBytes` above the transport's, `RAFT_HOST_FILES_FAILED`; RaftTransportError;
+   *   RaftWalError `RAFT_WAL_WRONG_NODE` if the log belongs to another node ID
    */
   static async start(deps: RaftHostDeps, options: RaftHostOptions = {}): Promise<RaftHost> {
     const resolved = resolveHostOptions(options);
@@ -82,6 +83,7 @@ export class RaftHost {
       0,
       deps.transport.maxFrameBytes,
     );
+    await deps.log.bindTo?.(deps.nodeId);
     const { fileSystem, directory } = deps.snapshots;
     const files = await onFiles(SnapshotFiles.open(fileSystem, directory, deps.ports.random));
     const engine = new HostEngine(deps, resolved, files);

@@ -16,15 +16,17 @@ import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { Message, PeerMessage } from "../../core/message.js";
 import type { ConfigChangeOptions, RaftCore } from "../../core/raft-core.js";
 import type { ApplyTask } from "../../core/ready.js";
-import type { LogStorage, Snapshot } from "../../core/storage.js";
+import type { History, LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
+import { GroupHistory } from "../history/group-history.js";
 import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
 import type { SessionTable } from "../session/session-table.js";
 import { heldCommand, stateFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
 import {
+  type HistoryMessage,
   type HostMessage,
   isLeaseMessage,
   isSleepMessage,
@@ -70,6 +72,7 @@ export class HostedGroup implements GroupState {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly leadership: Leadership;
+  readonly history: GroupHistory;
   readonly appends: AppendTasks;
   readonly pipeline: ApplyPipeline;
   readonly compaction: Compaction;
@@ -105,8 +108,11 @@ export class HostedGroup implements GroupState {
     this.proposals = new Proposals(this, limits);
     this.reads = new Reads(this);
     this.leadership = new Leadership(this);
+    const stored = parts.storage.initialState().hardState;
+    this.history = new GroupHistory(this, stored.history);
     this.appends = new AppendTasks({
       group: id,
+      stored,
       write: (job) => host.writer.add(job),
       deliver: (message) => this.#deliver(message),
       restore: (installed, done) => this.#restore(installed, done),
@@ -138,8 +144,11 @@ export class HostedGroup implements GroupState {
 
   // ── input ────────────────────────────────────────────────────────────────
 
-  step(message: PeerMessage | HostMessage): void {
+  /** @param theirs the sender's history; undefined from an earlier release */
+  step(received: PeerMessage | HostMessage | HistoryMessage, theirs?: History): void {
     this.#guard(() => {
+      const message = this.history.admit(received, theirs);
+      if (message === undefined) return;
       if (message.type === "notice-request") {
         this.#notices?.hearRequest(message.from);
         return;
@@ -159,6 +168,7 @@ export class HostedGroup implements GroupState {
       if (message.type === "heartbeat-response") this.#probes?.hear(message);
       if (message.type === "append-response") this.#deferred?.hear(message);
       const code = this.#stepCore(message);
+      this.history.learn(message, theirs);
       if (code === undefined) return;
       this.host.observer.onDropped?.(message.from, "refused", `${message.type}: ${code}`);
     });
@@ -169,6 +179,7 @@ export class HostedGroup implements GroupState {
     this.#guard(() => {
       const { core } = this;
       core.tick();
+      this.history.tick();
       this.#hasTicked = core.hasReady;
       this.leadership.update();
       this.#notices?.tick();
@@ -242,7 +253,7 @@ export class HostedGroup implements GroupState {
 
   /** Puts a message into this turn's frame for its addressee. */
   send(message: WireMessage): void {
-    this.host.outbox.add(this, message);
+    if (!this.history.isOutdated(message)) this.host.outbox.add(this, message);
   }
 
   /** As `send`, but an append may be deferred unless somebody awaits it at its addressee. */
@@ -315,13 +326,14 @@ export class HostedGroup implements GroupState {
 
   #collect(): void {
     const { core } = this;
+    this.history.update();
     const ready = core.ready();
     for (const { context, index } of ready.readStates) {
       this.reads.confirm(context, index, core.appliedIndex);
     }
     for (const message of ready.messages) this.#route(message);
     if (ready.append !== undefined) {
-      this.appends.add(ready.append);
+      this.appends.add(ready.append, this.history.durable);
       const { snapshot } = ready.append;
       if (snapshot !== undefined) this.compaction.installed(snapshot);
     }
