@@ -29,7 +29,7 @@ import { SnapshotReceiver } from "./snapshot-receiver.js";
 import { SnapshotSender } from "./snapshot-sender.js";
 import { Ticker } from "./ticker.js";
 import { decodeFrame } from "./wire/frame-codec.js";
-import { isHistoryMessage, isResumeMessage, type WireMessage } from "./wire/host-message.js";
+import { isResumeMessage, type WireMessage } from "./wire/host-message.js";
 
 /** Messages that only a member of the group may send. */
 const MEMBERS_ONLY: ReadonlySet<WireMessage["type"]> = new Set([
@@ -225,13 +225,12 @@ export class HostEngine implements GroupHost {
       this.observer.onDropped?.(from, "malformed", decoded.problem);
       return;
     }
-    for (const { group: id, message } of decoded.messages) {
+    for (const { group: id, message, history } of decoded.messages) {
       if (isResumeMessage(message)) {
         if (message.type === "resume-request") this.receiver.onResumeRequest(id, message);
         else this.sender.onResumeResponse(id, message);
         continue;
       }
-      if (isHistoryMessage(message)) continue;
       const group = this.groups.get(id);
       if (group === undefined || group.state !== "running") {
         const reason = group === undefined ? "unknown-group" : "group-failed";
@@ -243,7 +242,7 @@ export class HostEngine implements GroupHost {
         this.observer.onDropped?.(from, drop.reason, `group ${id}: ${drop.what}`);
         continue;
       }
-      group.step(message);
+      group.step(message, history);
       this.#dirty.add(group);
     }
   }

@@ -2,6 +2,7 @@
 
 import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
+import type { History } from "../core/storage.js";
 import type { Transport } from "../transport/transport.js";
 import type { Clock } from "../wal/ports.js";
 import type { HostMeter } from "./observer.js";
@@ -10,6 +11,7 @@ import type { WireMessage } from "./wire/host-message.js";
 
 interface SendingGroup {
   readonly id: number;
+  readonly history: { readonly own: History };
   reportUnreachable(peer: NodeId): void;
 }
 
@@ -37,7 +39,7 @@ export class Outbox {
     const frame = this.#frames.get(to) ?? this.#open(to);
     const { builder, groups } = frame;
     const before = builder.length;
-    builder.add({ group: group.id, message });
+    builder.add({ group: group.id, message, history: group.history.own });
     if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
       // The transport would refuse the whole frame, so this message starts a new one.
       builder.cutTo(before);

@@ -6,7 +6,6 @@
  */
 
 import type { NodeId } from "../core/ids.js";
-import type { SnapshotRequest } from "../core/message.js";
 import { RaftHostError, type RaftHostErrorCode } from "./errors.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostEngine } from "./host-engine.js";
@@ -40,8 +39,8 @@ export class SnapshotReceiver {
   /**
    * Receives a stream. Resolves when the snapshot is stored and the core has been told.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`, `RAFT_HOST_OVERLOADED`,
-   *   `RAFT_HOST_SNAPSHOT_DAMAGED`; what the stream and the file system throw. The sender hears of
-   *   it
+   *   `RAFT_HOST_OTHER_HISTORY`, `RAFT_HOST_SNAPSHOT_DAMAGED`; what the stream and the file system
+   *   throw. The sender hears of it
    */
   async receive(
     from: NodeId,
@@ -55,6 +54,11 @@ export class SnapshotReceiver {
         "RAFT_HOST_UNKNOWN_GROUP",
         `group ${decoded.group} is not running on this host`,
       );
+    }
+    if (group.history.admit(decoded.message, decoded.history) === undefined) {
+      this.#host.wake();
+      const message = `group ${group.id} on this host comes from another founding`;
+      throw refusal("RAFT_HOST_OTHER_HISTORY", message);
     }
     if (this.#isClosed || this.#underWay.size >= MAX_TRANSFERS) {
       const message = `${this.#underWay.size} snapshots are already being received`;
@@ -116,7 +120,7 @@ export class SnapshotReceiver {
     }
     const file = await this.#orDiscard(key, transfer, transfer.file.finish());
     this.#transfers.delete(key);
-    await this.#install(group, header.message, file);
+    await this.#install(group, header, file);
   }
 
   /** Begins a new file, or finds the one that the stream resumes. */
@@ -170,9 +174,10 @@ export class SnapshotReceiver {
     await transfer.file.discard();
   }
 
-  async #install(group: HostedGroup, message: SnapshotRequest, file: string): Promise<void> {
+  async #install(group: HostedGroup, header: StreamHeader, file: string): Promise<void> {
+    const { message, history } = header;
     const { meta } = message.snapshot;
-    group.step({ ...message, snapshot: { meta, data: fileData(file) } });
+    group.step({ ...message, snapshot: { meta, data: fileData(file) } }, history);
     // The group works at once, so that the file can be removed if the core ignores the snapshot.
     group.work(this.#host.ports.clock.monotonicMs());
     this.#host.markDirty(group);

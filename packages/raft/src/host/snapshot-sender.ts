@@ -126,7 +126,14 @@ export class SnapshotSender {
   ): Promise<void> {
     const { transport, files } = this.#host;
     const announced = { ...message, snapshot: { ...message.snapshot, meta } };
-    const header = encodeHeader({ group: group.id, message: announced, name: file, offset });
+    const history = group.history.own;
+    const header = encodeHeader({
+      group: group.id,
+      message: announced,
+      name: file,
+      offset,
+      history,
+    });
     const stream = await transport.openStream(message.to, header);
     try {
       for await (const chunk of files.readEncoded(file, offset)) {
