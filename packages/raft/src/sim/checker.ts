@@ -24,6 +24,9 @@ export type Invariant =
   | "refused-not-applied"
   | "linearizable-reads"
   | "log-recovery"
+  | "histories-apart"
+  | "stray-stops"
+  | "no-false-alarm"
   | "no-failure"
   | "liveness";
 

@@ -7,6 +7,9 @@ export { addCoverage, missedSites, SITES } from "./coverage.js";
 // What goes wrong, and when.
 export type { Fault, FaultSchedule, FaultTarget, TimedFault } from "./fault-schedule.js";
 export { drawSchedule } from "./fault-schedule.js";
+// Groups that were founded separately, and meet.
+export type { FoundingsResult } from "./foundings/run-foundings.js";
+export { runFoundings } from "./foundings/run-foundings.js";
 // Running a seed, and shrinking a failed run.
 export type { ShrunkRun, SimOptions, SimResult } from "./run-seed.js";
 export { runSeed, shrinkRun } from "./run-seed.js";
