@@ -61,6 +61,8 @@ const LARGE_RESULT_BYTES = 4096;
 
 export class ShardMachine implements OnDiskStateMachine {
   readonly kind = "on-disk";
+  /** A snapshot reads a checkpoint of the store. */
+  readonly snapshotIsCopy = true;
   readonly history: ChangeHistory;
   readonly #deps: ShardMachineDeps;
   readonly #directory: ShardDirectory;

@@ -11,6 +11,16 @@
  * configuration is stored as no bytes at all, so that no size limit can ever refuse it.
  */
 
+import {
+  checkOptions,
+  type Names,
+  requireArray,
+  requireBytes,
+  requireInteger,
+  requireObject,
+  requireOneOf,
+  requireType,
+} from "./arguments.js";
 import { type EntryType, NO_BYTES, type ProposedEntry } from "./entry.js";
 import { RaftError } from "./errors.js";
 import { type NodeId, toNodeId } from "./ids.js";
@@ -65,8 +75,27 @@ export function entersJoint(change: ConfigChange): boolean {
   return change.transition !== "auto" || change.changes.length > 1;
 }
 
-/** The entry to propose for `change`. */
+const CHANGE_FIELDS: Names<ConfigChange> = { transition: true, changes: true, context: true };
+
+function checkChange(change: ConfigChange): void {
+  const example = '{ transition: "auto", changes: [{ operation: "add-learner", node: 4 }] }';
+  requireObject("the change", change, `an object such as ${example}`);
+  requireArray("changes", change.changes, `member changes, as in ${example}`);
+  requireOneOf("transition", change.transition, TRANSITIONS);
+  for (const [at, one] of change.changes.entries()) checkMemberChange(`changes[${at}]`, one);
+  if (change.context !== undefined) requireBytes("context", change.context);
+  checkOptions("a configuration change", change, CHANGE_FIELDS);
+}
+
+function checkMemberChange(name: string, one: MemberChange): void {
+  requireObject(name, one, "{ operation, node }");
+  requireOneOf(`${name}.operation`, one.operation, OPERATIONS);
+  if (one.node !== 0) requireInteger(`${name}.node, the member's node ID,`, one.node, 1);
+}
+
+/** The entry to propose for `change`. @throws TypeError or RangeError naming a wrong field */
 export function encodeConfigChange(change: ConfigChange): ProposedEntry {
+  checkChange(change);
   if (leavesJoint(change) && (change.context?.length ?? 0) === 0) {
     return { type: "config-change", data: NO_BYTES };
   }
@@ -78,6 +107,8 @@ export function encodeConfigChange(change: ConfigChange): ProposedEntry {
 
 /** The entry to propose for one change in the single form, which is never joint. */
 export function encodeSingleConfigChange(one: MemberChange, context?: Uint8Array): ProposedEntry {
+  checkMemberChange("change", one);
+  if (context !== undefined) requireBytes("context", context);
   const bytes: number[] = [];
   pushMemberChange(bytes, one);
   return { type: "single-config-change", data: withContext(bytes, context) };
@@ -113,6 +144,7 @@ export function decodeConfigChange(entry: {
  * @throws RaftError `RAFT_CONFIG_CHANGE_MALFORMED`
  */
 export function parseMemberChanges(text: string): MemberChange[] {
+  requireType("text", text, "string");
   const tokens = text
     .trim()
     .split(/\s+/)

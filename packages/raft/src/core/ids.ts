@@ -5,6 +5,8 @@
  * All are safe integers (below 2^53): at a million entries a second a log index lasts 285 years.
  */
 
+import { describe } from "./arguments.js";
+
 declare const brand: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
@@ -36,21 +38,26 @@ export function isAsUpToDate(end: LogPosition, other: LogPosition): boolean {
 
 /** @throws RangeError when `value` is not a safe integer of at least 0 */
 export function toTerm(value: number): Term {
-  if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`invalid term: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0) throw invalid("term", 0, value);
   return value as Term;
 }
 
 /** @throws RangeError when `value` is not a safe integer of at least 0 */
 export function toLogIndex(value: number): LogIndex {
-  if (!Number.isSafeInteger(value) || value < 0)
-    throw new RangeError(`invalid log index: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0) throw invalid("log index", 0, value);
   return value as LogIndex;
 }
 
 /** @throws RangeError when `value` is not a safe integer of at least 1 */
 export function toNodeId(value: number): NodeId {
-  if (!Number.isSafeInteger(value) || value < 1) throw new RangeError(`invalid node id: ${value}`);
+  if (!Number.isSafeInteger(value) || value < 1) throw invalid("node id", 1, value);
   return value;
+}
+
+function invalid(what: string, least: number, value: unknown): RangeError {
+  return new RangeError(
+    `invalid ${what}: pass an integer of at least ${least}, not ${describe(value)}`,
+  );
 }
 
 /** The term before any election. */

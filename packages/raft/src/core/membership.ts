@@ -10,6 +10,7 @@
  * - every member has a progress.
  */
 
+import { requireArray, requireBytes, requireObject } from "./arguments.js";
 import { NO_BYTES } from "./entry.js";
 import { RaftError } from "./errors.js";
 import { type LogIndex, type NodeId, toLogIndex, toNodeId, toTerm } from "./ids.js";
@@ -69,6 +70,9 @@ export function foundingConfig(members: {
   readonly voters: readonly number[];
   readonly learners?: readonly number[];
 }): ConfigState {
+  requireObject("members", members, "an object such as { voters: [1, 2, 3] }");
+  requireArray("voters", members.voters, "node IDs");
+  requireArray("learners", members.learners ?? [], "node IDs");
   return {
     ...EMPTY_CONFIG_STATE,
     voters: sorted(members.voters.map(toNodeId)),
@@ -158,6 +162,7 @@ export function foundingSnapshot(
   members: Parameters<typeof foundingConfig>[0],
   data: Uint8Array = NO_BYTES,
 ): Snapshot {
+  requireBytes("data", data);
   return {
     meta: { index: toLogIndex(1), term: toTerm(1), config: foundingConfig(members) },
     data,

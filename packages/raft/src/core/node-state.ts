@@ -10,6 +10,7 @@
  * for stored state (`afterAppend`) never leaves before that state is durable.
  */
 
+import { requireInteger } from "./arguments.js";
 import { type Entry, NO_BYTES, type ProposedEntry, payloadBytes } from "./entry.js";
 import { invariant } from "./errors.js";
 import {
@@ -262,7 +263,9 @@ export class NodeState {
 
   #drawElectionTimeout(): void {
     const { electionTicks } = this.options;
-    this.electionTimeout = electionTicks + this.#random.nextInt(electionTicks);
+    const jitter = this.#random.nextInt(electionTicks);
+    requireInteger("the result of random.nextInt()", jitter, 0);
+    this.electionTimeout = electionTicks + jitter;
   }
 
   // ── output ───────────────────────────────────────────────────────────────

@@ -1,5 +1,14 @@
 /** Settings of a node, their defaults and their limits. */
 
+import {
+  checkOptions,
+  describe,
+  type Names,
+  requireInteger,
+  requireMethods,
+  requireOneOf,
+  requireType,
+} from "./arguments.js";
 import { type LogIndex, type NodeId, type Term, toLogIndex, toNodeId } from "./ids.js";
 import type { LogStorage } from "./storage.js";
 
@@ -144,7 +153,7 @@ export type ResolvedOptions = Required<Omit<RaftCoreOptions, "applied">> & {
   readonly applied: LogIndex;
 };
 
-const DEFAULTS: Required<RaftCoreOptions> = {
+export const DEFAULTS: Required<RaftCoreOptions> = {
   electionTicks: 10,
   heartbeatTicks: 1,
   applied: 0,
@@ -172,37 +181,68 @@ const DEFAULTS: Required<RaftCoreOptions> = {
  * @throws RangeError naming the setting
  */
 export function resolveOptions(id: number, options: RaftCoreOptions): ResolvedOptions {
+  checkOptions("RaftCore", options, DEFAULTS);
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const merged = { ...DEFAULTS, ...(Object.fromEntries(given) as RaftCoreOptions) };
-  requireAtLeast("heartbeatTicks", merged.heartbeatTicks, 1);
-  requireAtLeast("electionTicks", merged.electionTicks, merged.heartbeatTicks + 1);
-  requireAtLeast("maxInflightMessages", merged.maxInflightMessages, 1);
-  requireAtLeast("maxPendingReads", merged.maxPendingReads, 1);
-  requireAtLeast("maxPromotionLag", merged.maxPromotionLag, 0);
-  requireBytes("maxAppendBytes", merged.maxAppendBytes, 0);
-  requireBytes("maxApplyingBytes", merged.maxApplyingBytes, 1);
-  requireBytes("maxUncommittedBytes", merged.maxUncommittedBytes, 1);
-  requireBytes("maxEntryBytes", merged.maxEntryBytes, 1);
-  requireBytes("maxInflightBytes", merged.maxInflightBytes, Math.max(1, merged.maxAppendBytes));
+  requireInteger("heartbeatTicks", merged.heartbeatTicks, 1);
+  requireInteger("electionTicks", merged.electionTicks, merged.heartbeatTicks + 1);
+  requireInteger("maxInflightMessages", merged.maxInflightMessages, 1);
+  requireInteger("maxPendingReads", merged.maxPendingReads, 1);
+  requireInteger("maxPromotionLag", merged.maxPromotionLag, 0);
+  requireLimit("maxAppendBytes", merged.maxAppendBytes, 0);
+  requireLimit("maxApplyingBytes", merged.maxApplyingBytes, 1);
+  requireLimit("maxUncommittedBytes", merged.maxUncommittedBytes, 1);
+  requireLimit("maxEntryBytes", merged.maxEntryBytes, 1);
+  requireLimit("maxInflightBytes", merged.maxInflightBytes, Math.max(1, merged.maxAppendBytes));
   if (!Number.isSafeInteger(merged.priority)) {
-    throw new RangeError(`priority must be a safe integer: ${merged.priority}`);
+    throw new RangeError(`priority must be a safe integer, not ${describe(merged.priority)}`);
   }
+  for (const [name, value] of Object.entries(DEFAULTS)) {
+    if (typeof value === "boolean")
+      requireType(name, merged[name as keyof RaftCoreOptions], "boolean");
+  }
+  requireOneOf("readMode", merged.readMode, ["read-index", "lease"]);
+  requireOneOf("configChangeValidation", merged.configChangeValidation, [
+    "strict",
+    "lenient",
+    "off",
+  ]);
+  requireInteger("applied", merged.applied, 0);
+  requireInteger("id", id, 1);
   if (merged.readMode === "lease" && !merged.checkQuorum) {
     throw new RangeError("readMode lease needs checkQuorum");
   }
   return { ...merged, id: toNodeId(id), applied: toLogIndex(merged.applied) };
 }
 
-function requireAtLeast(name: string, value: number, least: number): void {
-  if (!Number.isSafeInteger(value) || value < least) {
-    throw new RangeError(`${name} must be an integer of at least ${least}: ${value}`);
-  }
+const DEPS: Names<RaftCoreDeps> = {
+  id: true,
+  storage: true,
+  random: true,
+  lease: true,
+  successors: true,
+  observer: true,
+};
+
+export function checkDeps(deps: RaftCoreDeps): void {
+  checkOptions("the first argument of RaftCore", deps, DEPS, {
+    "new RaftCore(deps, { * })": DEFAULTS,
+  });
+  const { storage, random, lease, successors, observer } = deps;
+  const reads = ["initialState", "firstIndex", "lastIndex", "term", "entries", "snapshot"];
+  requireMethods("storage", storage, reads, "a MemoryStorage");
+  requireMethods("random", random, ["nextInt"]);
+  if (lease !== undefined) requireMethods("lease", lease, ["isHeld", "isGranted"]);
+  if (successors !== undefined) requireType("successors", successors, "function");
+  if (observer !== undefined) requireType("observer", observer, "function");
 }
 
 /** Bytes may be Infinity: no limit. */
-function requireBytes(name: string, value: number, least: number): void {
+function requireLimit(name: string, value: number, least: number): void {
   if (value === Number.POSITIVE_INFINITY) return;
   if (!Number.isSafeInteger(value) || value < least) {
-    throw new RangeError(`${name} must be Infinity or an integer of at least ${least}: ${value}`);
+    throw new RangeError(
+      `${name} must be Infinity or an integer of at least ${least}, not ${describe(value)}`,
+    );
   }
 }

@@ -45,7 +45,10 @@ export function acceptProposal(
     }
   }
   if (isOverLimit(node, accepted)) {
-    return refuse("RAFT_BACKLOG_FULL", `${node.uncommittedBytes} bytes are already uncommitted`);
+    return refuse(
+      "RAFT_BACKLOG_FULL",
+      `${node.uncommittedBytes} bytes are already uncommitted: retry later, or raise maxUncommittedBytes`,
+    );
   }
   node.pendingConfigIndex = pendingConfigIndex;
   node.appendAsLeader(accepted);
@@ -75,7 +78,7 @@ function refusalOf(node: NodeState, entries: readonly ProposedEntry[]): RaftErro
     if (entry.data.length > maxEntryBytes) {
       return refuse(
         "RAFT_ENTRY_TOO_LARGE",
-        `${entry.data.length} bytes exceed the entry size limit of ${maxEntryBytes}`,
+        `${entry.data.length} bytes exceed the entry size limit of ${maxEntryBytes}: raise maxEntryBytes`,
       );
     }
     const malformed = isConfigEntry(entry) ? decodingError(entry) : undefined;
@@ -157,8 +160,18 @@ function isOverLimit(node: NodeState, entries: readonly ProposedEntry[]): boolea
   );
 }
 
+const ADVICE: Partial<Record<ConfigChangeReason, string>> = {
+  "change-pending": "retry when the previous change has been applied",
+  "no-commit-in-term": "retry when the new leader has committed an entry",
+  "learner-behind": "retry when the learner has caught up to within maxPromotionLag entries",
+  "already-joint": "leave the joint configuration first, with an empty list of changes",
+  "not-joint": "changes is empty, which only leaves a joint configuration",
+  "all-voters-removed": "add another voter first",
+};
+
 function changeRefused(reason: ConfigChangeReason): RaftError {
-  const message = `configuration change refused: ${reason}`;
+  const advice = ADVICE[reason];
+  const message = `configuration change refused: ${reason}${advice === undefined ? "" : `; ${advice}`}`;
   return new RaftError({ code: "RAFT_CONFIG_CHANGE_REFUSED", reason, message });
 }
 

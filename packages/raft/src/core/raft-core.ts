@@ -10,6 +10,15 @@
  */
 
 import { applyConfigChange } from "./apply-config-change.js";
+import {
+  checkOptions,
+  type Names,
+  requireArray,
+  requireBytes,
+  requireInteger,
+  requireType,
+  wrongType,
+} from "./arguments.js";
 import { stepCandidate } from "./candidate.js";
 import {
   type ConfigChange,
@@ -43,7 +52,13 @@ import {
 } from "./message.js";
 import { whatIsWrong } from "./message-check.js";
 import { NodeState } from "./node-state.js";
-import { type RaftCoreDeps, type RaftCoreOptions, type Role, resolveOptions } from "./options.js";
+import {
+  checkDeps,
+  type RaftCoreDeps,
+  type RaftCoreOptions,
+  type Role,
+  resolveOptions,
+} from "./options.js";
 import { acceptProposal, maybeLeaveJoint } from "./proposals.js";
 import { type Ready, ReadyBuilder } from "./ready.js";
 import { type NodeStatus, statusOf } from "./status.js";
@@ -67,12 +82,15 @@ export interface ConfigChangeOptions {
   readonly ifChangedAt?: number;
 }
 
+const CHANGE_OPTIONS: Names<ConfigChangeOptions> = { ifChangedAt: true };
+
 export class RaftCore {
   readonly #node: NodeState;
   readonly #ready: ReadyBuilder;
 
   /** @throws RangeError for a bad option; RaftError `RAFT_INVARIANT` for inconsistent storage */
   constructor(deps: RaftCoreDeps, options: RaftCoreOptions = {}) {
+    checkDeps(deps);
     const { hardState, config } = deps.storage.initialState();
     this.#node = new NodeState(deps, resolveOptions(deps.id, options), hardState);
     const { applied } = this.#node.log;
@@ -116,12 +134,13 @@ export class RaftCore {
    *   `RAFT_TRANSFER_IN_PROGRESS`, `RAFT_BACKLOG_FULL`, `RAFT_ENTRY_TOO_LARGE`
    */
   propose(data: Uint8Array): Proposed {
-    return this.#propose([{ type: "normal", data }]);
+    return this.#propose([toProposal(data)]);
   }
 
   /** Proposes several payloads at once, all or none of which are taken. Errors as `propose`. */
   proposeBatch(payloads: readonly Uint8Array[]): Proposed {
-    return this.#propose(payloads.map((data) => ({ type: "normal", data })));
+    requireArray("payloads", payloads, "Uint8Array");
+    return this.#propose(payloads.map(toProposal));
   }
 
   /**
@@ -129,14 +148,16 @@ export class RaftCore {
    * @throws RaftError as `propose`, and `RAFT_CONFIG_CHANGE_REFUSED`
    */
   proposeConfigChange(change: ConfigChange, options: ConfigChangeOptions = {}): Proposed {
-    this.#requireConfigAt(options.ifChangedAt);
-    return this.#propose([encodeConfigChange(change)]);
+    const entry = encodeConfigChange(change);
+    this.#requireConfigAt(options);
+    return this.#propose([entry]);
   }
 
   /** Proposes one change in the single form, which never goes through a joint configuration. */
   proposeSingleConfigChange(change: MemberChange, options: ConfigChangeOptions = {}): Proposed {
-    this.#requireConfigAt(options.ifChangedAt);
-    return this.#propose([encodeSingleConfigChange(change)]);
+    const entry = encodeSingleConfigChange(change);
+    this.#requireConfigAt(options);
+    return this.#propose([entry]);
   }
 
   /**
@@ -147,6 +168,7 @@ export class RaftCore {
    * @throws RaftError `RAFT_NO_LEADER`, `RAFT_READ_BACKLOG_FULL`
    */
   readIndex(context: number): void {
+    if (!Number.isSafeInteger(context)) throw wrongType("context", "a safe integer", context);
     const { id } = this.#node;
     const code = this.#stepPeer({ type: "read-request", from: id, to: id, context });
     if (code !== undefined) throw this.#refusal(code);
@@ -209,11 +231,13 @@ export class RaftCore {
 
   /** The snapshot sent to `id` has been delivered, or has failed for good. */
   reportSnapshot(id: number, delivered: boolean): void {
+    requireType("delivered", delivered, "boolean");
     if (this.#node.role === "leader") handleSnapshotStatus(this.#node, toNodeId(id), delivered);
   }
 
   /** Sets whether this node may campaign. A leader keeps leading, so transfer first. */
   setEligible(isEligible: boolean): void {
+    requireType("isEligible", isEligible, "boolean");
     this.setReluctance(isEligible ? 0 : Number.POSITIVE_INFINITY);
   }
 
@@ -223,6 +247,7 @@ export class RaftCore {
    * gets a leader when all members are reluctant.
    */
   setReluctance(ticks: number): void {
+    requireType("ticks", ticks, "number");
     this.#node.reluctanceTicks = ticks;
   }
 
@@ -303,6 +328,7 @@ export class RaftCore {
 
   /** Sets the timeout until role or term change, for tests that need a campaign at a known tick. */
   setElectionTimeout(ticks: number): void {
+    requireType("ticks", ticks, "number");
     this.#node.electionTimeout = ticks;
   }
 
@@ -341,8 +367,11 @@ export class RaftCore {
     return { isLocal: false, index: INDEX_ZERO, term: node.term };
   }
 
-  #requireConfigAt(expected: number | undefined): void {
+  #requireConfigAt(options: ConfigChangeOptions): void {
+    checkOptions("proposeConfigChange()", options, CHANGE_OPTIONS);
+    const { ifChangedAt: expected } = options;
     if (expected === undefined) return;
+    requireInteger("ifChangedAt", expected, 0);
     if (this.#node.role !== "leader") throw this.#refusal("RAFT_NOT_LEADER");
     if (this.#node.configChangedAt === expected) return;
     throw new RaftError({
@@ -357,6 +386,11 @@ export class RaftCore {
     const message = `node ${id} at term ${term}: ${code}${adviceFor(code, leader)}`;
     return new RaftError({ code, message, ...(leader === undefined ? {} : { leader }) });
   }
+}
+
+function toProposal(data: Uint8Array): ProposedEntry {
+  requireBytes("the proposed data", data);
+  return { type: "normal", data };
 }
 
 function adviceFor(code: RaftErrorCode, leader: NodeId | undefined): string {

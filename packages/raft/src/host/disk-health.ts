@@ -4,6 +4,8 @@
  * that no fit host can.
  */
 
+import { warnOfFailure } from "@titan/platform";
+import { wrongType } from "../core/arguments.js";
 import type { HostEngine } from "./host-engine.js";
 
 /** How long a stalled write is remembered. */
@@ -70,7 +72,9 @@ export class DiskHealth {
     const { ports, options } = this.#host;
     let free = Number.NaN;
     try {
-      free = await freeBytes();
+      const found: unknown = await freeBytes();
+      if (typeof found === "number" || typeof found === "bigint") free = Number(found);
+      else warnOfFailure("freeBytes", freeBytes, wrongType("its result", "a number", found));
     } catch {
       // The last known state stays.
     }

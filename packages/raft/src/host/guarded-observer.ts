@@ -4,6 +4,7 @@
  */
 
 import { guardListener, type OptionNames, reasonOf } from "@titan/platform";
+import { isRaftTransportError } from "../transport/errors.js";
 import { isRaftHostError } from "./errors.js";
 import type { HostObserver } from "./observer.js";
 
@@ -38,14 +39,29 @@ export function guardObserver(observer: HostObserver): HostObserver {
     if (observer.onLogFailed !== undefined) observer.onLogFailed(error);
     else warn("the log has failed, and all groups have stopped", error, "onLogFailed");
   };
+  const warned = new Set<number>();
+  const onSnapshotFailed: HostObserver["onSnapshotFailed"] = (group, error) => {
+    if (guarded.onSnapshotFailed !== undefined) guarded.onSnapshotFailed(group, error);
+    else if (!isRoutine(error) && !warned.has(group)) {
+      warned.add(group);
+      warn(`a snapshot of group ${group} has failed, and is retried`, error, "onSnapshotFailed");
+    }
+  };
   return Object.create(guarded, {
+    onSnapshotFailed: { value: onSnapshotFailed },
     onGroupFailed: { value: onGroupFailed },
     onLogFailed: { value: onLogFailed },
   }) as HostObserver;
 }
 
+/** Transfers of snapshots end whenever a member goes away. */
+function isRoutine(error: unknown): boolean {
+  if (!isRaftHostError(error)) return isRaftTransportError(error);
+  return error.code === "RAFT_HOST_CLOSED" || error.code === "RAFT_HOST_LOST_SIGHT";
+}
+
 /** A method that is absent stays so, which callers use to skip measurements. */
-export function guardMethods<Observer extends object>(
+function guardMethods<Observer extends object>(
   observer: Observer,
   names: OptionNames<Observer>,
 ): Observer {
@@ -61,7 +77,7 @@ export function guardMethods<Observer extends object>(
 }
 
 /** Reports a failure that the observer has no `method` for. */
-export function warn(what: string, error: unknown, method: keyof HostObserver): void {
+function warn(what: string, error: unknown, method: keyof HostObserver): void {
   const message = `${what}: ${reasonOf(error)}. Handle this in the host's observer.${method}`;
   const stack = (error as Partial<Error> | undefined)?.stack;
   process.emitWarning(message, { type: "TitanRaftWarning", detail: stack });

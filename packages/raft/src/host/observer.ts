@@ -79,6 +79,9 @@ export interface HostObserver extends HostMeter {
   onDiskStall?(isStalled: boolean): void;
   /** A snapshot of a group has been made, and the log cut behind it. */
   onCompacted?(group: number, index: number): void;
-  /** A snapshot could not be made, or could not be sent or received; it is tried again. */
+  /**
+   * A snapshot could not be made, sent or received; it is tried again. Without this method, a
+   * group's first such failure causes a process warning, unless a lost connection explains it.
+   */
   onSnapshotFailed?(group: number, error: unknown): void;
 }

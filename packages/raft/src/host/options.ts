@@ -1,6 +1,11 @@
 /** Settings of a host and of its groups, their defaults and their limits. */
 
-import type { RaftCoreOptions } from "../core/options.js";
+import { type Names, requireInteger, requireType } from "../core/arguments.js";
+import {
+  DEFAULTS as CORE_DEFAULTS,
+  type RaftCoreOptions,
+  resolveOptions,
+} from "../core/options.js";
 import { ENVELOPE_BYTES } from "./envelope.js";
 import { RaftHostError } from "./errors.js";
 import { guardObserver } from "./guarded-observer.js";
@@ -89,18 +94,23 @@ export interface CompactionOptions {
   readonly checkpointEntries?: number;
 }
 
-export interface GroupOptions
-  extends Pick<
-    RaftCoreOptions,
-    | "maxAppendBytes"
-    | "maxApplyingBytes"
-    | "maxUncommittedBytes"
-    | "maxEntryBytes"
-    | "maxInflightMessages"
-    | "maxInflightBytes"
-    | "maxPromotionLag"
-    | "priority"
-  > {
+export interface GroupOptions {
+  /** Bytes of entries in one append; one entry always fits. @default 524_288 (512 KiB) */
+  readonly maxAppendBytes?: number;
+  /** Bytes of entries being applied at once; one entry always fits. @default 8_388_608 (8 MiB) */
+  readonly maxApplyingBytes?: number;
+  /** Bytes of commands that a leader may have uncommitted. @default 33_554_432 (32 MiB) */
+  readonly maxUncommittedBytes?: number;
+  /** Bytes of one command; less if the log's `maxBatchBytes` is smaller. @default 2_097_152 (2 MiB) */
+  readonly maxEntryBytes?: number;
+  /** Appends sent to one member and not acknowledged. @default 256 */
+  readonly maxInflightMessages?: number;
+  /** Bytes of those; at least `maxAppendBytes`. @default 8_388_608 (8 MiB) */
+  readonly maxInflightBytes?: number;
+  /** Entries by which a learner may lag when it is promoted. @default 1_024 */
+  readonly maxPromotionLag?: number;
+  /** Of members whose logs are equally good, one with a higher priority is elected. @default 0 */
+  readonly priority?: number;
   readonly compaction?: CompactionOptions;
   /**
    * Milliseconds for which the news of a commit may wait for the group's next message to a
@@ -135,18 +145,30 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   const { compaction, ...limits } = given(options);
   const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
   const { commitNoticeDelayMs = 0, readProbeDelayMs = 0 } = limits;
-  requirePositive("commitNoticeEntries", limits.commitNoticeEntries ?? 1);
-  if (readProbeDelayMs !== 0) requirePositive("readProbeDelayMs", readProbeDelayMs);
-  if (commitNoticeDelayMs !== 0) requirePositive("commitNoticeDelayMs", commitNoticeDelayMs);
+  requireInteger("commitNoticeEntries", limits.commitNoticeEntries ?? 1, 1);
+  if (readProbeDelayMs !== 0) requireInteger("readProbeDelayMs", readProbeDelayMs, 1);
+  if (commitNoticeDelayMs !== 0) requireInteger("commitNoticeDelayMs", commitNoticeDelayMs, 1);
+  const merged = { ...GROUP_DEFAULTS, ...limits, maxEntryBytes };
+  // The core would check these only after the group has been founded.
+  resolveOptions(1, coreOptionsOf(merged));
   if (maxEntryBytes > room) {
     throw new RangeError(
-      `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}`,
+      `maxEntryBytes is ${maxEntryBytes}, but a log batch holds at most ${room}: raise the log's maxBatchBytes`,
     );
   }
   return {
     compaction: resolveCompaction(compaction),
-    limits: { ...GROUP_DEFAULTS, ...limits, maxEntryBytes, commitNoticeDelayMs, readProbeDelayMs },
+    limits: { ...merged, commitNoticeDelayMs, readProbeDelayMs },
   };
+}
+
+const SET_BY_HOST = new Set(["electionTicks", "heartbeatTicks", "applied", "forwardProposals"]);
+
+/** The options of a group that are passed on to its core. */
+export function coreOptionsOf(limits: GroupOptions): RaftCoreOptions {
+  return Object.fromEntries(
+    Object.entries(limits).filter(([name]) => name in CORE_DEFAULTS && !SET_BY_HOST.has(name)),
+  );
 }
 
 /** These are lower than the core's defaults, since a host has many groups. */
@@ -160,7 +182,16 @@ const GROUP_DEFAULTS = {
   commitNoticeEntries: 1,
 } as const satisfies GroupOptions;
 
-const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
+export const GROUP_OPTIONS: Names<GroupOptions> = {
+  ...GROUP_DEFAULTS,
+  maxPromotionLag: true,
+  priority: true,
+  compaction: true,
+  commitNoticeDelayMs: true,
+  readProbeDelayMs: true,
+};
+
+export const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
   everyBytes: 64 * MIB,
   everyEntries: 100_000,
   keepEntries: 5_000,
@@ -188,6 +219,8 @@ const DEFAULTS: Omit<ResolvedHostOptions, "diskStallMs"> = {
   observer: {},
 };
 
+export const HOST_OPTIONS: Names<RaftHostOptions> = { ...DEFAULTS, diskStallMs: true };
+
 const NOT_COUNTS: ReadonlySet<string> = new Set(["observer", "leaderLease", "maxClockDrift"]);
 /** With more drift, no time would be left of a lease. */
 const MAX_CLOCK_DRIFT = 0.5;
@@ -199,9 +232,11 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
   const resolved = { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
   for (const [name, value] of Object.entries(resolved)) {
     if (value === 0 && name === "minorityAppendDelayMs") continue;
-    if (!NOT_COUNTS.has(name)) requirePositive(name, value);
+    if (name in HOST_OPTIONS && !NOT_COUNTS.has(name)) requireInteger(name, value, 1);
   }
   const { maxClockDrift } = resolved;
+  requireType("leaderLease", resolved.leaderLease, "boolean");
+  requireType("maxClockDrift", maxClockDrift, "number");
   if (!(maxClockDrift > 0 && maxClockDrift < MAX_CLOCK_DRIFT)) {
     throw new RangeError(`maxClockDrift must be within (0, ${MAX_CLOCK_DRIFT}): ${maxClockDrift}`);
   }
@@ -214,14 +249,12 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
 /** @throws RangeError naming the option that is out of range */
 function resolveCompaction(options: CompactionOptions = {}): Required<CompactionOptions> {
   const merged = { ...COMPACTION_DEFAULTS, ...given(options) };
-  requirePositive("everyBytes", merged.everyBytes);
-  requirePositive("everyEntries", merged.everyEntries);
+  requireInteger("everyBytes", merged.everyBytes, 1);
+  requireInteger("everyEntries", merged.everyEntries, 1);
   if (merged.checkpointEntries !== Infinity) {
-    requirePositive("checkpointEntries", merged.checkpointEntries);
+    requireInteger("checkpointEntries", merged.checkpointEntries, 1);
   }
-  if (!Number.isSafeInteger(merged.keepEntries) || merged.keepEntries < 0) {
-    throw new RangeError(`keepEntries must be an integer of at least 0: ${merged.keepEntries}`);
-  }
+  requireInteger("keepEntries", merged.keepEntries, 0);
   return merged;
 }
 
@@ -230,11 +263,6 @@ function given<Options extends object>(options: Options): Options {
   return Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   ) as Options;
-}
-
-function requirePositive(name: string, value: unknown): void {
-  if (typeof value === "number" && Number.isSafeInteger(value) && value > 0) return;
-  throw new RangeError(`${name} must be an integer of at least 1: ${String(value)}`);
 }
 
 /** Version, length and code of a section, and the numbers of a message, at their largest. */

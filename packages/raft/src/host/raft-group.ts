@@ -1,5 +1,16 @@
 /** The public handle of one group on a host. */
 
+import {
+  checkOptions,
+  describe,
+  isBytes,
+  type Names,
+  notBytes,
+  requireInteger,
+  requireObject,
+  requireOneOf,
+  requireType,
+} from "../core/arguments.js";
 import { type ConfigChange, encodeConfigChange } from "../core/config-change.js";
 import { type LogIndex, type NodeId, toLogIndex, toNodeId } from "../core/ids.js";
 import type { Role } from "../core/options.js";
@@ -49,6 +60,11 @@ export interface GroupStatus extends NodeStatus {
   readonly proposals: number;
   readonly reads: number;
 }
+
+const CALL_OPTIONS: Names<CallOptions> = { timeoutMs: true };
+const PROPOSE_OPTIONS: Names<ProposeOptions> = { ...CALL_OPTIONS, session: true, freesSpace: true };
+const CHANGE_OPTIONS: Names<ChangeConfigOptions> = { ...CALL_OPTIONS, ifChangedAt: true };
+const ADD_OPTIONS: Names<AddMemberOptions> = { ...CALL_OPTIONS, role: true };
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const ADD_MEMBER_TIMEOUT_MS = 60_000;
@@ -120,6 +136,7 @@ export class RaftGroup {
    *   `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_CLOSED`
    */
   async waitForLeader(options: CallOptions = {}): Promise<NodeId> {
+    checkOptions("waitForLeader()", options, CALL_OPTIONS);
     return this.#hosted.leadership.wait(timeoutOf(options));
   }
 
@@ -129,6 +146,7 @@ export class RaftGroup {
    * @returns a function that removes the listener
    */
   onLeaderChange(listener: (leader: NodeId | undefined) => void): () => void {
+    requireType("listener", listener, "function");
     return this.#hosted.leadership.listen(listener);
   }
 
@@ -141,10 +159,14 @@ export class RaftGroup {
    *   `RAFT_HOST_OVERLOADED`, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_SUPERSEDED`, and with outcome
    *   "unknown" `RAFT_HOST_TIMEOUT`, `RAFT_HOST_LOST_SIGHT`, `RAFT_HOST_GROUP_FAILED`,
    *   `RAFT_HOST_LOG_FAILED`, `RAFT_HOST_CLOSED`; in a session also `RAFT_HOST_SESSION_EXPIRED`,
-   *   `RAFT_HOST_SESSION_FULL`, `RAFT_HOST_ALREADY_ANSWERED`, `RAFT_HOST_ANSWER_LOST`
+   *   `RAFT_HOST_SESSION_FULL`, `RAFT_HOST_ALREADY_ANSWERED`, `RAFT_HOST_ANSWER_LOST`; TypeError
+   *   for a command that is not a Uint8Array
    */
   propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Applied> {
-    const { session } = options;
+    if (!isBytes(command)) return Promise.reject(notBytes("the command", command));
+    checkOptions("propose()", options, PROPOSE_OPTIONS);
+    const { session, freesSpace } = options;
+    requireType("freesSpace", freesSpace ?? false, "boolean");
     const isPlain = session === undefined;
     return this.#propose(
       isPlain ? wrapCommand(command) : wrapSessionCommand(checked(session), command),
@@ -159,13 +181,15 @@ export class RaftGroup {
    * @throws as `propose`
    */
   async openSession(options: CallOptions = {}): Promise<number> {
+    checkOptions("openSession()", options, CALL_OPTIONS);
     const { index } = await this.#propose(wrapOpenSession(), options);
     return index;
   }
 
   /** Ends a session. One that has ended already is no error. @throws as `propose` */
   async closeSession(client: number, options: CallOptions = {}): Promise<void> {
-    assertCount("client", client);
+    requireInteger("client", client, 1);
+    checkOptions("closeSession()", options, CALL_OPTIONS);
     await this.#propose(wrapCloseSession(client), options);
   }
 
@@ -177,6 +201,7 @@ export class RaftGroup {
    *   `RAFT_HOST_OVERLOADED`, `RAFT_HOST_TIMEOUT`, `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_CLOSED`
    */
   readIndex(options: CallOptions = {}): Promise<LogIndex> {
+    checkOptions("readIndex()", options, CALL_OPTIONS);
     const { refusal } = this.#hosted;
     if (refusal !== undefined) return Promise.reject(refusal);
     const index = this.#hosted.reads.enqueue(timeoutOf(options));
@@ -191,7 +216,9 @@ export class RaftGroup {
    * @throws RangeError when `forMs` is negative or not a number
    */
   expectCommits(forMs: number): void {
-    if (!(forMs >= 0)) throw new RangeError(`forMs must be at least 0: ${forMs}`);
+    if (typeof forMs !== "number" || !(forMs >= 0)) {
+      throw new RangeError(`forMs must be a number of at least 0, not ${describe(forMs)}`);
+    }
     this.#hosted.expectCommits(forMs);
   }
 
@@ -211,7 +238,13 @@ export class RaftGroup {
     if (refusal !== undefined) throw refusal;
     // A change that cannot be encoded must throw here, where it does not stop the group.
     encodeConfigChange(change);
-    const { timeoutMs: _, ...coreOptions } = options;
+    if (change.changes.length > 0 && change.changes.every(({ node }) => node === 0)) {
+      throw new RangeError("the change names no node: set node to the member's ID, not 0");
+    }
+    checkOptions("changeConfig()", options, CHANGE_OPTIONS);
+    const { ifChangedAt } = options;
+    if (ifChangedAt !== undefined) requireInteger("ifChangedAt", ifChangedAt, 0);
+    const coreOptions = ifChangedAt === undefined ? {} : { ifChangedAt };
     const deadlineMs = this.#deadline(options);
     const { leadership, core } = this.#hosted;
     if (core.canElectItself && !leadership.isReady) await leadership.wait(timeoutOf(options));
@@ -229,7 +262,9 @@ export class RaftGroup {
    *   `RAFT_HOST_TIMEOUT` with the reason, and as `propose`
    */
   async addMember(node: number, options: AddMemberOptions = {}): Promise<AppliedConfig> {
+    checkOptions("addMember()", options, ADD_OPTIONS);
     const { role = "voter", timeoutMs = ADD_MEMBER_TIMEOUT_MS } = options;
+    requireOneOf("role", role, ["voter", "learner"]);
     return this.#changer(node, { timeoutMs }).add(role);
   }
 
@@ -239,6 +274,7 @@ export class RaftGroup {
    * @throws as `addMember`; RaftError `RAFT_CONFIG_CHANGE_REFUSED` for the last voter
    */
   async removeMember(node: number, options: CallOptions = {}): Promise<AppliedConfig> {
+    checkOptions("removeMember()", options, CALL_OPTIONS);
     return this.#changer(node, options).remove();
   }
 
@@ -303,7 +339,8 @@ export class RaftGroup {
     if (this.#hosted.refusal !== undefined) return this.#hosted.refusal;
     const { isOutOfSpace, isShortOfSpace, isIndexFull } = this.#engine.health;
     if (freesSpace ? isOutOfSpace : isShortOfSpace) {
-      const message = "the log's disk is low on space; reads are still served";
+      const message =
+        "the log's disk is low on space: free some, or lower the host's minFreeBytes; reads are still served";
       return new RaftHostError({ code: "RAFT_HOST_NO_SPACE", message });
     }
     if (freesSpace || !isIndexFull) return undefined;
@@ -317,18 +354,14 @@ export class RaftGroup {
 }
 
 function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
-  if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs must be above 0: ${timeoutMs}`);
-  return timeoutMs;
+  if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;
+  throw new RangeError(`timeoutMs must be a number above 0, not ${describe(timeoutMs)}`);
 }
 
 function checked(session: SessionRequest): SessionRequest {
-  assertCount("client", session.client);
-  assertCount("request", session.request);
-  assertCount("answeredThrough", session.answeredThrough, 0);
+  requireObject("session", session, "{ client, request, answeredThrough }");
+  requireInteger("session.client", session.client, 1);
+  requireInteger("session.request", session.request, 1);
+  requireInteger("session.answeredThrough", session.answeredThrough, 0);
   return session;
-}
-
-function assertCount(name: string, value: number, least = 1): void {
-  if (Number.isSafeInteger(value) && value >= least) return;
-  throw new RangeError(`${name} must be an integer of at least ${least}: ${value}`);
 }

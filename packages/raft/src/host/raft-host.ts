@@ -2,9 +2,11 @@
  * Many Raft groups in one process, which share a log, a transport, a clock and the host's turns.
  */
 
+import { requireType, wrongType } from "../core/arguments.js";
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
 import type { FileSystem } from "../wal/ports.js";
+import { checkGroupInit, checkHostStart } from "./arguments.js";
 import { onFiles, onLog, RaftHostError } from "./errors.js";
 import { removalOf } from "./group/founding.js";
 import type { HostedGroup } from "./group/hosted-group.js";
@@ -14,6 +16,7 @@ import { assertFits, type RaftHostOptions, resolveHostOptions } from "./options.
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { RaftGroup } from "./raft-group.js";
 import { SnapshotFiles } from "./snapshot/snapshot-files.js";
+import type { AsyncSnapshotMachine, StateMachine } from "./state-machine.js";
 
 export interface RaftHostDeps {
   /** This host's id in all of its groups: unique for the life of the cluster, never reused. */
@@ -76,6 +79,7 @@ export class RaftHost {
    *   RaftWalError `RAFT_WAL_WRONG_NODE` if the log belongs to another node ID
    */
   static async start(deps: RaftHostDeps, options: RaftHostOptions = {}): Promise<RaftHost> {
+    checkHostStart(deps, options);
     const resolved = resolveHostOptions(options);
     assertFits(
       "maxFrameBytes of the host",
@@ -103,10 +107,16 @@ export class RaftHost {
    *   largest message does not fit a frame of the transport; with a `cause` from log, files or
    *   state machine, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_OVERLOADED`, `RAFT_HOST_LOG_FAILED`,
    *   `RAFT_HOST_FILES_FAILED`, `RAFT_HOST_APPLY_FAILED`; RaftError `RAFT_INVARIANT` if the stored
-   *   state contradicts itself; RangeError
+   *   state contradicts itself; TypeError or RangeError for a wrong argument
    */
-  async openGroup(init: GroupInit): Promise<RaftGroup> {
+  async openGroup(
+    given: Omit<GroupInit, "stateMachine"> & {
+      readonly stateMachine: StateMachine | AsyncSnapshotMachine;
+    },
+  ): Promise<RaftGroup> {
     this.#assertUsable();
+    // `StateCapture` awaits the result of `snapshot`.
+    const init = checkGroupInit(given as GroupInit, this.#engine.log);
     const { group: id } = init;
     if (this.#handles.has(id) || this.#changing.has(id)) {
       const message = `group ${id} is already open`;
@@ -127,6 +137,7 @@ export class RaftHost {
 
   /** The group, if it is open on this host. */
   group(id: number): RaftGroup | undefined {
+    requireType("the group", id, "number");
     return this.#handles.get(id);
   }
 
@@ -180,6 +191,9 @@ export class RaftHost {
    * @returns whether all groups have been handed over
    */
   async resign(timeoutMs = 5_000): Promise<boolean> {
+    if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs)) {
+      throw wrongType("timeoutMs", "a number of milliseconds, as in resign(5000)", timeoutMs);
+    }
     const { ports, options, groups } = this.#engine;
     const endMs = ports.clock.monotonicMs() + timeoutMs;
     this.#engine.health.resign();
@@ -246,6 +260,7 @@ export class RaftHost {
 
   async #detach(id: number, end: (hosted: HostedGroup) => Promise<void>): Promise<void> {
     this.#assertUsable();
+    requireType("the group", id, "number");
     const hosted = this.#engine.groups.get(id);
     if (hosted === undefined) {
       const message = `group ${id} is not open on this host`;

@@ -3,8 +3,9 @@
  * group in order, the same on every member, and must come to the same state from them: no clock, no
  * randomness, no iteration in an order that may differ.
  *
- * The host never calls into a state machine while an earlier call is under way. One that throws, or
- * whose promise rejects, stops its group on this host: what it holds is then uncertain.
+ * The host never calls into a state machine while an earlier call is under way, except that `close`
+ * does not wait for a slow snapshot. A call that throws, or whose promise rejects, stops its group
+ * on this host: what it holds is then uncertain.
  */
 
 import type { LogIndex, Term } from "../core/ids.js";
@@ -28,14 +29,25 @@ export interface InMemoryStateMachine {
   /** Applies one or more commands. Answering synchronously saves a turn. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
-   * The state as it is now. Commands are applied while the chunks are read, and must not show in
-   * them.
+   * The state as it is now. An array is copied at once. If this is a generator or an async
+   * generator, commands wait until it has ended, so it may read the live state.
    */
   snapshot(): SnapshotChunks;
+  /**
+   * Whether the chunks of `snapshot` are unaffected by later commands. If true, commands do not
+   * wait for them, except for a generator's first chunk. If false, they always wait for the last.
+   * If unset, they wait at most 2 seconds for an iterator that an ordinary function returns.
+   */
+  readonly snapshotIsCopy?: boolean | undefined;
   /** Replaces the state. Called at start too, when there is a snapshot. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Called once, when the group closes. */
   close?(): Promise<void>;
+}
+
+/** An {@link InMemoryStateMachine} whose `snapshot` is an async function. Commands wait for it. */
+export interface AsyncSnapshotMachine extends Omit<InMemoryStateMachine, "snapshot"> {
+  snapshot(): Promise<SnapshotChunks>;
 }
 
 /** A snapshot of a state machine on disk. */
@@ -72,8 +84,10 @@ export interface OnDiskStateMachine {
    * @returns an index that the state reaches even after a crash
    */
   sync(): Promise<number>;
-  /** The state as it is now; must stay so while the chunks are read. */
+  /** The state as it is now. */
   snapshot(): TakenSnapshot | Promise<TakenSnapshot>;
+  /** See {@link InMemoryStateMachine.snapshotIsCopy}. */
+  readonly snapshotIsCopy?: boolean | undefined;
   /**
    * Replaces the state by a snapshot, durably, so that it stands at `snapshot.index`. After a crash
    * in the middle, `open` must return a lower index, and the host restores again.

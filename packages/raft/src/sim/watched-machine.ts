@@ -1,5 +1,6 @@
 /** A state machine whose every step is compared with that of the other members. */
 
+import { pauseOf } from "../host/group/state-capture.js";
 import type {
   ApplyResults,
   Command,
@@ -57,8 +58,11 @@ export class MachineWatch {
     const inner = this.#inner;
     const apply = (commands: readonly Command[]) => this.#apply(commands);
     const close = async (): Promise<void> => inner.close?.();
-    if (inner.kind === "in-memory") return { ...this.#inMemory(inner), apply, close };
-    return { ...this.#onDisk(inner), apply, close };
+    // Where the host pauses only for a limited time, it is tested without any pause.
+    const pause = pauseOf(inner);
+    const shared = { apply, close, snapshotIsCopy: pause === "none" || pause === "limit" };
+    if (inner.kind === "in-memory") return { ...this.#inMemory(inner), ...shared };
+    return { ...this.#onDisk(inner), ...shared };
   }
 
   #inMemory(inner: InMemoryStateMachine): Omit<InMemoryStateMachine, "apply"> {
@@ -170,9 +174,13 @@ export class MachineWatch {
   }
 }
 
-async function* prefixed(header: Uint8Array, chunks: SnapshotChunks): AsyncGenerator<Uint8Array> {
+async function* prefixed(
+  header: Uint8Array,
+  chunks: SnapshotChunks | Promise<SnapshotChunks>,
+): AsyncGenerator<Uint8Array> {
+  const taken = await chunks;
   yield header;
-  yield* chunks;
+  yield* taken;
 }
 
 async function splitHeader(chunks: AsyncIterable<Uint8Array>) {

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import type { RegisterTest } from "@titan/platform/testing";
 import { toLogIndex, toTerm } from "../core/ids.js";
+import { pauseOf } from "../host/group/state-capture.js";
 import type {
   Command,
   OnDiskStateMachine,
@@ -86,7 +87,7 @@ const cases: Cases<StateMachine> = {
     const commands = commandsOf(subject, 0, COMMANDS);
     await applyAll(machine, commands);
     const state = await lookAt(subject, machine);
-    const chunks = await takeSnapshot(machine);
+    const chunks = await readAsHost(machine);
     await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
     const copy = await started(subject);
     await restore(copy, commands.at(-1)?.index ?? 0, inPieces(await gather(chunks), 64));
@@ -239,6 +240,20 @@ async function applyAll(
 async function takeSnapshot(machine: StateMachine): Promise<SnapshotChunks> {
   const taken = await machine.snapshot();
   return "chunks" in taken ? taken.chunks : taken;
+}
+
+/** Takes a snapshot, and reads as much of it as the host always does before the next command. */
+async function readAsHost(machine: StateMachine): Promise<SnapshotChunks> {
+  const chunks = await takeSnapshot(machine);
+  const pause = pauseOf(machine);
+  if (pause === "last-chunk") return [await gather(chunks)];
+  if (pause !== "first-chunk") return chunks;
+  const rest = chunks as AsyncGenerator<Uint8Array>;
+  const first = await rest.next();
+  return (async function* () {
+    if (first.done !== true) yield first.value;
+    yield* rest;
+  })();
 }
 
 async function gather(chunks: SnapshotChunks): Promise<Buffer> {

@@ -3,7 +3,8 @@
  * With seeded randomness and a virtual clock, a run can be repeated.
  */
 
-import type { NodeId } from "../core/ids.js";
+import { checkOptions, describe, requireMethods } from "../core/arguments.js";
+import { type NodeId, toNodeId } from "../core/ids.js";
 import type { Clock, Random } from "../wal/ports.js";
 import { type RaftTransportError, transportError } from "./errors.js";
 import type { OutgoingStream, Transport, TransportHandler } from "./transport.js";
@@ -36,6 +37,14 @@ export class LossyTransport implements Transport {
   #isClosed = false;
 
   constructor(deps: LossyTransportDeps, faults: NetworkFaults = {}) {
+    checkOptions("the first argument of LossyTransport", deps, {
+      inner: true,
+      clock: true,
+      random: true,
+    });
+    requireMethods("inner", deps.inner, ["start", "send"], "a TcpTransport");
+    requireMethods("clock", deps.clock, ["schedule"]);
+    requireMethods("random", deps.random, ["nextInt"]);
     this.#deps = deps;
     this.#faults = checkFaults(faults);
   }
@@ -51,7 +60,7 @@ export class LossyTransport implements Transport {
 
   /** Silently drops all that this node sends to `to`. The other direction still works. */
   cut(to: NodeId): void {
-    this.#cuts.add(to);
+    this.#cuts.add(toNodeId(to));
     for (const [stream, peer] of this.#streams) if (peer === to) stream.abort();
   }
 
@@ -137,10 +146,11 @@ function unreachable(to: NodeId): RaftTransportError {
 }
 
 function checkFaults(faults: NetworkFaults): Required<NetworkFaults> {
+  checkOptions("LossyTransport", faults, { loss: true, repeat: true, maxDelayMs: true });
   const { loss = 0, repeat = 0, maxDelayMs = 0 } = faults;
-  for (const share of [loss, repeat]) {
-    if (!(share >= 0 && share <= 1))
-      throw new RangeError(`the fraction must be from 0 to 1, not ${share}`);
+  for (const [name, share] of Object.entries({ loss, repeat })) {
+    if (typeof share !== "number" || !(share >= 0 && share <= 1))
+      throw new RangeError(`${name} must be a fraction from 0 to 1, not ${describe(share)}`);
   }
   if (!Number.isSafeInteger(maxDelayMs) || maxDelayMs < 0) {
     throw new RangeError(`the delay must be a number of milliseconds, not ${maxDelayMs}`);

@@ -5,12 +5,20 @@
  */
 
 import { reasonOf } from "@titan/platform";
+import {
+  checkOptions,
+  type Names,
+  requireBytes,
+  requireMethods,
+  requireType,
+} from "../core/arguments.js";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { Clock } from "../wal/ports.js";
 import { ByteChannel } from "./byte-channel.js";
 import { closedError, noPeerError, type RaftTransportError, transportError } from "./errors.js";
 import {
   assertHeaderFits,
+  checkHandler,
   type OutgoingStream,
   type PeerState,
   type Transport,
@@ -30,6 +38,13 @@ export interface MemoryNetworkOptions {
   readonly maxFrameBytes?: number;
 }
 
+const OPTIONS: Names<MemoryNetworkOptions> = {
+  clock: true,
+  latencyMs: true,
+  maxQueuedBytes: true,
+  maxFrameBytes: true,
+};
+
 export class MemoryNetwork {
   readonly maxQueuedBytes: number;
   readonly maxFrameBytes: number;
@@ -37,6 +52,11 @@ export class MemoryNetwork {
   readonly #running = new Map<NodeId, MemoryTransport>();
 
   constructor(options: MemoryNetworkOptions = {}) {
+    checkOptions("MemoryNetwork", options, OPTIONS);
+    if (options.clock !== undefined) requireMethods("clock", options.clock, ["schedule"]);
+    for (const name of ["latencyMs", "maxQueuedBytes", "maxFrameBytes"] as const) {
+      requireType(name, options[name] ?? 0, "number");
+    }
     this.#options = options;
     this.maxQueuedBytes = options.maxQueuedBytes ?? 64 * 1024 * 1024;
     this.maxFrameBytes = options.maxFrameBytes ?? 32 * 1024 * 1024;
@@ -102,6 +122,7 @@ export class MemoryTransport implements Transport {
   }
 
   async start(handler: TransportHandler): Promise<void> {
+    checkHandler(handler);
     if (this.#isClosed) throw closedError();
     if (this.#handler !== undefined)
       throw transportError("RAFT_TRANSPORT_STARTED", "already started");
@@ -113,6 +134,7 @@ export class MemoryTransport implements Transport {
   }
 
   send(to: NodeId, frame: Uint8Array): boolean {
+    requireBytes("frame", frame);
     const peer = this.#peers.get(to);
     if (peer === undefined || !this.#reaches(to)) return false;
     const { maxFrameBytes, maxQueuedBytes } = this.#network;
@@ -240,6 +262,7 @@ export class MemoryStream implements OutgoingStream {
   }
 
   async write(chunk: Uint8Array): Promise<void> {
+    requireBytes("chunk", chunk);
     this.#assertUsable();
     const copy = new Uint8Array(chunk);
     await new Promise<void>((resolve) => this.#network.later(resolve));

@@ -1,5 +1,7 @@
 /** Addresses of TCP peers: `"host:port"`, `"[IPv6]:port"`. */
 
+import { describe } from "../core/arguments.js";
+
 export interface HostPort {
   readonly host: string;
   readonly port: number;
@@ -12,12 +14,12 @@ const SHAPE = /^(?:\[([0-9a-fA-F:.%\w]+)\]|([^:[\]\s]+)):(\d{1,5})$/;
  * @param leastPort 0 for an address to listen at, where it means any free port
  * @throws RangeError if it is not an address
  */
-export function toHostPort(address: string, leastPort: 0 | 1 = 1): HostPort {
-  const [, v6, name, digits] = SHAPE.exec(address) ?? [];
-  const host = v6 ?? name;
+export function toHostPort(address: string, leastPort: 0 | 1 = 1, name = "the address"): HostPort {
+  const [, v6, hostName, digits] = SHAPE.exec(address) ?? [];
+  const host = v6 ?? hostName;
   const port = Number(digits);
   if (host === undefined || port < leastPort || port > MAX_PORT) {
-    throw new RangeError(`the address must be "host:port" or "[IPv6]:port": ${address}`);
+    throw new RangeError(`${name} must be "host:port" or "[IPv6]:port", not ${describe(address)}`);
   }
   return { host, port };
 }

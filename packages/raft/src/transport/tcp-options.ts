@@ -8,6 +8,18 @@ import type {
   TLSSocket,
   TlsOptions,
 } from "node:tls";
+import { warnOfFailure } from "@titan/platform";
+import {
+  checkObserver,
+  checkOptions,
+  checkSettings,
+  type Names,
+  requireInteger,
+  requireMethods,
+  requireObject,
+  requireType,
+  tagOf,
+} from "../core/arguments.js";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { Clock, Random } from "../wal/ports.js";
 import { toHostPort } from "./tcp-address.js";
@@ -107,7 +119,7 @@ type ResolvedTcpOptions = Required<
   Omit<TcpTransportOptions, "tls" | "security" | "listener" | "peers" | "observer">
 >;
 
-const DEFAULTS: ResolvedTcpOptions = {
+export const DEFAULTS: ResolvedTcpOptions = {
   maxFrameBytes: 32 * MIB,
   maxQueuedBytes: 64 * MIB,
   maxStreamsPerPeer: 16,
@@ -119,6 +131,27 @@ const DEFAULTS: ResolvedTcpOptions = {
   minRedialMs: 50,
   maxRedialMs: 2_000,
 };
+
+export const TCP_OPTIONS: Names<TcpTransportOptions> = {
+  peers: true,
+  tls: true,
+  security: true,
+  listener: true,
+  ...DEFAULTS,
+  observer: true,
+};
+
+const DEPS: Names<TcpTransportDeps> = { nodeId: true, cluster: true, listen: true, ports: true };
+
+/** The transport's own options, and those that it passes to `node:tls`. */
+const TLS_OPTIONS = Object.fromEntries(
+  `ca cert key authorize servername requestCert rejectUnauthorized pfx passphrase crl ciphers sigalgs
+  dhparam ecdhCurve honorCipherOrder minVersion maxVersion secureOptions secureProtocol secureContext
+  sessionIdContext sessionTimeout ticketKeys allowPartialTrustChain checkServerIdentity ALPNCallback
+  clientCertEngine privateKeyEngine privateKeyIdentifier`
+    .split(/\s+/)
+    .map((name) => [name, true]),
+);
 
 /** What all parts of one transport share. */
 export interface TcpContext {
@@ -145,14 +178,20 @@ export interface TcpTraffic {
 
 /** @throws RangeError naming what is out of range */
 export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOptions): TcpContext {
-  const { peers: _, tls, security, listener, observer = {}, ...given } = options;
+  checkDeps(deps);
+  checkSettings("the transport", options, TCP_OPTIONS, { "{ tls: { * } }": TLS_OPTIONS });
+  const { peers = {}, tls, security, listener, observer = {}, ...given } = options;
+  requireObject("peers", peers, 'an object such as { 1: "127.0.0.1:7001" }');
+  checkObserver("the transport's observer", observer, { onFault: true });
+  if (tls !== undefined) checkTls(tls);
+  if (security) requireMethods("security", security, ["dialOptions", "accept"]);
+  if (listener) requireMethods("listener", listener, ["accept", "release"]);
   if (tls && security) throw new RangeError("specify tls or security, not both");
-  const set = Object.entries(given).filter(([, value]) => value !== undefined);
+  const set = Object.entries(given).filter(
+    ([name, value]) => name in DEFAULTS && value !== undefined,
+  );
   const limits: ResolvedTcpOptions = { ...DEFAULTS, ...Object.fromEntries(set) };
-  for (const [name, value] of Object.entries(limits)) {
-    if (Number.isSafeInteger(value) && value > 0) continue;
-    throw new RangeError(`${name} must be an integer of at least 1: ${value}`);
-  }
+  for (const [name, value] of Object.entries(limits)) requireInteger(name, value, 1);
   if (limits.maxFrameBytes > MAX_RECORD_BYTES) {
     throw new RangeError(`maxFrameBytes must be at most ${MAX_RECORD_BYTES}`);
   }
@@ -160,7 +199,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   if (cluster.length === 0 || cluster.length > MAX_CLUSTER_BYTES) {
     throw new RangeError(`the cluster name must have 1 to ${MAX_CLUSTER_BYTES} bytes`);
   }
-  toHostPort(deps.listen, 0);
+  toHostPort(deps.listen, 0, "the listen address");
   return {
     nodeId: toNodeId(deps.nodeId),
     cluster,
@@ -176,6 +215,26 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   };
 }
 
+function checkDeps(deps: TcpTransportDeps): void {
+  const places = { "new TcpTransport(deps, { * })": TCP_OPTIONS };
+  checkOptions("the first argument of TcpTransport", deps, DEPS, places);
+  requireInteger("nodeId", deps.nodeId, 1);
+  requireType("cluster, the name that all hosts share,", deps.cluster, "string");
+  requireObject("ports", deps.ports, "an object, such as nodeHostPorts()");
+  requireMethods("ports.clock", deps.ports.clock, ["monotonicMs", "schedule"]);
+  requireMethods("ports.random", deps.ports.random, ["nextInt"]);
+}
+
+function checkTls(tls: TcpTlsOptions): void {
+  requireObject("tls", tls, "an object such as { ca, cert, key }");
+  checkOptions("tls", tls, TLS_OPTIONS);
+  if (tls.authorize === undefined) return;
+  requireType("tls.authorize", tls.authorize, "function");
+  if (tagOf(tls.authorize) === "AsyncFunction") throw new TypeError(SYNCHRONOUS_AUTHORIZE);
+}
+
+const SYNCHRONOUS_AUTHORIZE = "tls.authorize must return true or false, not a promise";
+
 /**
  * Asks the user's `authorize`, if any. If it throws, that is a refusal and not the end of the
  * process.
@@ -188,7 +247,12 @@ export function isAuthorized(
   const authorize = tls?.authorize;
   if (authorize === undefined) return true;
   try {
-    return authorize(peer, socket.getPeerCertificate());
+    const verdict: unknown = authorize(peer, socket.getPeerCertificate());
+    if (tagOf(verdict) !== "Promise") return Boolean(verdict);
+    // A promise is truthy, and would admit everybody.
+    (verdict as Promise<unknown>).catch(() => undefined);
+    warnOfFailure("tls.authorize", authorize, new TypeError(SYNCHRONOUS_AUTHORIZE));
+    return false;
   } catch {
     return false;
   }

@@ -6,6 +6,7 @@
  */
 
 import { reasonOf } from "@titan/platform";
+import { requireBytes } from "../core/arguments.js";
 import { NO_BYTES } from "../core/entry.js";
 import { ByteChannel } from "./byte-channel.js";
 import { type RaftTransportError, transportError } from "./errors.js";
@@ -54,6 +55,7 @@ export class TcpOutgoingStream implements OutgoingStream {
   }
 
   async write(chunk: Uint8Array): Promise<void> {
+    requireBytes("chunk", chunk);
     for (let from = 0; from < chunk.length; from += STREAM_CHUNK_BYTES) {
       this.#assertUsable();
       // The receiver has answered already, and does not want the rest.

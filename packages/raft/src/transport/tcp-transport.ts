@@ -11,6 +11,7 @@
  * connections of unknown origin.
  */
 
+import { requireBytes, requireInteger } from "../core/arguments.js";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import { closedError, noPeerError, transportError } from "./errors.js";
 import { TcpAcceptor } from "./tcp-acceptor.js";
@@ -27,6 +28,7 @@ import {
 import { TcpPeer } from "./tcp-peer.js";
 import {
   assertHeaderFits,
+  checkHandler,
   type OutgoingStream,
   type PeerAddress,
   type Transport,
@@ -58,6 +60,11 @@ export class TcpTransport implements Transport {
       onAgreed: (purpose, agreed) => this.#peer(agreed.peer).accept(purpose, agreed),
     });
     for (const [id, address] of Object.entries(options.peers ?? {})) {
+      requireInteger(
+        "each key of peers, a node ID,",
+        Number.isNaN(Number(id)) ? id : Number(id),
+        1,
+      );
       this.setPeer(Number(id), address);
     }
   }
@@ -72,6 +79,7 @@ export class TcpTransport implements Transport {
   }
 
   async start(handler: TransportHandler): Promise<void> {
+    checkHandler(handler);
     if (this.#state === "closed") throw closedError();
     if (this.#state !== "new") throw transportError("RAFT_TRANSPORT_STARTED", "already started");
     this.#state = "starting";
@@ -98,6 +106,7 @@ export class TcpTransport implements Transport {
   }
 
   send(to: NodeId, frame: Uint8Array): boolean {
+    requireBytes("frame", frame);
     if (frame.length === 0 || frame.length > this.#context.limits.maxFrameBytes) return false;
     return this.#peers.get(to)?.send(frame) ?? false;
   }
@@ -116,7 +125,7 @@ export class TcpTransport implements Transport {
 
   setPeer(id: NodeId, address: PeerAddress): void {
     if (toNodeId(id) === this.#context.nodeId) return;
-    toHostPort(address);
+    toHostPort(address, 1, `the address of node ${id}`);
     if (this.#isClosed) return;
     this.#addresses.set(id, address);
     if (this.#state === "running") this.#peer(id).moveTo(address);

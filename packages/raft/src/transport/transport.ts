@@ -7,6 +7,7 @@
  * than the one it was sent to. Raft asks no more.
  */
 
+import { requireBytes, requireMethods } from "../core/arguments.js";
 import type { NodeId } from "../core/ids.js";
 
 /** Where a peer listens, as the implementation reads it: `"host:port"` over TCP. */
@@ -70,7 +71,7 @@ export interface Transport {
    */
   start(handler: TransportHandler): Promise<void>;
   /**
-   * Sends a frame, best effort. Never throws, never waits.
+   * Sends a frame, best effort. Never waits, and throws only for a wrong type.
    * @param frame not empty; the transport's from now on, so do not change it
    * @returns false when it was dropped at once: the peer is unknown or down, its queue is full
    *   (earlier frames stay), or the frame is empty or above the transport's limit
@@ -102,7 +103,12 @@ export interface Transport {
 /** Largest header of a stream. */
 export const MAX_STREAM_HEADER_BYTES = 65_536;
 
+export function checkHandler(handler: TransportHandler): void {
+  requireMethods("handler", handler, ["onFrame", "onPeerState", "onStream"]);
+}
+
 export function assertHeaderFits(header: Uint8Array): void {
+  requireBytes("header", header);
   if (header.length <= MAX_STREAM_HEADER_BYTES) return;
   throw new RangeError(`a stream header must be at most ${MAX_STREAM_HEADER_BYTES} bytes`);
 }

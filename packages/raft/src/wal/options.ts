@@ -1,5 +1,12 @@
 /** The options of a log, and its observer. */
 
+import {
+  checkObserver,
+  checkOptions,
+  describe,
+  type Names,
+  requireType,
+} from "../core/arguments.js";
 import type { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
@@ -77,7 +84,7 @@ export interface RaftWalOptions {
 
 export type ResolvedWalOptions = Required<RaftWalOptions>;
 
-const DEFAULTS: Omit<ResolvedWalOptions, "maxBatchBytes"> = {
+export const DEFAULTS: Omit<ResolvedWalOptions, "maxBatchBytes"> = {
   segmentBytes: 64 * MIB,
   maxQueuedBytes: 64 * MIB,
   cacheBytes: 64 * MIB,
@@ -90,9 +97,23 @@ const DEFAULTS: Omit<ResolvedWalOptions, "maxBatchBytes"> = {
   observer: {},
 };
 
+export const WAL_OPTIONS: Names<RaftWalOptions> = { ...DEFAULTS, maxBatchBytes: true };
+
+const OBSERVER_METHODS: Names<WalObserver> = {
+  onAppend: true,
+  onStall: true,
+  onPoisoned: true,
+  onCollectFailed: true,
+};
+
 /** @throws RangeError naming the option that is out of range */
 export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
-  const merged = { ...DEFAULTS, ...options };
+  checkOptions("the log", options, WAL_OPTIONS);
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const merged = { ...DEFAULTS, ...(Object.fromEntries(given) as RaftWalOptions) };
+  checkObserver("the log's observer", merged.observer, OBSERVER_METHODS);
+  requireType("autoCollect", merged.autoCollect, "boolean");
+  requireType("rewriteLiveShare", merged.rewriteLiveShare, "number");
   const { segmentBytes } = merged;
   assertWithin("segmentBytes", segmentBytes, MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES);
   const room = segmentBytes - SEGMENT_HEADER_BYTES;
@@ -112,5 +133,5 @@ export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
 
 function assertWithin(name: string, value: number, low: number, high: number): void {
   if (Number.isSafeInteger(value) && value >= low && value <= high) return;
-  throw new RangeError(`${name} must be an integer from ${low} to ${high}, not ${value}`);
+  throw new RangeError(`${name} must be an integer from ${low} to ${high}, not ${describe(value)}`);
 }

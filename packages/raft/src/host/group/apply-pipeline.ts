@@ -8,9 +8,8 @@
 import { type Entry, isConfigEntry } from "../../core/entry.js";
 import type { LogIndex } from "../../core/ids.js";
 import type { ApplyTask } from "../../core/ready.js";
-import { RaftHostError } from "../errors.js";
+import { checkApplyResults } from "../machine-results.js";
 import { ApplyBatch, NO_RESULT } from "../session/apply-batch.js";
-import type { ApplyResults } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
 export type PipelineJob = () => void | Promise<void>;
@@ -149,12 +148,12 @@ export class ApplyPipeline {
     const { machine, host } = this.#group;
     const beginMs = host.observer.onCommands === undefined ? 0 : host.ports.clock.monotonicMs();
     const answered = machine.apply(batch.commands, this.#group.proposals.isAwaited);
-    if (!("then" in answered)) {
+    if (Array.isArray(answered)) {
       this.#meter(batch, beginMs);
       this.#settle(entries, batch, answered);
       return undefined;
     }
-    return answered.then((results) => {
+    return Promise.resolve(answered).then((results) => {
       this.#meter(batch, beginMs);
       if (!this.#isStopped) this.#settle(entries, batch, results);
     });
@@ -165,12 +164,8 @@ export class ApplyPipeline {
     host.observer.onCommands?.(id, commands.length, host.ports.clock.monotonicMs() - beginMs);
   }
 
-  #settle(entries: readonly Entry[], batch: ApplyBatch, results: ApplyResults): void {
-    const { length } = batch.commands;
-    if (results.length !== length) {
-      const message = `the state machine returned ${results.length} results for ${length} commands`;
-      throw new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
-    }
+  #settle(entries: readonly Entry[], batch: ApplyBatch, answered: unknown): void {
+    const results = checkApplyResults(answered, batch.commands.length);
     this.lastCommand = batch.lastCommand ?? this.lastCommand;
     const outcomes = batch.finish(results);
     let at = 0;

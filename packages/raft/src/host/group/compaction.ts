@@ -10,12 +10,14 @@ import type { Entry } from "../../core/entry.js";
 import { INDEX_ZERO, type LogIndex, shiftIndex } from "../../core/ids.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
+import { checkIndex } from "../machine-results.js";
 import type { CompactionOptions } from "../options.js";
 import { encodeSessions } from "../session/session-codec.js";
 import { encodeChunks, joinState } from "../snapshot/snapshot-format.js";
 import { fileData, heldData, snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { OnDiskStateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
+import { StateCapture } from "./state-capture.js";
 
 /** Up to this many times `everyBytes` and `everyEntries` stay for a member that gets a snapshot. */
 const MAX_HELD = 8;
@@ -132,7 +134,7 @@ export class Compaction {
     if (sessions.size > 0 || !knowsItsConfig(group)) return undefined;
     const { lastCommand } = group.pipeline;
     try {
-      if ((await machine.sync()) < lastCommand) return undefined;
+      if (checkIndex("sync", await machine.sync()) < lastCommand) return undefined;
       this.#isCheckpoint = true;
       return this.#updateFor({ meta, data: heldData(lastCommand, undefined) });
     } catch (error) {
@@ -167,10 +169,10 @@ export class Compaction {
         this.#isBusy = false;
         return undefined;
       }
-      // The state is captured here, and written while further commands are applied.
-      const state = joinState(encodeSessions(sessions), machine.snapshot());
-      this.#storing = this.#storeFile(state, fileData);
-      return undefined;
+      return new StateCapture(group).take((chunks) => {
+        this.#storing = this.#storeFile(joinState(encodeSessions(sessions), chunks), fileData);
+        return this.#storing;
+      });
     });
   }
 
@@ -201,7 +203,7 @@ export class Compaction {
 
   /** Asks the state machine to make all that it holds durable, and cuts the log behind that. */
   async #cutBehind(machine: OnDiskStateMachine): Promise<void> {
-    const durable = await machine.sync();
+    const durable = checkIndex("sync", await machine.sync());
     if (this.#isStopped) return;
     const group = this.#group;
     const { lastCommand } = group.pipeline;
@@ -237,7 +239,7 @@ export class Compaction {
       this.#save({ meta, data: toData(file) });
     } catch (error) {
       this.#isBusy = false;
-      this.#reportFailure(error);
+      if (!this.#isStopped) this.#reportFailure(error);
     }
   }
 

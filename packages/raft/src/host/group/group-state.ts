@@ -4,6 +4,7 @@ import { isError } from "@titan/platform";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import { RaftHostError } from "../errors.js";
 import { catchUp } from "../logged-commands.js";
+import { checkIndex } from "../machine-results.js";
 import { decodeSessions, encodeSessions } from "../session/session-codec.js";
 import type { SessionTable } from "../session/session-table.js";
 import { encodeChunks, joinState, splitState } from "../snapshot/snapshot-format.js";
@@ -11,6 +12,7 @@ import { heldCommand, snapshotFile, stateFile } from "../snapshot/snapshot-point
 import type { StateMachine } from "../state-machine.js";
 import type { GroupHost } from "./group-host.js";
 import type { HostedGroup } from "./hosted-group.js";
+import { StateCapture } from "./state-capture.js";
 
 export interface GroupState {
   readonly machine: StateMachine;
@@ -31,7 +33,7 @@ export async function openState(
     if (snapshot !== undefined) await restoreState(state, snapshot);
     return from;
   }
-  const found = await machine.open(fail);
+  const found = checkIndex("open", await machine.open(fail));
   const held = await catchUp(machine, storage, { held: found, through: heldCommand(snapshot) });
   if (held > storage.lastIndex()) {
     throw mismatch(
@@ -93,6 +95,39 @@ export function takeSnapshot(
         const taken = await group.machine.snapshot();
         const state = "chunks" in taken ? taken.chunks : taken;
         resolve({ meta, chunks: encodeChunks(joinState(encodeSessions(group.sessions), state)) });
+      } catch (error) {
+        reject(isError(error) ? error : new Error(String(error)));
+      }
+    };
+    group.pipeline.run(take, () => {
+      const message = "the group has stopped on this host";
+      reject(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));
+    });
+  });
+}
+
+/**
+ * Snapshots a state machine on disk between two batches into a file, for a member that needs it.
+ * @throws RaftHostError `RAFT_HOST_CLOSED` if the group ends first, `RAFT_HOST_LOST_SIGHT` while a
+ *   received snapshot is replacing the state; what the state machine throws, which the group
+ *   survives
+ */
+export function storeSnapshot(
+  group: HostedGroup,
+): Promise<{ readonly meta: SnapshotMeta; readonly file: string }> {
+  return new Promise((resolve, reject) => {
+    const take = async (): Promise<void> => {
+      try {
+        const meta = { ...group.applied, config: group.config };
+        if (meta.config.changedAt > meta.index) {
+          const message = "this state is being replaced by a snapshot";
+          throw new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", message });
+        }
+        await new StateCapture(group).take((state) => {
+          const chunks = encodeChunks(joinState(encodeSessions(group.sessions), state));
+          const stored = group.host.files.store(group.id, meta.index, chunks);
+          return stored.then((file) => resolve({ meta, file }), reject);
+        });
       } catch (error) {
         reject(isError(error) ? error : new Error(String(error)));
       }

@@ -47,6 +47,7 @@ import { type AppliedConfig, Proposals } from "./proposals.js";
 import { Quiescence } from "./quiescence.js";
 import { ReadProbes } from "./read-probes.js";
 import { Reads } from "./reads.js";
+import type { StateCapture } from "./state-capture.js";
 
 /** What `openGroup` has made of a group's log and state machine. */
 export interface GroupParts extends Omit<GroupState, "host"> {
@@ -76,6 +77,8 @@ export class HostedGroup implements GroupState {
   readonly appends: AppendTasks;
   readonly pipeline: ApplyPipeline;
   readonly compaction: Compaction;
+  /** Snapshots that are being read from the state machine. */
+  readonly captures = new Set<StateCapture>();
   readonly quiescence = new Quiescence(this);
   state: "running" | "failed" | "closed" = "running";
   /** The error that every call gets once the group has stopped running. */
@@ -424,6 +427,7 @@ export class HostedGroup implements GroupState {
     });
     this.reads.rejectAll(error);
     this.leadership.update();
+    for (const capture of this.captures) capture.interrupt();
     this.#handOver.end();
     this.appends.end();
   }

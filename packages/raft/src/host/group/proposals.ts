@@ -14,6 +14,7 @@ import { isRaftError, RaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
 import type { ConfigState } from "../../core/membership.js";
 import type { Proposed } from "../../core/raft-core.js";
+import { ENVELOPE_BYTES } from "../envelope.js";
 import { RaftHostError } from "../errors.js";
 import type { GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
@@ -86,11 +87,13 @@ export class Proposals {
     const { maxEntryBytes } = this.#limits;
     const { maxPendingProposals } = this.#group.host.options;
     if (data.length > maxEntryBytes) {
-      const message = `${data.length} bytes exceed the entry size limit of ${maxEntryBytes}`;
+      const message =
+        `a command of about ${data.length} bytes exceeds maxEntryBytes (${maxEntryBytes - ENVELOPE_BYTES}): ` +
+        "split it, or raise the limit with openGroup({ options: { maxEntryBytes } }) on all members";
       return Promise.reject(new RaftError({ code: "RAFT_ENTRY_TOO_LARGE", message }));
     }
     if (this.count >= maxPendingProposals || !this.#budget.tryTake(data.length)) {
-      const message = `${this.count} proposals are already in flight`;
+      const message = `${this.count} proposals are already in flight: await some, or raise the host's maxPendingProposals or maxQueuedProposalBytes`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     return new Promise((resolve, reject) => {

@@ -62,7 +62,7 @@ export class Reads {
 
   enqueue(timeoutMs: number): Promise<LogIndex> {
     if (this.#count >= this.#group.host.options.maxPendingReads) {
-      const message = `${this.#count} reads are already in flight`;
+      const message = `${this.#count} reads are already in flight: await some, or raise the host's maxPendingReads`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     this.#count += 1;

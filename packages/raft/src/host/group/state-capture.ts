@@ -1,0 +1,187 @@
+/**
+ * Reads one snapshot from a state machine, so that it holds the state at the applied index. An
+ * array is copied at once. An iterator runs the application's code while it is read, so the apply
+ * pipeline waits; see {@link pauseOf}. The end of the group interrupts the reading.
+ */
+
+import { isBytes, requireBytes, tagOf, wrongType } from "../../core/arguments.js";
+import { RaftHostError } from "../errors.js";
+import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
+import type { SnapshotChunks, StateMachine } from "../state-machine.js";
+import type { HostedGroup } from "./hosted-group.js";
+
+/** Until when commands wait. With `"limit"`, that is the last chunk or `MAX_PAUSE_MS`. */
+type Pause = "none" | "first-chunk" | "last-chunk" | "limit";
+
+const MAX_PAUSE_MS = 2000;
+
+/**
+ * A generator always starts after the call. Whether an iterator that another function returns reads
+ * a copy cannot be seen. Released programs rely on commands continuing, so they wait only briefly.
+ */
+export function pauseOf(machine: StateMachine): Pause {
+  const kind = tagOf((machine as { snapshot: unknown }).snapshot);
+  const isGenerator = kind.endsWith("GeneratorFunction");
+  if (machine.snapshotIsCopy === true) return isGenerator ? "first-chunk" : "none";
+  const isAsyncInMemory = kind === "AsyncFunction" && machine.kind === "in-memory";
+  return isGenerator || isAsyncInMemory || machine.snapshotIsCopy === false
+    ? "last-chunk"
+    : "limit";
+}
+
+/** State machines that have caused the warning about `MAX_PAUSE_MS`. */
+const warned = new WeakSet<StateMachine>();
+
+/** Reads the chunks, and settles when it reads no more. */
+type Consumer = (chunks: AsyncIterable<Uint8Array>) => Promise<unknown>;
+
+export class StateCapture {
+  readonly #group: HostedGroup;
+  readonly #pause: Pause;
+  #resume: (() => void) | undefined;
+  #interruption: RaftHostError | undefined;
+  #onInterrupt: ((error: Error) => void) | undefined;
+
+  constructor(group: HostedGroup) {
+    this.#group = group;
+    this.#pause = pauseOf(group.machine);
+  }
+
+  /**
+   * Takes the snapshot. Call it in a job of the pipeline.
+   * @returns a promise if commands have to wait
+   * @throws what `snapshot` throws. A result of the wrong type fails `consume` instead.
+   */
+  take(consume: Consumer): void | Promise<void> {
+    const { machine, captures } = this.#group;
+    const returned: unknown = machine.snapshot();
+    captures.add(this);
+    if (!isThenable(returned)) return this.#start(returned, consume);
+    // A state machine on disk must not be closed while this call still uses its files.
+    const taken = machine.kind === "on-disk" ? returned : this.#unlessInterrupted(returned);
+    return Promise.resolve(taken).then(
+      (value) => this.#start(value, consume),
+      (error: unknown) => {
+        captures.delete(this);
+        throw error;
+      },
+    );
+  }
+
+  /** Fails the reading with `RAFT_HOST_CLOSED`. */
+  interrupt(): void {
+    const message = `the snapshot was interrupted, because group ${this.#group.id} has stopped`;
+    this.#interruption = new RaftHostError({ code: "RAFT_HOST_CLOSED", message });
+    this.#onInterrupt?.(this.#interruption);
+  }
+
+  #start(taken: unknown, consume: Consumer): void | Promise<void> {
+    const { machine, captures } = this.#group;
+    const wrapper =
+      machine.kind === "on-disk" ? (taken as { chunks?: unknown } | undefined) : undefined;
+    const chunks = wrapper?.chunks ?? taken;
+    const isArray = Array.isArray(chunks);
+    const mustCopy = isArray && machine.snapshotIsCopy !== true;
+    const paused = isArray || this.#pause === "none" ? undefined : this.#paused();
+    const end = (): void => {
+      captures.delete(this);
+      this.#resume?.();
+    };
+    consume(this.#read(mustCopy ? chunks.map(copyOf) : chunks)).then(end, end);
+    return paused;
+  }
+
+  #paused(): Promise<void> {
+    const { host, machine, id } = this.#group;
+    const onLimit = (): void => {
+      this.#resume?.();
+      if (warned.has(machine)) return;
+      warned.add(machine);
+      process.emitWarning(
+        `the iterator that stateMachine.snapshot() of group ${id} returned is still being read ` +
+          `after ${MAX_PAUSE_MS} ms, so commands are applied again. If it reads live state, the ` +
+          "snapshot will be wrong: set stateMachine.snapshotIsCopy to false. If it reads a copy, " +
+          "set it to true",
+        "TitanRaftWarning",
+      );
+    };
+    const cancel =
+      this.#pause === "limit" ? host.ports.clock.schedule(MAX_PAUSE_MS, onLimit) : undefined;
+    return new Promise((resolve) => {
+      this.#resume = () => {
+        this.#resume = undefined;
+        cancel?.();
+        resolve();
+      };
+    });
+  }
+
+  async *#read(chunks: unknown): AsyncGenerator<Uint8Array> {
+    const iterator = iteratorOf(chunks, this.#group.machine);
+    let isDone = false;
+    try {
+      for (;;) {
+        const step = iterator.next();
+        const next = isThenable(step) ? await this.#unlessInterrupted(step) : step;
+        if (next.done === true) break;
+        if (this.#pause === "first-chunk") this.#resume?.();
+        const chunk: unknown = isThenable(next.value)
+          ? await this.#unlessInterrupted(next.value)
+          : next.value;
+        requireBytes("each chunk of stateMachine.snapshot()", chunk);
+        for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
+          if (this.#interruption !== undefined) throw this.#interruption;
+          yield chunk.subarray(at, at + CHUNK_BYTES);
+        }
+      }
+      isDone = true;
+    } finally {
+      if (!isDone) await this.#abandon(iterator);
+      this.#resume?.();
+    }
+  }
+
+  #unlessInterrupted<Result>(work: PromiseLike<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#onInterrupt = reject;
+      if (this.#interruption !== undefined) reject(this.#interruption);
+      work.then(resolve, reject);
+    });
+  }
+
+  /** Runs the iterator's cleanup. That waits for a pending step, so it gets only one tick. */
+  #abandon(iterator: Iterator<unknown> | AsyncIterator<unknown>): Promise<void> {
+    const { ports, options } = this.#group.host;
+    return new Promise((resolve) => {
+      const cancel = ports.clock.schedule(options.tickMs, resolve);
+      const end = (): void => {
+        cancel();
+        resolve();
+      };
+      (async () => iterator.return?.())().then(end, end);
+    });
+  }
+}
+
+function iteratorOf(
+  chunks: unknown,
+  { kind }: StateMachine,
+): Iterator<unknown> | AsyncIterator<unknown> {
+  if (typeof chunks === "object" && chunks !== null && !isBytes(chunks)) {
+    const iterable = chunks as SnapshotChunks;
+    if (Symbol.asyncIterator in iterable) return iterable[Symbol.asyncIterator]();
+    if (Symbol.iterator in iterable) return iterable[Symbol.iterator]();
+  }
+  const example = kind === "on-disk" ? "{ index, chunks: [bytes] }" : "[bytes]";
+  const expected = `an array or iterable of Uint8Array chunks, as in ${example}`;
+  throw wrongType("the result of stateMachine.snapshot()", expected, chunks);
+}
+
+/** Other values are left for the reader to refuse. */
+function copyOf(chunk: unknown): unknown {
+  return isBytes(chunk) ? new Uint8Array(chunk) : chunk;
+}
+
+function isThenable<Result>(value: PromiseLike<Result> | Result): value is PromiseLike<Result> {
+  return typeof (value as Partial<PromiseLike<Result>> | undefined)?.then === "function";
+}
