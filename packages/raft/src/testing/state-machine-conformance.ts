@@ -91,7 +91,9 @@ const cases: Cases<StateMachine> = {
     await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
     const copy = await started(subject);
     await restore(copy, commands.at(-1)?.index ?? 0, inPieces(await gather(chunks), 64));
-    assert.deepEqual(await lookAt(subject, copy), state);
+    const advice =
+      "copy the state in snapshot(), or set snapshotIsCopy to false if it reads live state";
+    assert.deepEqual(await lookAt(subject, copy), state, advice);
   },
   "restoring replaces all previous state": async (subject) => {
     const [source, machine] = [await started(subject), await started(subject)];
@@ -242,12 +244,11 @@ async function takeSnapshot(machine: StateMachine): Promise<SnapshotChunks> {
   return "chunks" in taken ? taken.chunks : taken;
 }
 
-/** Takes a snapshot, and reads as much of it as the host always does before the next command. */
+/** Takes a snapshot, and reads as much of it as `snapshotIsCopy` asks for before the next command. */
 async function readAsHost(machine: StateMachine): Promise<SnapshotChunks> {
   const chunks = await takeSnapshot(machine);
-  const pause = pauseOf(machine);
-  if (pause === "last-chunk") return [await gather(chunks)];
-  if (pause !== "first-chunk") return chunks;
+  if (machine.snapshotIsCopy === false) return [await gather(chunks)];
+  if (pauseOf(machine) !== "first-chunk") return chunks;
   const rest = chunks as AsyncGenerator<Uint8Array>;
   const first = await rest.next();
   return (async function* () {

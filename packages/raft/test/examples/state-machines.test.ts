@@ -99,6 +99,11 @@ describe("the suite finds fault with a state machine", () => {
       }),
     });
     expect(failed).toEqual(["a snapshot is not affected by later commands"]);
+    for (const snapshotIsCopy of [false, true]) {
+      const create = () => Object.assign(new Late(), { snapshotIsCopy });
+      const look = (machine: unknown) => (machine as Late).lines;
+      expect(await failures({ open: () => ({ create, command, look }) })).toEqual([]);
+    }
   });
 
   test("that claims more than it has synced", async () => {
