@@ -3,6 +3,7 @@ import { defineConfig } from "tsup";
 export default defineConfig({
   entry: [
     "src/index.ts",
+    "src/service/index.ts",
     "src/core/index.ts",
     "src/wal/index.ts",
     "src/transport/index.ts",

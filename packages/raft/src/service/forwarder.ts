@@ -1,0 +1,185 @@
+/** Takes requests to the leader, wherever it is, and commands exactly once. */
+
+import { reasonOf } from "@titan/platform";
+import { NO_BYTES } from "../core/entry.js";
+import type { SessionRequest } from "../host/envelope.js";
+import type { ProposalOutcome } from "../host/errors.js";
+import { MAX_OPEN_REQUESTS } from "../host/session/session-table.js";
+import type { Random } from "../wal/ports.js";
+import type { Call, Calls } from "./calls.js";
+import type { Channel } from "./channel.js";
+import { membershipRefused, RaftServiceError } from "./errors.js";
+import { type Packet, unpack } from "./packet.js";
+
+/** What a member asks of the leader. Each may be repeated without further effect. */
+export type Request =
+  | { readonly type: "command"; readonly session: SessionRequest }
+  | { readonly type: "open-session" | "found" }
+  | { readonly type: "admit" | "enlist"; readonly node: number; readonly address: string }
+  | { readonly type: "remove"; readonly node: number };
+
+interface Failure {
+  readonly code?: string | undefined;
+  readonly message: string;
+  readonly outcome?: ProposalOutcome | undefined;
+}
+
+export type Exchange =
+  | { readonly type: "request"; readonly id: number; readonly request: Request }
+  | { readonly type: "reply"; readonly id: number; readonly failure?: Failure };
+
+export interface ForwarderDeps {
+  readonly calls: Calls;
+  readonly channel: Channel;
+  readonly random: Random;
+  /** The leader, if it is known and is another member. */
+  remoteLeader(): number | undefined;
+  serve(request: Request, body: Uint8Array): Promise<Uint8Array>;
+}
+
+export class Forwarder {
+  readonly #deps: ForwarderDeps;
+  readonly #awaited = new Map<number, (reply: Uint8Array | Failure) => void>();
+  /** Starts at random, so that a reply to an earlier process is not taken for one to this. */
+  #lastId: number;
+  #client: number | undefined;
+  #opening: Promise<unknown> | undefined;
+  #lastRequest = 0;
+  /** All commands up to this number have ended, and can no longer be applied. */
+  #answeredThrough = 0;
+  readonly #answered = new Set<number>();
+  /** Commands that wait for room in the session, by number. */
+  readonly #queued = new Map<number, () => void>();
+
+  constructor(deps: ForwarderDeps) {
+    this.#deps = deps;
+    this.#lastId = deps.random.nextInt(2 ** 31) * 2 ** 20;
+  }
+
+  onExchange(from: number, { header, body }: Packet<Exchange>): void {
+    const { id } = header;
+    if (header.type === "reply") {
+      this.#awaited.get(id)?.(header.failure ?? body);
+      return;
+    }
+    const { channel } = this.#deps;
+    this.#deps.serve(header.request, body).then(
+      (result) => channel.post(from, { type: "reply", id }, result),
+      (error: unknown) => channel.post(from, { type: "reply", id, failure: toFailure(error) }),
+    );
+  }
+
+  /** Has the leader apply a command. All attempts carry the same number in this member's session. */
+  async execute(call: Call, command: Uint8Array): Promise<Uint8Array> {
+    const request = ++this.#lastRequest;
+    try {
+      if (request > this.#answeredThrough + MAX_OPEN_REQUESTS) {
+        call.reason = "earlier commands are still waiting for the leader";
+        await new Promise<void>((resolve) => this.#queued.set(request, resolve));
+      }
+      for (;;) {
+        const client = this.#client ?? (await this.#openSession(call));
+        const session = { client, request, answeredThrough: this.#answeredThrough };
+        try {
+          return await this.ask(call, { type: "command", session }, command);
+        } catch (error) {
+          if (this.#client === client && hasExpired(error)) this.#client = undefined;
+          // A new session would not know whether the old one has applied the command.
+          if (!hasExpired(error) || call.isUncertain) throw error;
+        }
+      }
+    } finally {
+      this.#answered.add(request);
+      while (this.#answered.delete(this.#answeredThrough + 1)) {
+        const next = ++this.#answeredThrough + MAX_OPEN_REQUESTS;
+        this.#queued.get(next)?.();
+        this.#queued.delete(next);
+      }
+    }
+  }
+
+  /** Repeats a request until a leader has served or refused it, or the call ends. */
+  async ask(call: Call, request: Request, body = NO_BYTES): Promise<Uint8Array> {
+    const hasEffect = request.type !== "open-session" && request.type !== "found";
+    let id = 0;
+    try {
+      return await this.#deps.calls.retry(call, async () => {
+        this.#awaited.delete(id);
+        const attempt = ++this.#lastId;
+        id = attempt;
+        const leader = this.#deps.remoteLeader();
+        const wasUncertain = call.isUncertain;
+        const answer = this.#send(leader, attempt, request, body);
+        call.isUncertain ||= hasEffect;
+        const reply = await answer;
+        if (!("message" in reply)) return reply;
+        const final = toFinal(reply, wasUncertain);
+        // The network may deliver a request twice, so a remote "try again" proves nothing.
+        const isCertain = leader === undefined && reply.outcome === "not-applied";
+        if (id === attempt && (isCertain || final !== undefined)) call.isUncertain = wasUncertain;
+        throw final ?? new Error(reply.message);
+      });
+    } finally {
+      this.#awaited.delete(id);
+    }
+  }
+
+  /** Without a remote leader the request is served here, or the host says why there is no leader. */
+  #send(leader: number | undefined, id: number, request: Request, body: Uint8Array) {
+    if (leader === undefined) return this.#deps.serve(request, body).catch(toFailure);
+    if (!this.#deps.channel.post(leader, { type: "request", id, request }, body)) {
+      throw new Error(`the leader, node ${leader}, is not reachable`);
+    }
+    return new Promise<Uint8Array | Failure>((resolve) => this.#awaited.set(id, resolve));
+  }
+
+  /** One call opens the session. The others wait, and one of them takes over if it times out. */
+  async #openSession(call: Call): Promise<number> {
+    while (this.#client === undefined) {
+      if (call.error !== undefined) throw call.error;
+      call.reason = "no leader has answered; a majority of the members must be running";
+      this.#opening ??= this.ask(call, { type: "open-session" })
+        .then((reply) => {
+          this.#client = unpack<{ client: number }>(reply).header.client;
+        })
+        .catch(() => undefined)
+        .finally(() => {
+          this.#opening = undefined;
+        });
+      await this.#opening;
+    }
+    return this.#client;
+  }
+}
+
+function toFailure(error: unknown): Failure {
+  const { code, outcome } = error as Failure;
+  return { code, outcome, message: reasonOf(error) };
+}
+
+const EXPIRED = "RAFT_HOST_SESSION_EXPIRED";
+
+function hasExpired(error: unknown): boolean {
+  return ((error as Error).cause as Failure | undefined)?.code === EXPIRED;
+}
+
+/** The error for a failure that another attempt cannot cure. */
+function toFinal(failure: Failure, wasUncertain: boolean): RaftServiceError | undefined {
+  const { code, message } = failure;
+  const outcome = wasUncertain ? "unknown" : "not-applied";
+  const lost = "RAFT_SERVICE_RESULT_LOST";
+  switch (code) {
+    case "RAFT_SERVICE_MEMBERSHIP_REFUSED":
+      return membershipRefused(message, outcome);
+    case "RAFT_ENTRY_TOO_LARGE": {
+      const advice = "the leader refused the command: set the same maxCommandBytes on all members";
+      return new RaftServiceError({ code: "RAFT_SERVICE_TOO_LARGE", outcome, message: advice });
+    }
+    case "RAFT_HOST_ANSWER_LOST":
+      return new RaftServiceError({ code: lost, outcome: "applied", message });
+    case EXPIRED:
+      return new RaftServiceError({ code: lost, outcome, message }, { cause: failure });
+    default:
+      return undefined;
+  }
+}

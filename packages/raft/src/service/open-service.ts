@@ -1,0 +1,77 @@
+/** Puts a service together from this machine's disk, clock and network. */
+
+import { reasonOf } from "@titan/platform";
+import { toNodeId } from "../core/ids.js";
+import { nodeFreeBytes, nodeHostPorts } from "../host/ports.js";
+import { dial } from "../transport/tcp-dial.js";
+import {
+  type TcpTlsOptions,
+  type TcpTransportDeps,
+  toTcpContext,
+} from "../transport/tcp-options.js";
+import { TcpTransport } from "../transport/tcp-transport.js";
+import { nodePorts } from "../wal/node-ports.js";
+import type { Service } from "./api.js";
+import { membershipRefused } from "./errors.js";
+import { must, resolveOptions, type ServiceOptions } from "./options.js";
+import { startService } from "./start-service.js";
+
+/** Failures of a dial that come from the settings of either end, so that waiting cannot help. */
+const MISMATCH = /certificate|altnames|SSL routines|unauthorized|wrong-cluster|bad-magic/i;
+
+/**
+ * Starts one member of a replicated object. With `peers`, and on a restart, it resolves without
+ * waiting for the others. With `join` and an empty directory, it resolves once this member votes.
+ * @throws TypeError or RangeError for an invalid option; RaftServiceError if it cannot join; what
+ *   `openHost` throws if the directory or the address cannot be used
+ */
+export async function openService<State extends object, Command, Result>(
+  options: ServiceOptions<State, Command, Result>,
+): Promise<Service<State, Command, Result>> {
+  const settings = resolveOptions(options);
+  const { nodeId, cluster, directory, tls, listen = settings.address } = settings;
+  must(
+    tls === undefined || Boolean(tls?.pfx ?? (tls?.cert && tls.key)),
+    "tls needs cert and key, and ca to verify the other members: pass the contents of PEM files",
+  );
+  const ports = { ...nodePorts(), ...nodeHostPorts() };
+  const tcp = { nodeId, cluster, listen, ports };
+  const deps = {
+    ports,
+    transport: new TcpTransport(tcp, tls && { tls }),
+    identify: (address: string) => identify(tcp, tls, address),
+    freeBytes: nodeFreeBytes(directory),
+  };
+  return (await startService(deps, settings)) as Service<State, Command, Result>;
+}
+
+/** Dials an ID that nobody has. The refusal names the node, and a second dial checks the rest. */
+async function identify(tcp: TcpTransportDeps, tls: TcpTlsOptions | undefined, address: string) {
+  let found: number | undefined;
+  const knock = async (peer: number, secure: TcpTlsOptions | undefined): Promise<void> => {
+    const context = toTcpContext(tcp, {
+      ...(secure && { tls: secure }),
+      observer: {
+        onFault: (_, detail) => {
+          found ??= detail.found;
+        },
+      },
+    });
+    const target = { peer: toNodeId(peer), address, purpose: "stream" } as const;
+    (await dial(context, target, new AbortController().signal)).socket.destroy();
+  };
+  try {
+    await knock(Number.MAX_SAFE_INTEGER, tls && { ...tls, authorize: () => true }).catch(
+      (error) => {
+        if (found === undefined) throw error;
+      },
+    );
+    const peer = found ?? Number.MAX_SAFE_INTEGER;
+    if (peer !== tcp.nodeId) await knock(peer, tls);
+    return peer;
+  } catch (error) {
+    const reason = reasonOf(error).replace(/^node \d+ at /, "");
+    const message = `${reason}; check that a member runs there, with the same cluster and tls options`;
+    throw MISMATCH.test(reason) ? membershipRefused(`cannot join ${message}`) : new Error(message);
+  }
+}

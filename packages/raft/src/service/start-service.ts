@@ -1,0 +1,141 @@
+/** Starts a member on injected ports: opens its log and host, and founds, joins or restarts. */
+
+import { guardListener, reasonOf } from "@titan/platform";
+import { toNodeId } from "../core/ids.js";
+import { isEmpty } from "../host/group/founding.js";
+import type { HostObserver } from "../host/observer.js";
+import type { HostPorts } from "../host/ports.js";
+import { RaftHost } from "../host/raft-host.js";
+import type { Transport } from "../transport/transport.js";
+import type { WalPorts } from "../wal/ports.js";
+import { RaftWal } from "../wal/raft-wal.js";
+import { type Call, Calls } from "./calls.js";
+import { Channel } from "./channel.js";
+import { membershipRefused } from "./errors.js";
+import { idTaken } from "./leader.js";
+import { ServiceMachine } from "./machine.js";
+import type { Settings } from "./options.js";
+import { pack } from "./packet.js";
+import { RunningService } from "./running-service.js";
+
+export interface ServiceDeps {
+  readonly ports: WalPorts & HostPorts;
+  readonly transport: Transport;
+  /** Finds the ID of the node at an address. A `RaftServiceError` ends the attempts. */
+  identify(address: string): Promise<number>;
+  readonly freeBytes?: () => Promise<number>;
+}
+
+const GROUP = 1;
+/** What an entry needs beside the command; the largest header lists the founders. */
+const HEADER_BYTES = 32 * 1024;
+const REFUSAL = /RAFT_SERVICE_MEMBERSHIP_REFUSED: (.*)/s;
+
+export async function startService(deps: ServiceDeps, settings: Settings): Promise<RunningService> {
+  const { ports, freeBytes } = deps;
+  const { fileSystem, clock, random } = ports;
+  const { nodeId, directory, peers, join } = settings;
+  const channel = new Channel(deps.transport);
+  const calls = new Calls(clock, settings);
+  let service: RunningService | undefined;
+  const onChange = guardListener("onChange", settings.onChange ?? (() => undefined));
+  const changed = {
+    state: coalesced(ports, () => service?.status().state === "running" && onChange()),
+    roster: coalesced(ports, () => service?.onMembersChanged()),
+  };
+  if (settings.onChange === undefined) changed.state = () => undefined;
+  const machine = new ServiceMachine(settings, (what) => changed[what]());
+  const observer = observe(settings.host?.observer, changed.roster, (error) => {
+    ports.defer(() => service?.fail(error));
+  });
+  const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
+  let host: RaftHost | undefined;
+  const release = async (): Promise<void> => {
+    await (host ?? channel).close().finally(() => log.close());
+  };
+  const open = async (started: RaftHost): Promise<RunningService> => {
+    const { compaction = {}, maxCommandBytes } = settings;
+    const room = Math.min(HEADER_BYTES, log.maxBatchBytes >> 3);
+    const group = await started.openGroup({
+      group: GROUP,
+      stateMachine: machine,
+      founders: peers && { voters: Object.keys(peers).map(Number) },
+      options: { compaction, maxEntryBytes: maxCommandBytes + room },
+    });
+    const member = { settings, group, machine, channel, random };
+    service = new RunningService({ ...member, clock, calls, host: started, release });
+    service.onMembersChanged();
+    return service;
+  };
+  try {
+    const snapshots = { fileSystem, directory: fileSystem.join(directory, "snapshots") };
+    const parts = { nodeId, log, transport: channel, ports, snapshots };
+    const options = { ...settings.host, observer };
+    host = await RaftHost.start({ ...parts, ...(freeBytes && { freeBytes }) }, options);
+    if (join === undefined || !isEmpty(log.storage(GROUP))) return await open(host);
+    // The group stays closed until the ID is known to be free: an empty disk must not vote.
+    const joining = { name: `joining through ${join}`, timeoutMs: settings.joinTimeoutMs };
+    await calls.run(joining, (call) => seekAdmission(call, { deps, settings, calls, channel }));
+    const admitted = await open(host);
+    const name = `catching up at ${settings.address}, where all members must reach this one,`;
+    await calls.run({ ...joining, name }, (call) => admitted.finishJoining(call));
+    return admitted;
+  } catch (error) {
+    await (service?.close() ?? release()).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function seekAdmission(
+  call: Call,
+  parts: { deps: ServiceDeps; settings: Settings; calls: Calls; channel: Channel },
+): Promise<void> {
+  const { deps, calls, channel } = parts;
+  const { nodeId, address, join = "" } = parts.settings;
+  const seed = toNodeId(await calls.retry(call, () => deps.identify(join)));
+  if (seed === nodeId) throw idTaken(nodeId);
+  channel.setPeer(seed, join);
+  await calls.retry(call, async () => {
+    try {
+      const stream = await channel.openStream(seed, pack({ address }));
+      await stream.end();
+    } catch (error) {
+      const [, refusal] = REFUSAL.exec(reasonOf(error)) ?? [];
+      throw refusal === undefined ? error : membershipRefused(refusal);
+    }
+  });
+}
+
+/** Adds the service's own interests to the user's observer, which may be an instance of a class. */
+function observe(
+  given: HostObserver = {},
+  onMembers: () => void,
+  onFailed: (error: unknown) => void,
+): HostObserver {
+  const own: HostObserver = {
+    onGroupEvent: (group, event) => {
+      if (event.type === "configuration-changed" || event.type === "snapshot-restored") onMembers();
+      return given.onGroupEvent?.(group, event);
+    },
+    onGroupFailed: (group, error) => {
+      onFailed(error);
+      return given.onGroupFailed?.(group, error);
+    },
+  };
+  return new Proxy(own, {
+    get: (_, name: keyof HostObserver) => own[name]?.bind(own) ?? given[name]?.bind(given),
+  });
+}
+
+/** Returns a function that has `run` called soon, once for all calls until then. */
+function coalesced(ports: HostPorts, run: () => unknown): () => void {
+  let isDue = false;
+  return () => {
+    if (isDue) return;
+    isDue = true;
+    ports.defer(() => {
+      isDue = false;
+      run();
+    });
+  };
+}
