@@ -1,6 +1,6 @@
 /** Shares a transport between a host and the service's own packets. */
 
-import { type NodeId, toNodeId } from "../core/ids.js";
+import type { NodeId } from "../core/ids.js";
 import type { OutgoingStream, Transport, TransportHandler } from "../transport/transport.js";
 import { PACKET_MARK, type Packet, pack, unpack } from "./packet.js";
 
@@ -55,7 +55,7 @@ export class Channel implements Transport {
 
   /** @returns false if the packet was dropped at once */
   post(to: number, header: object, body?: Uint8Array): boolean {
-    return this.connected.has(to) && this.send(toNodeId(to), pack(header, body));
+    return this.connected.has(to) && this.send(to, pack(header, body));
   }
 
   send(to: NodeId, frame: Uint8Array): boolean {
@@ -75,6 +75,10 @@ export class Channel implements Transport {
   removePeer(id: NodeId): void {
     this.#addresses.delete(id);
     this.#inner.removePeer(id);
+  }
+
+  whyDown(peer: NodeId): string | undefined {
+    return this.#inner.whyDown?.(peer);
   }
 
   queuedBytes(to: NodeId): number {

@@ -127,8 +127,9 @@ export class Forwarder {
   /** Without a remote leader the request is served here, or the host says why there is no leader. */
   #send(leader: number | undefined, id: number, request: Request, body: Uint8Array) {
     if (leader === undefined) return this.#deps.serve(request, body).catch(toFailure);
-    if (!this.#deps.channel.post(leader, { type: "request", id, request }, body)) {
-      throw new Error(`the leader, node ${leader}, is not reachable`);
+    const { channel } = this.#deps;
+    if (!channel.post(leader, { type: "request", id, request }, body)) {
+      throw new Error(`cannot reach the leader: ${channel.whyDown(leader) ?? `node ${leader}`}`);
     }
     return new Promise<Uint8Array | Failure>((resolve) => this.#awaited.set(id, resolve));
   }

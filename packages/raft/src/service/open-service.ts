@@ -1,7 +1,6 @@
 /** Puts a service together from this machine's disk, clock and network. */
 
 import { reasonOf } from "@titan/platform";
-import { toNodeId } from "../core/ids.js";
 import { nodeFreeBytes, nodeHostPorts } from "../host/ports.js";
 import { dial } from "../transport/tcp-dial.js";
 import {
@@ -13,7 +12,7 @@ import { TcpTransport } from "../transport/tcp-transport.js";
 import { nodePorts } from "../wal/node-ports.js";
 import type { Service } from "./api.js";
 import { membershipRefused } from "./errors.js";
-import { must, resolveOptions, type ServiceOptions } from "./options.js";
+import { resolveOptions, type ServiceOptions } from "./options.js";
 import { startService } from "./start-service.js";
 
 /** Failures of a dial that come from the settings of either end, so that waiting cannot help. */
@@ -30,10 +29,6 @@ export async function openService<State extends object, Command, Result>(
 ): Promise<Service<State, Command, Result>> {
   const settings = resolveOptions(options);
   const { nodeId, cluster, directory, tls, listen = settings.address } = settings;
-  must(
-    tls === undefined || Boolean(tls?.pfx ?? (tls?.cert && tls.key)),
-    "tls needs cert and key, and ca to verify the other members: pass the contents of PEM files",
-  );
   const ports = { ...nodePorts(), ...nodeHostPorts() };
   const tcp = { nodeId, cluster, listen, ports };
   const deps = {
@@ -57,7 +52,7 @@ async function identify(tcp: TcpTransportDeps, tls: TcpTlsOptions | undefined, a
         },
       },
     });
-    const target = { peer: toNodeId(peer), address, purpose: "stream" } as const;
+    const target = { peer, address, purpose: "stream" } as const;
     (await dial(context, target, new AbortController().signal)).socket.destroy();
   };
   try {

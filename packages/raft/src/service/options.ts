@@ -1,5 +1,6 @@
 /** Settings of a service, their defaults and their checks. */
 
+import { inspect } from "node:util";
 import {
   checkOptions,
   isRecord,
@@ -11,7 +12,6 @@ import {
   type ValueCodec,
   type ValuesOption,
 } from "@titan/platform";
-import { toNodeId } from "../core/ids.js";
 import type { CompactionOptions, RaftHostOptions } from "../host/options.js";
 import { toHostPort } from "../transport/tcp-address.js";
 import type { TcpTlsOptions } from "../transport/tcp-options.js";
@@ -58,7 +58,7 @@ export interface ServiceOptions<State, Command, Result> {
   readonly timeoutMs?: number | undefined;
   /** Milliseconds for joining, including the transfer of the state. @default 30_000 */
   readonly joinTimeoutMs?: number | undefined;
-  /** Bytes of an encoded command, and of `initial`. @default 1_048_576 (1 MiB) */
+  /** Bytes of an encoded command, and of `initial`; at most 8 MiB. @default 1_048_576 (1 MiB) */
   readonly maxCommandBytes?: number | undefined;
   /** Calls that may wait on this member. Their commands may take 64 MiB. @default 65_536 */
   readonly maxPendingCalls?: number | undefined;
@@ -115,7 +115,7 @@ export function resolveOptions<State, Command, Result>(
   checkOptions(given, NAMES, "openService()");
   const options = (given ?? {}) as AnyOptions;
   const { directory, apply, peers, join, cluster = "service" } = options;
-  const nodeId = toNodeId(options.nodeId);
+  const nodeId = count("nodeId", options.nodeId, Number.MAX_SAFE_INTEGER);
   for (const [name, text] of Object.entries({ directory, cluster })) {
     must(typeof text === "string" && text !== "", `${name} must be a non-empty string`);
   }
@@ -132,13 +132,14 @@ export function resolveOptions<State, Command, Result>(
     "pass either peers, to found a service, or join, to join a running one",
   );
   const address = resolveAddress(options);
+  if (options.tls !== undefined) checkTls(options.tls);
   checkOptions(options.codecs, { state: true, command: true, result: true }, "codecs");
   const codecs = {
     state: codecOf("state", options),
     command: codecOf("command", options),
     result: codecOf("result", options),
   };
-  const maxCommandBytes = count("maxCommandBytes", options.maxCommandBytes ?? MIB);
+  const maxCommandBytes = count("maxCommandBytes", options.maxCommandBytes ?? MIB, 8 * MIB);
   const initial = encode("initial", codecs.state, options.initial, maxCommandBytes);
   const decoded = codecs.state.decode(initial);
   must(
@@ -173,6 +174,15 @@ function resolveAddress({ nodeId, peers, join, address, listen }: AnyOptions): s
   if (join !== undefined) reachable("join", join);
   must(join !== own, "join must be another member's address; the first member uses peers");
   return own;
+}
+
+function checkTls(tls: TcpTlsOptions): void {
+  const { ca, cert, key, pfx } = tls ?? {};
+  must(Boolean(pfx ?? (cert && key)), "tls needs cert and key, and ca to verify the other members");
+  must(
+    [ca, cert, key].flat().every((pem) => typeof pem !== "string" || pem.includes("-----BEGIN")),
+    "tls takes the contents of PEM files, not their paths",
+  );
 }
 
 function hostOf(name: string, address: unknown): string {
@@ -218,9 +228,9 @@ export function encode(
   throw new RaftServiceError({ code: "RAFT_SERVICE_TOO_LARGE", message });
 }
 
-export function count(name: string, value: number): number {
-  if (Number.isInteger(value) && value >= 1 && value <= MAX_COUNT) return value;
-  throw new RangeError(`${name} must be an integer from 1 to ${MAX_COUNT}: ${String(value)}`);
+export function count(name: string, value: number, most = MAX_COUNT): number {
+  if (Number.isInteger(value) && value >= 1 && value <= most) return value;
+  throw new RangeError(`${name} must be an integer from 1 to ${most}: ${inspect(value)}`);
 }
 
 export function must(holds: boolean, message: string): void {

@@ -4,7 +4,6 @@
  * other with their own address, on every new connection and once per election timeout.
  */
 
-import { toNodeId } from "../core/ids.js";
 import { isMember } from "../core/membership.js";
 import { toHostPort } from "../transport/tcp-address.js";
 import { membershipRefused, RaftServiceError } from "./errors.js";
@@ -46,15 +45,15 @@ export class Peers {
     for (const [id, { address }] of this.#greeted) wanted.set(id, address);
     wanted.delete(settings.nodeId);
     for (const id of channel.addresses.keys()) {
-      if (!wanted.has(id)) channel.removePeer(toNodeId(id));
+      if (!wanted.has(id)) channel.removePeer(id);
     }
-    for (const [id, address] of wanted) channel.setPeer(toNodeId(id), address);
+    for (const [id, address] of wanted) channel.setPeer(id, address);
   }
 
   /** Nodes whose removal is complete. */
   gone(): number[] {
     const { config } = this.#member.group.status();
-    return this.#member.machine.roster.removed.filter((id) => !isMember(config, toNodeId(id)));
+    return this.#member.machine.roster.removed.filter((id) => !isMember(config, id));
   }
 
   greet(peers: Iterable<number> = this.#member.channel.connected): void {

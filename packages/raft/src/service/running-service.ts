@@ -100,7 +100,7 @@ export class RunningService implements Service<unknown, unknown, unknown> {
         (member) =>
           ({
             ...member,
-            role: config.voters.includes(toNodeId(member.nodeId)) ? "voter" : "joining",
+            role: config.voters.includes(member.nodeId) ? "voter" : "joining",
             isConnected: member.nodeId === nodeId || channel.connected.has(member.nodeId),
           }) as const,
       );

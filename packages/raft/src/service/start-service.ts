@@ -1,7 +1,6 @@
 /** Starts a member on injected ports: opens its log and host, and founds, joins or restarts. */
 
 import { guardListener, reasonOf } from "@titan/platform";
-import { toNodeId } from "../core/ids.js";
 import { isEmpty } from "../host/group/founding.js";
 import type { HostObserver } from "../host/observer.js";
 import type { HostPorts } from "../host/ports.js";
@@ -92,7 +91,7 @@ async function seekAdmission(
 ): Promise<void> {
   const { deps, calls, channel } = parts;
   const { nodeId, address, join = "" } = parts.settings;
-  const seed = toNodeId(await calls.retry(call, () => deps.identify(join)));
+  const seed = await calls.retry(call, () => deps.identify(join));
   if (seed === nodeId) throw idTaken(nodeId);
   channel.setPeer(seed, join);
   await calls.retry(call, async () => {

@@ -1,0 +1,116 @@
+/** A simulated machine that runs a member of a service, and reaches others only by their address. */
+
+import type { Service } from "../service/api.js";
+import { resolveOptions, type ServiceOptions } from "../service/options.js";
+import { startService } from "../service/start-service.js";
+import { SeededRandom } from "../testing/seeded-random.js";
+import { transportError } from "../transport/errors.js";
+import type { OutgoingStream } from "../transport/transport.js";
+import type { ProcessIdentity } from "../wal/ports.js";
+import { SimNode } from "./sim-node.js";
+import { SimTransport } from "./sim-transport.js";
+import type { SimWorld } from "./sim-world.js";
+
+const MAX_LAG_US = 200;
+
+export class ServiceNode<State, Command, Result> extends SimNode {
+  address: string;
+  /** Set while the member is open. */
+  service: Service<State, Command, Result> | undefined;
+  /** What a new process does. */
+  main: () => void = () => undefined;
+  readonly #world: SimWorld;
+  readonly #random: SeededRandom;
+  #transport: SimTransport | undefined;
+
+  constructor(world: SimWorld, id: number) {
+    super(world, id, false);
+    this.address = `node${id}:1`;
+    this.#world = world;
+    this.#random = new SeededRandom(world.seed, 3000 + id);
+    world.nodes.set(id, this);
+  }
+
+  override start(): void {
+    if (this.isRunning) return;
+    this.isRunning = true;
+    this.disk.restart();
+    this.#world.trace.log(() => `node ${this.id} starts at ${this.address}`);
+    this.process.after(0, this.main);
+  }
+
+  override crash(power: boolean): void {
+    super.crash(power);
+    this.service = undefined;
+    if (this.#transport !== undefined) this.#world.network.detach(this.#transport);
+  }
+
+  /** Opens the member in the current process. */
+  async open(
+    options: Omit<ServiceOptions<State, Command, Result>, "nodeId" | "directory">,
+  ): Promise<Service<State, Command, Result>> {
+    const { process, id: nodeId, address } = this;
+    const self = { pid: process.epoch + 1, host: "simulated", startToken: String(process.epoch) };
+    const ports = {
+      fileSystem: this.disk.fileSystem,
+      clock: process.clock,
+      random: new SeededRandom(this.#random.nextInt(2 ** 32), process.epoch),
+      processes: {
+        self: () => self,
+        isAlive: ({ pid }: ProcessIdentity) => (pid === self.pid ? "alive" : "dead"),
+      } as const,
+      defer: (run: () => void) => void process.after(this.#random.nextInt(MAX_LAG_US), run),
+    };
+    const identify = async (at: string): Promise<number> => {
+      const id = nodeAt(this.#world, at);
+      if (id === undefined) throw new Error(`${at} refuses connections`);
+      return id;
+    };
+    const transport = new AddressedTransport(this.#world, this);
+    this.#transport = transport;
+    const settings = resolveOptions({ nodeId, directory: "/data", address, ...options });
+    const service = await startService({ ports, transport, identify }, settings);
+    this.service = service as Service<State, Command, Result>;
+    return this.service;
+  }
+}
+
+function nodeAt({ nodes }: SimWorld, address: string | undefined): number | undefined {
+  return [...nodes.values()].find((one) => one instanceof ServiceNode && one.address === address)
+    ?.id;
+}
+
+class AddressedTransport extends SimTransport {
+  readonly #world: SimWorld;
+  readonly #addresses = new Map<number, string>();
+  /** The connections that there would be with the right addresses. */
+  readonly #generations = new Map<number, number | undefined>();
+
+  constructor(world: SimWorld, { id, process }: SimNode) {
+    super(world.network, id, process);
+    this.#world = world;
+  }
+
+  override setPeer(peer = 0, address = ""): void {
+    this.#addresses.set(peer, address);
+    this.process.after(0, () => this.hearOf(peer, this.#generations.get(peer)));
+  }
+
+  override removePeer(peer = 0): void {
+    this.setPeer(peer);
+  }
+
+  override hearOf(peer: number, generation: number | undefined): void {
+    this.#generations.set(peer, generation);
+    super.hearOf(peer, this.#reaches(peer) ? generation : undefined);
+  }
+
+  override async openStream(to: number, header: Uint8Array): Promise<OutgoingStream> {
+    if (this.#reaches(to)) return super.openStream(to, header);
+    throw transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} is not at that address`);
+  }
+
+  #reaches(peer: number): boolean {
+    return nodeAt(this.#world, this.#addresses.get(peer)) === peer;
+  }
+}

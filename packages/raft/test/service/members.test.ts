@@ -1,0 +1,119 @@
+import { expect, test } from "vitest";
+import { Cluster } from "./cluster.js";
+
+const REFUSED = { code: "RAFT_SERVICE_MEMBERSHIP_REFUSED" };
+
+function membersOf(cluster: Cluster, id: number): string[] {
+  const { members } = cluster.member(id).status();
+  return members.map(({ address, role }) => `${address} ${role}`);
+}
+
+test("a joiner gets the founders' initial state from a snapshot, and all restart as they started", async () => {
+  const cluster = new Cluster({ compaction: { everyEntries: 2, keepEntries: 0 } });
+  await cluster.found(1);
+  await cluster.execute(1, "a");
+  const initial = { items: ["ignored"], fields: {} };
+  await cluster.open(2, { initial });
+  expect(membersOf(cluster, 2)).toEqual(["node1:1 voter", "node2:1 voter"]);
+  cluster.node(1).crash(true);
+  await cluster.open(2, { initial });
+  await cluster.open(1, { initial });
+  expect(await cluster.execute(2, "b")).toBe(2);
+});
+
+test("a changed initial does not alter the replay of the log", async () => {
+  const cluster = new Cluster();
+  await cluster.found(1);
+  await cluster.execute(1, "a");
+  await cluster.open(1, { initial: { items: ["ignored"], fields: {} } });
+  expect((await cluster.read(1)).items).toEqual(["a"]);
+});
+
+test("a member that was away during a join works with the new member", async () => {
+  const cluster = new Cluster();
+  await cluster.found(3);
+  cluster.node(3).crash(false);
+  await cluster.open(4);
+  await cluster.settled(cluster.member(1).leave());
+  await cluster.settled(cluster.member(2).close());
+  await cluster.open(3);
+  expect(await cluster.execute(3, "a")).toBe(1);
+});
+
+test("a changed address is replicated, and all members can move at once", async () => {
+  const cluster = new Cluster();
+  await cluster.found(3);
+  cluster.node(2).address = "moved:1";
+  await cluster.open(2);
+  await cluster.until(() => membersOf(cluster, 3).includes("moved:1 voter"));
+  for (const id of [1, 2, 3]) {
+    cluster.node(id).crash(false);
+    cluster.peers[id] = cluster.node(id).address = `new:${id}`;
+  }
+  for (const id of [1, 2, 3]) await cluster.open(id);
+  await cluster.until(() => membersOf(cluster, 1).every((one) => one.startsWith("new:")));
+  expect(await cluster.execute(2, "a")).toBe(1);
+});
+
+test("a joiner that cannot be reached does not stop a sole member, and can try again", async () => {
+  const cluster = new Cluster({ joinTimeoutMs: 1000 });
+  await cluster.found(1);
+  await expect(cluster.open(2, { address: "wrong:1" })).rejects.toThrow("catching up at wrong:1");
+  expect(await cluster.execute(1, "a")).toBe(1);
+  expect(membersOf(cluster, 1)).toEqual(["node1:1 voter", "wrong:1 joining"]);
+  await cluster.open(2);
+  expect(await cluster.execute(2, "b")).toBe(2);
+});
+
+test("an ID cannot be used again with an empty directory", async () => {
+  const cluster = new Cluster();
+  await cluster.found(3);
+  const rejoin = (directory: string) => cluster.open(3, { join: "node1:1", directory });
+  await expect(rejoin("/empty")).rejects.toMatchObject(REFUSED);
+  await cluster.settled(cluster.member(2).removeMember(3));
+  await expect(rejoin("/another")).rejects.toThrow("join with a new nodeId");
+});
+
+test("a new member that lists itself in peers is told to join", async () => {
+  const cluster = new Cluster();
+  await cluster.found(2);
+  const peers = { ...cluster.peers, 3: "node3:1" };
+  await cluster.open(3, { peers, onFailure: () => undefined });
+  await expect(cluster.execute(3, "a")).rejects.toThrow("start a new member with join");
+  expect(await cluster.execute(1, "a")).toBe(1);
+});
+
+test("leaders leave down to the last member, which cannot", async () => {
+  const cluster = new Cluster();
+  let [leader, , last] = await cluster.found(3);
+  for (const count of [1, 2]) {
+    await cluster.settled(cluster.member(leader).leave());
+    expect(cluster.member(leader).status().state).toBe("removed");
+    last = [1, 2, 3].find((id) => cluster.member(id).status().state === "running") ?? 0;
+    expect(await cluster.execute(last, "a")).toBe(count);
+    leader = await cluster.settled(cluster.member(last).waitForLeader());
+  }
+  expect(membersOf(cluster, last)).toEqual([`node${last}:1 voter`]);
+  await expect(cluster.settled(cluster.member(last).leave())).rejects.toThrow("the last member");
+});
+
+test("a removal must leave a running majority, and the removed member hears of it later", async () => {
+  const cluster = new Cluster();
+  const [leader, live, dead] = await cluster.found(3);
+  const remove = (id: number) => cluster.settled(cluster.member(live).removeMember(id));
+  cluster.node(dead).crash(false);
+  await cluster.until(() =>
+    cluster
+      .member(leader)
+      .status()
+      .members.some((one) => !one.isConnected),
+  );
+  await expect(remove(leader)).rejects.toMatchObject({ ...REFUSED, outcome: "not-applied" });
+  await expect(remove(9)).rejects.toThrow("node 9 is not a member");
+  await remove(dead);
+  await remove(dead);
+  const codes: string[] = [];
+  await cluster.open(dead, { onFailure: ({ code }) => codes.push(code) });
+  await cluster.until(() => codes.length > 0);
+  expect(codes).toEqual(["RAFT_SERVICE_REMOVED"]);
+});
