@@ -2,7 +2,7 @@
 // MEMBERS is the founders' addresses, separated by commas, or the address of one member to join.
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { isRaftServiceError, openService } from "@titan/raft/service";
+import { openService, type RaftServiceError } from "@titan/raft/service";
 
 const [id, port, address = "", members = ""] = process.argv.slice(2);
 const founders = members.split(",");
@@ -16,13 +16,11 @@ const tickets = await openService({
   apply: (state, holder: string) => ({ ticket: state.holders.push(holder) }),
 });
 
-createServer(async (request, response) => {
-  try {
-    const isSale = request.method === "POST";
-    const answer = await (isSale ? tickets.execute(await text(request)) : tickets.read());
-    response.end(JSON.stringify({ ...answer, leader: tickets.status().leader }));
-  } catch (error) {
-    const outcome = isRaftServiceError(error) ? error.outcome : "not-applied";
-    response.writeHead(503).end(JSON.stringify({ error: String(error), outcome }));
-  }
+createServer((request, response) => {
+  const reply = (status: number, body: object) =>
+    response.writeHead(status).end(JSON.stringify({ ...body, leader: tickets.status().leader }));
+  text(request)
+    .then<object>((name) => (request.method === "POST" ? tickets.execute(name) : tickets.read()))
+    .then((answer) => reply(200, answer))
+    .catch(({ message, outcome }: RaftServiceError) => reply(503, { error: message, outcome }));
 }).listen(Number(port), "127.0.0.1", () => console.log("ready"));

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 
 const PACKAGE = join(import.meta.dirname, "..");
 
-test("the first program of the README is the counter of the examples", () => {
+test("the first program of the README is the seat service of the examples", () => {
   const readme = readFileSync(join(PACKAGE, "README.md"), "utf8");
   const [, program] = /^```ts\n([\s\S]*?)^```$/m.exec(readme) ?? [];
-  expect(program).toBe(readFileSync(join(PACKAGE, "examples", "counter.ts"), "utf8"));
+  expect(program).toBe(readFileSync(join(PACKAGE, "examples", "seats.ts"), "utf8"));
 });

@@ -137,8 +137,8 @@ export class Draft<State> {
     if (target !== undefined && displaced.delete(target)) return target;
     try {
       return json.decode(json.encode(value));
-    } catch (error) {
-      throw new TypeError(`state field ${JSON.stringify(key)}: ${reasonOf(error)}`);
+    } catch (cause) {
+      throw new TypeError(`state field ${JSON.stringify(key)}: ${reasonOf(cause)}`, { cause });
     }
   }
 }

@@ -25,13 +25,20 @@ interface Failure {
 }
 
 export type Exchange =
-  | { readonly type: "request"; readonly id: number; readonly request: Request }
+  | {
+      readonly type: "request";
+      readonly id: number;
+      readonly founding?: number;
+      readonly request: Request;
+    }
   | { readonly type: "reply"; readonly id: number; readonly failure?: Failure };
 
 export interface ForwarderDeps {
   readonly calls: Calls;
   readonly channel: Channel;
   readonly random: Random;
+  /** The ID of the founding, once this member has applied it. */
+  founding(): number | undefined;
   /** The leader, if it is known and is another member. */
   remoteLeader(): number | undefined;
   serve(request: Request, body: Uint8Array): Promise<Uint8Array>;
@@ -63,7 +70,7 @@ export class Forwarder {
       return;
     }
     const { channel } = this.#deps;
-    this.#deps.serve(header.request, body).then(
+    this.#serveRemote(header.founding, header.request, body).then(
       (result) => channel.post(from, { type: "reply", id }, result),
       (error: unknown) => channel.post(from, { type: "reply", id, failure: toFailure(error) }),
     );
@@ -124,11 +131,21 @@ export class Forwarder {
     }
   }
 
+  /** An address may lead to another service with the same name and node IDs. */
+  async #serveRemote(founding: number | undefined, request: Request, body: Uint8Array) {
+    const isStarting = request.type === "found" || request.type === "enlist";
+    if (founding === undefined ? !isStarting : founding !== this.#deps.founding()) {
+      throw new Error("the leader's address leads to another founding, or a member is starting");
+    }
+    return this.#deps.serve(request, body);
+  }
+
   /** Without a remote leader the request is served here, or the host says why there is no leader. */
   #send(leader: number | undefined, id: number, request: Request, body: Uint8Array) {
     if (leader === undefined) return this.#deps.serve(request, body).catch(toFailure);
     const { channel } = this.#deps;
-    if (!channel.post(leader, { type: "request", id, request }, body)) {
+    const founding = this.#deps.founding();
+    if (!channel.post(leader, { type: "request", id, founding, request }, body)) {
       throw new Error(`cannot reach the leader: ${channel.whyDown(leader) ?? `node ${leader}`}`);
     }
     return new Promise<Uint8Array | Failure>((resolve) => this.#awaited.set(id, resolve));
@@ -166,7 +183,7 @@ function hasExpired(error: unknown): boolean {
 
 /** The error for a failure that another attempt cannot cure. */
 function toFinal(failure: Failure, wasUncertain: boolean): RaftServiceError | undefined {
-  const { code, message } = failure;
+  const { code = "", message } = failure;
   const outcome = wasUncertain ? "unknown" : "not-applied";
   const lost = "RAFT_SERVICE_RESULT_LOST";
   switch (code) {

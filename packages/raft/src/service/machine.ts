@@ -40,6 +40,7 @@ const MAX_MESSAGE_LENGTH = 4096;
 
 export class ServiceMachine implements InMemoryStateMachine {
   readonly kind = "in-memory";
+  readonly snapshotIsCopy = true;
   roster: Roster = { addresses: {}, removed: [] };
   readonly #settings: Settings;
   readonly #onChange: (what: "state" | "roster") => void;

@@ -13,10 +13,13 @@ import { nodePorts } from "../wal/node-ports.js";
 import type { Service } from "./api.js";
 import { membershipRefused } from "./errors.js";
 import { resolveOptions, type ServiceOptions } from "./options.js";
-import { startService } from "./start-service.js";
+import { type ServiceDeps, startService } from "./start-service.js";
 
 /** Failures of a dial that come from the settings of either end, so that waiting cannot help. */
 const MISMATCH = /certificate|altnames|SSL routines|unauthorized|wrong-cluster|bad-magic/i;
+/** Ends that disagree on TLS just hang up, but so does a proxy whose server is starting. */
+const HANG_UP = /closed during the handshake|ECONNRESET|socket disconnected/;
+const MAX_HANG_UPS = 30;
 
 /**
  * Starts one member of a replicated object. With `peers`, and on a restart, it resolves without
@@ -34,7 +37,7 @@ export async function openService<State extends object, Command, Result>(
   const deps = {
     ports,
     transport: new TcpTransport(tcp, tls && { tls }),
-    identify: (address: string) => identify(tcp, tls, address),
+    identify: explained((address) => identify(tcp, tls, address)),
     freeBytes: nodeFreeBytes(directory),
   };
   return (await startService(deps, settings)) as Service<State, Command, Result>;
@@ -55,18 +58,24 @@ async function identify(tcp: TcpTransportDeps, tls: TcpTlsOptions | undefined, a
     const target = { peer, address, purpose: "stream" } as const;
     (await dial(context, target, new AbortController().signal)).socket.destroy();
   };
-  try {
-    await knock(Number.MAX_SAFE_INTEGER, tls && { ...tls, authorize: () => true }).catch(
-      (error) => {
-        if (found === undefined) throw error;
-      },
-    );
-    const peer = found ?? Number.MAX_SAFE_INTEGER;
-    if (peer !== tcp.nodeId) await knock(peer, tls);
-    return peer;
-  } catch (error) {
-    const reason = reasonOf(error).replace(/^node \d+ at /, "");
-    const message = `${reason}; check that a member runs there, with the same cluster and tls options`;
-    throw MISMATCH.test(reason) ? membershipRefused(`cannot join ${message}`) : new Error(message);
-  }
+  const nobody = Number.MAX_SAFE_INTEGER;
+  await knock(nobody, tls && { ...tls, authorize: () => true }).catch((error: unknown) => {
+    if (found === undefined) throw error;
+  });
+  const peer = found ?? nobody;
+  if (peer !== tcp.nodeId) await knock(peer, tls);
+  return peer;
+}
+
+/** Adds advice to the failures of `find`, and makes those final that waiting cannot cure. */
+function explained(find: ServiceDeps["identify"]): ServiceDeps["identify"] {
+  let hangUps = 0;
+  return (address) =>
+    find(address).catch((error: unknown) => {
+      const reason = reasonOf(error).replace(/^node \d+ at /, "");
+      const message = `${reason}; check that a member runs there, with the same cluster and tls options`;
+      hangUps = HANG_UP.test(reason) ? hangUps + 1 : 0;
+      const isFinal = MISMATCH.test(reason) || hangUps >= MAX_HANG_UPS;
+      throw isFinal ? membershipRefused(`cannot join ${message}`) : new Error(message);
+    });
 }

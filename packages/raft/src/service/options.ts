@@ -10,7 +10,6 @@ import {
   resolveValues,
   type StandardSchema,
   type ValueCodec,
-  type ValuesOption,
 } from "@titan/platform";
 import type { CompactionOptions, RaftHostOptions } from "../host/options.js";
 import { toHostPort } from "../transport/tcp-address.js";
@@ -203,7 +202,7 @@ function reachable(name: string, address: unknown): string {
 
 function codecOf(name: "state" | "command" | "result", { codecs }: AnyOptions) {
   try {
-    return resolveValues((codecs?.[name] ?? "json") as ValuesOption);
+    return resolveValues(codecs?.[name] ?? "json");
   } catch {
     throw new TypeError(`codecs.${name} must be a schema, or have encode and decode functions`);
   }

@@ -42,6 +42,7 @@ export class RunningService implements Service<unknown, unknown, unknown> {
     this.#peers = new Peers(parts);
     this.#forwarder = new Forwarder({
       ...{ calls, channel, random },
+      founding: () => parts.machine.roster.founding?.id,
       remoteLeader: () => (this.#leader === settings.nodeId ? undefined : this.#leader),
       serve: (request, body) => leader.serve(request, body),
     });

@@ -50,7 +50,11 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
   const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
   let host: RaftHost | undefined;
   const release = async (): Promise<void> => {
-    await (host ?? channel).close().finally(() => log.close());
+    try {
+      await (host ?? channel).close();
+    } finally {
+      await log.close();
+    }
   };
   const open = async (started: RaftHost): Promise<RunningService> => {
     const { compaction = {}, maxCommandBytes } = settings;
@@ -120,6 +124,8 @@ function observe(
       onFailed(error);
       return given.onGroupFailed?.(group, error);
     },
+    // The group fails with the log, so the host need not warn.
+    onLogFailed: (error) => given.onLogFailed?.(error),
   };
   return new Proxy(own, {
     get: (_, name: keyof HostObserver) => own[name]?.bind(own) ?? given[name]?.bind(given),

@@ -50,11 +50,17 @@ export class ServiceNode<State, Command, Result> extends SimNode {
     options: Omit<ServiceOptions<State, Command, Result>, "nodeId" | "directory">,
   ): Promise<Service<State, Command, Result>> {
     const { process, id: nodeId, address } = this;
-    const self = { pid: process.epoch + 1, host: "simulated", startToken: String(process.epoch) };
+    const { epoch } = process;
+    const self = { pid: epoch + 1, host: "simulated", startToken: String(epoch) };
     const ports = {
       fileSystem: this.disk.fileSystem,
-      clock: process.clock,
-      random: new SeededRandom(this.#random.nextInt(2 ** 32), process.epoch),
+      clock: {
+        ...process.clock,
+        // The end of a stream can wake the code of a dead process, which must get no further.
+        schedule: (delayMs: number, run: () => void) =>
+          process.clock.schedule(delayMs, () => epoch === process.epoch && run()),
+      },
+      random: new SeededRandom(this.#random.nextInt(2 ** 32), epoch),
       processes: {
         self: () => self,
         isAlive: ({ pid }: ProcessIdentity) => (pid === self.pid ? "alive" : "dead"),

@@ -72,8 +72,9 @@ class ServiceRun {
       if (!FAULTS.has(fault.kind)) continue;
       loop.afterMs(atMs, () => injector.begin([{ atMs: 0, fault: this.#aimed(fault) }]));
     }
-    for (const change of [this.#add, this.#add, this.#remove, this.#move]) {
-      loop.afterMs(this.#random.nextInt(CHAOS_MS), () => change.call(this));
+    const add = (): void => void this.#add();
+    for (const change of [add, add, () => this.#remove(), () => this.#move()]) {
+      loop.afterMs(this.#random.nextInt(CHAOS_MS), change);
     }
     const runFor = (ms: number, isOver: () => boolean) =>
       loop.runUntil(

@@ -51,7 +51,7 @@ test("types follow from initial and apply", () => {
   expectTypeOf(open).returns.resolves.toEqualTypeOf<Service<{ count: number }, number, string>>();
   const read = async () => (await open()).read(({ count }) => count > 0);
   expectTypeOf(read).returns.resolves.toEqualTypeOf<boolean>();
-  const silent = () => openService({ ...VALID, apply: (_, _command: string) => {} });
+  const silent = () => openService({ ...VALID, apply: (_state, _command: string) => {} });
   expectTypeOf(silent).returns.resolves.toEqualTypeOf<Service<{}, string, void>>();
   // @ts-expect-error apply must be synchronous
   const slow = () => openService({ ...VALID, apply: async () => 1 });

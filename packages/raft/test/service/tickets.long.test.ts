@@ -95,15 +95,15 @@ test("the example has at most 30 lines", () => {
 test("each acknowledged sale is applied once, through a join, five leader kills and a restart", async () => {
   const cluster = new Cluster(await freeAddresses(8));
   const answers = new Map<string, Answer | undefined>();
-  let isSelling = true;
+  const selling = new AbortController();
   onTestFinished(async () => {
-    isSelling = false;
+    selling.abort();
     await Promise.all(IDS.map((id) => cluster.kill(id)));
     rmSync(cluster.directory, { recursive: true, force: true });
   });
   const sold = new Map<number, number>();
   const sell = async (id: number, seller: number): Promise<void> => {
-    for (let sale = 0; isSelling && sale < MAX_SALES; sale += 1) {
+    for (let sale = 0; !selling.signal.aborted && sale < MAX_SALES; sale += 1) {
       const holder = `${id}/${seller}/${sale}`;
       const answer = await cluster.call(id, holder);
       answers.set(holder, answer);
@@ -132,7 +132,7 @@ test("each acknowledged sale is applied once, through a join, five leader kills 
   await Promise.all(IDS.map((id) => cluster.kill(id)));
   await Promise.all(IDS.map((id) => cluster.start(id)));
   await expectSales(IDS);
-  isSelling = false;
+  selling.abort();
   await Promise.all(sellers);
 
   const { holders } = await cluster.read(1);
