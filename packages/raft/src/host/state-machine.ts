@@ -30,13 +30,14 @@ export interface InMemoryStateMachine {
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
    * The state as it is now. An array is copied at once. If this is a generator or an async
-   * generator, commands wait until it has ended, so it may read the live state.
+   * generator, commands wait while it runs, so it may read the live state.
    */
   snapshot(): SnapshotChunks;
   /**
    * Whether the chunks of `snapshot` are unaffected by later commands. If true, commands do not
    * wait for them, except for a generator's first chunk. If false, they always wait for the last.
-   * If unset, they wait at most 2 seconds for an iterator that an ordinary function returns.
+   * If unset, they wait up to 2 seconds. Then a generator's snapshot is discarded, and the next gets
+   * twice the time, while an iterator that an ordinary function returned is trusted to read a copy.
    */
   readonly snapshotIsCopy?: boolean | undefined;
   /** Replaces the state. Called at start too, when there is a snapshot. */

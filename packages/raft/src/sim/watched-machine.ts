@@ -58,9 +58,9 @@ export class MachineWatch {
     const inner = this.#inner;
     const apply = (commands: readonly Command[]) => this.#apply(commands);
     const close = async (): Promise<void> => inner.close?.();
-    // Where the host pauses only for a limited time, it is tested without any pause.
+    // A snapshot that the host would trust to be a copy is tested without any pause.
     const pause = pauseOf(inner);
-    const shared = { apply, close, snapshotIsCopy: pause === "none" || pause === "limit" };
+    const shared = { apply, close, snapshotIsCopy: pause === "none" || pause === "or-trust" };
     if (inner.kind === "in-memory") return { ...this.#inMemory(inner), ...shared };
     return { ...this.#onDisk(inner), ...shared };
   }

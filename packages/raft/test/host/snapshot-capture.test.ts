@@ -146,6 +146,21 @@ test.each([
   expect(warn).toHaveBeenCalledTimes(warnings);
 });
 
+test("a generator that keeps commands waiting is discarded, and the next gets more time", async () => {
+  async function* snapshot(this: Journal): AsyncGenerator<Uint8Array> {
+    await pause(2100);
+    yield* live(this);
+  }
+  const { group, failures, compactedAt } = await start({ snapshot }, 1);
+  await world.settled(group.waitForLeader());
+  await world.settled(group.propose(bytes("a")));
+  expect(compactedAt).toEqual([]);
+  for (const line of "bc") await world.settled(group.propose(bytes(line)));
+  await world.run(5);
+  expect(compactedAt).toHaveLength(1);
+  expect(failures.map(String)).toEqual([expect.stringMatching(/waited 2000 ms.*discarded/)]);
+});
+
 test.each(["slow", "stuck", "stuck function"])("closing ends a %s snapshot", async (kind) => {
   let isCleanedUp = false;
   const never = new Promise<never>(() => {});

@@ -36,6 +36,11 @@ export class ApplyPipeline {
     this.lastCommand = lastCommand;
   }
 
+  /** Whether jobs wait for the current one. */
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
+  }
+
   apply(task: ApplyTask): void {
     this.run(() => this.#apply(task));
   }

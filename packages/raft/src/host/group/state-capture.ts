@@ -10,27 +10,29 @@ import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
 import type { SnapshotChunks, StateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** Until when commands wait. With `"limit"`, that is the last chunk or `MAX_PAUSE_MS`. */
-type Pause = "none" | "first-chunk" | "last-chunk" | "limit";
+/**
+ * Until when commands wait. The last two end with the last chunk too, unless commands have waited
+ * too long: then the snapshot is discarded, or it is trusted to read a copy.
+ */
+type Pause = "none" | "first-chunk" | "last-chunk" | "or-discard" | "or-trust";
 
 const MAX_PAUSE_MS = 2000;
 
 /**
- * A generator always starts after the call. Whether an iterator that another function returns reads
- * a copy cannot be seen. Released programs rely on commands continuing, so they wait only briefly.
+ * A generator always starts after the call, so it is never trusted. An iterator that an ordinary
+ * function returns has always had to read a copy, and released programs rely on commands continuing.
  */
 export function pauseOf(machine: StateMachine): Pause {
   const kind = tagOf((machine as { snapshot: unknown }).snapshot);
   const isGenerator = kind.endsWith("GeneratorFunction");
   if (machine.snapshotIsCopy === true) return isGenerator ? "first-chunk" : "none";
+  if (machine.snapshotIsCopy === false) return "last-chunk";
   const isAsyncInMemory = kind === "AsyncFunction" && machine.kind === "in-memory";
-  return isGenerator || isAsyncInMemory || machine.snapshotIsCopy === false
-    ? "last-chunk"
-    : "limit";
+  return isGenerator || isAsyncInMemory ? "or-discard" : "or-trust";
 }
 
-/** State machines that have caused the warning about `MAX_PAUSE_MS`. */
-const warned = new WeakSet<StateMachine>();
+/** How often each state machine has kept commands waiting too long. */
+const overruns = new WeakMap<StateMachine, number>();
 
 /** Reads the chunks, and settles when it reads no more. */
 type Consumer = (chunks: AsyncIterable<Uint8Array>) => Promise<unknown>;
@@ -71,8 +73,7 @@ export class StateCapture {
   /** Fails the reading with `RAFT_HOST_CLOSED`. */
   interrupt(): void {
     const message = `the snapshot was interrupted, because group ${this.#group.id} has stopped`;
-    this.#interruption = new RaftHostError({ code: "RAFT_HOST_CLOSED", message });
-    this.#onInterrupt?.(this.#interruption);
+    this.#fail(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));
   }
 
   #start(taken: unknown, consume: Consumer): void | Promise<void> {
@@ -92,21 +93,21 @@ export class StateCapture {
   }
 
   #paused(): Promise<void> {
-    const { host, machine, id } = this.#group;
-    const onLimit = (): void => {
-      this.#resume?.();
-      if (warned.has(machine)) return;
-      warned.add(machine);
-      process.emitWarning(
-        `the iterator that stateMachine.snapshot() of group ${id} returned is still being read ` +
-          `after ${MAX_PAUSE_MS} ms, so commands are applied again. If it reads live state, the ` +
-          "snapshot will be wrong: set stateMachine.snapshotIsCopy to false. If it reads a copy, " +
-          "set it to true",
-        "TitanRaftWarning",
-      );
+    const { host, machine, pipeline } = this.#group;
+    const { tickMs } = host.options;
+    // The limit doubles with each discarded snapshot, so that one eventually succeeds.
+    const doublings = this.#pause === "or-discard" ? (overruns.get(machine) ?? 0) : 0;
+    const limitMs = MAX_PAUSE_MS * 2 ** doublings;
+    let waitedMs = 0;
+    let cancel: (() => void) | undefined;
+    const watch = (): void => {
+      if (pipeline.hasQueued) waitedMs += tickMs;
+      if (waitedMs >= limitMs) this.#onOverrun(limitMs);
+      else cancel = host.ports.clock.schedule(tickMs, watch);
     };
-    const cancel =
-      this.#pause === "limit" ? host.ports.clock.schedule(MAX_PAUSE_MS, onLimit) : undefined;
+    if (this.#pause === "or-discard" || this.#pause === "or-trust") {
+      cancel = host.ports.clock.schedule(tickMs, watch);
+    }
     return new Promise((resolve) => {
       this.#resume = () => {
         this.#resume = undefined;
@@ -114,6 +115,30 @@ export class StateCapture {
         resolve();
       };
     });
+  }
+
+  #onOverrun(limitMs: number): void {
+    const { machine, id } = this.#group;
+    const earlier = overruns.get(machine) ?? 0;
+    overruns.set(machine, earlier + 1);
+    const what = `commands of group ${id} have waited ${limitMs} ms for stateMachine.snapshot()`;
+    const advice =
+      "Set stateMachine.snapshotIsCopy to true if its chunks come from a copy of the state, " +
+      "or to false if they come from the live state";
+    if (this.#pause === "or-discard") {
+      const message = `${what}, so it was discarded. ${advice}`;
+      this.#fail(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
+      return;
+    }
+    this.#resume?.();
+    if (earlier > 0) return;
+    const message = `${what}, and now continue, which is only correct for a copy. ${advice}`;
+    process.emitWarning(message, "TitanRaftWarning");
+  }
+
+  #fail(error: RaftHostError): void {
+    this.#interruption = error;
+    this.#onInterrupt?.(error);
   }
 
   async *#read(chunks: unknown): AsyncGenerator<Uint8Array> {
