@@ -19,7 +19,7 @@ test("a missing address and another cluster name are told apart", async () => {
     for (const transport of [a, b]) transport.setPeer(2, b.address);
     expect(a.whyDown(2)).toBe(`node 2 at ${b.address}: still connecting`);
     await refused;
-    expect(a.whyDown(2)).toContain("all hosts need the same cluster name");
+    expect(a.whyDown(2)).toContain("the peer rejected this node: wrong-cluster");
   } finally {
     await Promise.all([a.close(), b.close()]);
   }
