@@ -4,6 +4,8 @@ import { DirectoryInUse, DirectoryLock, HeldDirectory, reasonOf, syncNames } fro
 import { RaftWalError, toShortage } from "./errors.js";
 import type { FileSystem, WalPorts } from "./ports.js";
 
+const MAX_ANCESTORS = 64;
+
 export interface LockedDirectory {
   /** Its paths below the directory lead to this very directory, wherever that is moved. */
   readonly fileSystem: FileSystem;
@@ -44,19 +46,22 @@ async function lockDirectory(ports: WalPorts, directory: string): Promise<Locked
   }
 }
 
-/** Makes the directory with its parents, and their names durable. */
+/**
+ * Makes the directory with its parents, and their names durable. An empty one counts as new, and so
+ * do all above it: a process may have made them and died before it synced their names.
+ */
 export async function makeDurableDirectory(
   fileSystem: FileSystem,
   directory: string,
 ): Promise<void> {
-  const holders: string[] = [];
-  let at = directory;
-  while ((await fileSystem.stat(at)) === undefined) {
+  const exists = (await fileSystem.stat(directory)) !== undefined;
+  if (exists && (await fileSystem.list(directory)).length > 0) return;
+  await fileSystem.makeDirectory(directory);
+  let at = fileSystem.resolve?.(directory) ?? directory;
+  for (let level = 0; level < MAX_ANCESTORS; level += 1) {
     const parent = fileSystem.join(at, "..");
-    holders.push(parent);
-    if (parent === at) break;
+    if (parent === at || (await fileSystem.stat(parent)) === undefined) return;
+    await syncNames(fileSystem, parent);
     at = parent;
   }
-  await fileSystem.makeDirectory(directory);
-  for (const holder of holders) await syncNames(fileSystem, holder);
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { crash, createWorld, openWal, type World } from "./support/wal-world.js";
+import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
+import { crash, createWorld, DIRECTORY, openWal, type World } from "./support/wal-world.js";
 
 async function withLog(): Promise<World> {
   const world = createWorld();
@@ -20,4 +21,13 @@ test.each([
     await wal?.close();
     expect(world.fileSystem.openHandleCount, `operation ${number}`).toBe(0);
   }
+});
+
+test("a log survives a power cut although an earlier process made its directory and died", async () => {
+  const world = createWorld();
+  await world.fileSystem.makeDirectory(DIRECTORY);
+  const hardState = { term: toTerm(3), vote: toNodeId(2), commit: toLogIndex(0) };
+  await (await openWal(world)).append([{ group: 1, hardState }]);
+  const reopened = await openWal(crash(world));
+  expect(reopened.storage(1).initialState().hardState).toEqual(hardState);
 });
