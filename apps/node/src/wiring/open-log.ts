@@ -81,6 +81,7 @@ export function withLogSync(
     get maxBatchBytes() {
       return log.maxBatchBytes;
     },
+    bindTo: async (nodeId) => log.bindTo?.(nodeId),
     groupIds: () => log.groupIds(),
     storage: (group) => log.storage(group),
     append: (updates, { sync }) => {

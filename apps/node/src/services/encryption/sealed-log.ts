@@ -16,6 +16,7 @@ export function sealedLog(log: SyncableLog, keys: DataKeys): SyncableLog {
   const seal = (updates: readonly GroupUpdate[]) => updates.map((one) => sealUpdate(one, keys));
   return {
     maxBatchBytes: Math.floor(log.maxBatchBytes / SEALED_GROWTH),
+    bindTo: async (nodeId) => log.bindTo?.(nodeId),
     groupIds: () => log.groupIds(),
     storage: (group) => unsealedStorage(log.storage(group), group, keys),
     append: (updates, options) => log.append(seal(updates), options),
