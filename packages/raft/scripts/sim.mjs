@@ -5,23 +5,25 @@
  *     node scripts/sim.mjs --from 4711 --seeds 1 --tell --shrink
  *
  * `--tell` prints what happens, `--shrink` looks for the fewest faults that still break a failing seed,
+ * `--foundings` runs groups that are founded separately and meet, and cannot be shrunk.
  * `--twice` runs each seed twice and compares, `--hashes` prints the trace hash of each. Needs a build.
  * Ends with 1 when a seed failed, or when `--covered` is given and a site was never hit.
  */
 
 import { parseArgs } from "node:util";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { addCoverage, missedSites, runSeed, shrinkRun } from "../dist/sim/index.js";
+import { addCoverage, missedSites, runFoundings, runSeed, shrinkRun } from "../dist/sim/index.js";
 
 const REPORT_EVERY = 1000;
 
 // oxlint-disable-next-line unicorn/require-post-message-target-origin -- between threads
 const send = (message) => parentPort.postMessage(message);
 
-async function runStripe({ first, end, step, twice, hashes }) {
+async function runStripe({ first, end, step, twice, hashes, foundings }) {
+  const run = foundings ? runFoundings : runSeed;
   for (let seed = first; seed < end; seed += step) {
-    const result = await runSeed(seed);
-    const again = twice ? await runSeed(seed) : result;
+    const result = await run(seed);
+    const again = twice ? await run(seed) : result;
     const isSame = again.traceHash === result.traceHash;
     const { violation, coverage, traceHash, steps } = result;
     const hash = hashes ? { traceHash } : {};
@@ -30,12 +32,13 @@ async function runStripe({ first, end, step, twice, hashes }) {
 }
 
 async function runOne(seed, values) {
-  const result = await runSeed(seed, values.tell ? { tell: console.log } : {});
+  const run = values.foundings ? runFoundings : runSeed;
+  const result = await run(seed, values.tell ? { tell: console.log } : {});
   console.log(`seed ${seed}: trace ${result.traceHash}, ${result.steps} steps`);
   const { violation } = result;
   if (violation === undefined) return 0;
   console.log(`${violation.invariant}, at step ${violation.step}: ${violation.message}`);
-  if (!values.shrink) return 1;
+  if (!values.shrink || values.foundings) return 1;
   const { schedule, runs } = await shrinkRun(result);
   console.log(
     `after ${runs} runs, ${schedule.length} of ${result.schedule.length} faults are left:`,
@@ -55,21 +58,22 @@ async function runMany(from, count, values) {
   const take = (result) => {
     done += 1;
     steps += result.steps;
-    coverage = addCoverage(coverage, result.coverage);
+    if (result.coverage !== undefined) coverage = addCoverage(coverage, result.coverage);
     if (values.hashes) console.log(`${result.seed} ${result.traceHash}`);
     if (!result.isSame) console.log(`seed ${result.seed}: two runs, two traces`);
     if (result.violation !== undefined || !result.isSame) {
       failed.push(result.seed);
       const { invariant, message } = result.violation ?? { invariant: "trace", message: "differs" };
       console.log(`seed ${result.seed}: ${invariant}: ${message}`);
-      console.log(`  replay: node scripts/sim.mjs --from ${result.seed} --seeds 1 --tell --shrink`);
+      const how = values.foundings ? "--foundings" : "--shrink";
+      console.log(`  replay: node scripts/sim.mjs --from ${result.seed} --seeds 1 --tell ${how}`);
     }
     if (done % REPORT_EVERY === 0)
       console.log(`${done} seeds, ${failed.length} failed, ${rate()}/s`);
   };
   const stripes = Array.from({ length: jobs }, (_, job) => {
-    const { twice, hashes } = values;
-    const data = { first: from + job, end: from + count, step: jobs, twice, hashes };
+    const { twice, hashes, foundings } = values;
+    const data = { first: from + job, end: from + count, step: jobs, twice, hashes, foundings };
     return new Promise((resolve, reject) => {
       const worker = new Worker(new URL(import.meta.url), { workerData: data });
       worker.on("message", take);
@@ -95,6 +99,7 @@ if (isMainThread) {
       shrink: { type: "boolean", default: false },
       twice: { type: "boolean", default: false },
       hashes: { type: "boolean", default: false },
+      foundings: { type: "boolean", default: false },
       covered: { type: "boolean", default: false },
     },
   });

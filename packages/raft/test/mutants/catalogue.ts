@@ -2,6 +2,7 @@
 
 import { CORNERS } from "./corners.js";
 import { ELECTIONS } from "./elections.js";
+import { FOUNDINGS } from "./foundings.js";
 import { HOSTS } from "./hosts.js";
 import { LEASES } from "./leases.js";
 import { LOGS } from "./logs.js";
@@ -17,6 +18,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEASES,
   ...MEMBERSHIP,
   ...HOSTS,
+  ...FOUNDINGS,
   ...LOGS,
   ...CORNERS,
 ].sort((a, b) => a.pitfall - b.pitfall || a.id.localeCompare(b.id));

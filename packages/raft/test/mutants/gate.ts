@@ -41,6 +41,7 @@ const RIG_NAMES: Readonly<Record<Rig, string>> = {
   "host-sleep": "hosts, mostly asleep",
   "sick-disk": "hosts, a disk that hangs",
   standstill: "hosts, all standing still",
+  foundings: "hosts, founded separately",
 };
 
 /** All bugs and the seeds that find them, as Markdown. */

@@ -40,7 +40,8 @@ export type Rig =
   | "host-lease"
   | "host-sleep"
   | "sick-disk"
-  | "standstill";
+  | "standstill"
+  | "foundings";
 
 export const RIGS: readonly Rig[] = [
   "core",
@@ -52,6 +53,7 @@ export const RIGS: readonly Rig[] = [
   "host-sleep",
   "sick-disk",
   "standstill",
+  "foundings",
 ];
 
 /** A run that comes to no verdict: it never ends, ends its thread, or leaves a rejection unhandled. */

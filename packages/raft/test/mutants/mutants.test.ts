@@ -16,6 +16,7 @@ const A_FEW: ReadonlySet<string> = new Set([
   "read-at-applied-index",
   "leader-counts-itself-early",
   "host-acknowledges-before-sync",
+  "history-same-for-all-foundings",
 ]);
 
 const isThorough = process.env["TITAN_MUTANTS"] === "all";

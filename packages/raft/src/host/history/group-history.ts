@@ -193,7 +193,8 @@ export class GroupHistory {
     const message =
       `${reason}. ${advice}. Nothing was mixed, and this node's data is unchanged. To keep the other ` +
       "history, replace this node by one with an empty directory and a new node ID; to keep this " +
-      "one, stop the other's members and restart this node (docs/raft/operations.md)";
+      "one, stop the other's members or remove this node from their group, and restart it " +
+      "(docs/raft/operations.md)";
     this.#group.fail(new RaftHostError({ code: "RAFT_HOST_OTHER_HISTORY", message }));
   }
 }

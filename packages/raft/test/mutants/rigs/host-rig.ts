@@ -3,6 +3,7 @@
 import {
   drawSettings,
   type FaultSchedule,
+  runFoundings,
   runSeed,
   type SimSettings,
 } from "../../../src/sim/index.js";
@@ -71,6 +72,14 @@ function lonelyLeaders(seed: number): FaultSchedule {
 /** Each returns what went wrong, undefined when nothing did. */
 export const rigs: Rigs = {
   host: async (seed) => (await run(seed)).seen,
+
+  foundings: async (seed) => {
+    const { violation, scenario } = await runFoundings(seed);
+    if (violation === undefined) return undefined;
+    const { invariant, message } = violation;
+    const isSelfReported = invariant === "no-failure";
+    return { violation: `${invariant}: ${message} (${scenario})`, isSelfReported };
+  },
 
   /** Leaders hold leases, and are cut off or stand still again and again. */
   "host-lease": async (seed) => {

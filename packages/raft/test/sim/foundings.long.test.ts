@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { runFoundings } from "../../src/sim/index.js";
+import { testSeed } from "../support/seeded-random.js";
+
+/** Seven consecutive seeds run every scenario. */
+const RUNS = Number(process.env["TITAN_RUNS"] ?? 14);
+const FIRST_SEED = testSeed();
+const LIMIT = { timeout: 300_000 + RUNS * 1_000 };
+
+test(
+  `separate foundings stay apart: ${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`,
+  LIMIT,
+  async () => {
+    const scenarios = new Set<string>();
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {
+      const { violation, scenario } = await runFoundings(seed);
+      expect(violation, `TITAN_SEED=${seed} TITAN_RUNS=1 (${scenario})`).toBeUndefined();
+      scenarios.add(scenario);
+    }
+    expect(scenarios.size).toBe(Math.min(RUNS, 7));
+  },
+);
+
+test("a run of separate foundings is the same when its seed is the same", async () => {
+  expect(await runFoundings(FIRST_SEED)).toEqual(await runFoundings(FIRST_SEED));
+});
