@@ -7,6 +7,7 @@ import type { PeerAddress } from "../transport/transport.js";
 import { NodeFileSystem, nodePorts } from "../wal/node-ports.js";
 import type { RaftWalOptions } from "../wal/options.js";
 import { RaftWal } from "../wal/raft-wal.js";
+import { checkOpenHost } from "./arguments.js";
 import type { RaftHostOptions } from "./options.js";
 import { nodeFreeBytes, nodeHostPorts } from "./ports.js";
 import { RaftHost } from "./raft-host.js";
@@ -47,8 +48,8 @@ export async function openHost(
   init: OpenHostInit,
   options: OpenHostOptions = {},
 ): Promise<OpenHost> {
-  const { nodeId, cluster, directory, peers, listen = peers[nodeId] } = init;
-  if (listen === undefined) throw new RangeError(`no listen address for node ${nodeId}`);
+  checkOpenHost(init, options);
+  const { nodeId, cluster, directory, peers, listen = peers[nodeId] ?? "" } = init;
   const ports = nodeHostPorts();
   const transport = new TcpTransport(
     { nodeId, cluster, listen, ports },

@@ -13,7 +13,7 @@ import type { LogIndex, NodeId } from "../core/ids.js";
 import type { SnapshotRequest } from "../core/message.js";
 import type { SnapshotMeta } from "../core/storage.js";
 import type { Clock } from "../wal/ports.js";
-import { takeSnapshot } from "./group/group-state.js";
+import { storeSnapshot } from "./group/group-state.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostEngine } from "./host-engine.js";
 import { encodeHeader } from "./snapshot/snapshot-format.js";
@@ -150,8 +150,7 @@ export class SnapshotSender {
   async #sourceOf(group: HostedGroup, message: SnapshotRequest): Promise<Source> {
     const { files } = this.#host;
     if (group.machine.kind === "on-disk") {
-      const { meta, chunks } = await takeSnapshot(group);
-      const file = await files.store(group.id, meta.index, chunks);
+      const { meta, file } = await storeSnapshot(group);
       files.hold(file);
       return { group: group.id, file, meta, isTemporary: true };
     }

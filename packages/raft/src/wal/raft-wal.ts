@@ -7,6 +7,7 @@ import { ChurnMap } from "@titan/platform";
 import type { LogStorage } from "../core/storage.js";
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
+import { checkBatch, checkWalOpen } from "./arguments.js";
 import type { WalContext } from "./context.js";
 import { RaftWalError, toReadError, toShortage } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES, frameBytes } from "./frame.js";
@@ -88,6 +89,7 @@ export class RaftWal {
    * `RAFT_WAL_SYNC_FAILED`, `RAFT_WAL_DISK_FULL`; RangeError for an option out of range
    */
   static async open(path: string, ports: WalPorts, options: RaftWalOptions = {}): Promise<RaftWal> {
+    checkWalOpen(path, ports);
     const resolved = resolveWalOptions(options);
     const directory = ports.fileSystem.resolve?.(path) ?? path;
     const lock = await openDirectory(ports, directory);
@@ -155,6 +157,7 @@ export class RaftWal {
     updates: readonly GroupUpdate[],
     options: { readonly sync?: boolean } = {},
   ): Promise<AppendReceipt> {
+    checkBatch(updates, options);
     const { records, bytes, states } = this.#accept(updates);
     const { maxQueuedBytes } = this.#context.options;
     const queued = this.#queue.queuedBytes;
@@ -177,6 +180,7 @@ export class RaftWal {
     updates: readonly GroupUpdate[],
     options: { readonly sync?: boolean } = {},
   ): AppendReceipt | undefined {
+    checkBatch(updates, options);
     if (!this.#queue.isIdle) return undefined;
     const { records, bytes } = this.#accept(updates);
     const receipt = this.#queue.tryAppendSync(records, bytes, options.sync !== false);

@@ -14,7 +14,12 @@ import { RaftCore } from "../../core/raft-core.js";
 import type { HardState, LogStorage, Snapshot } from "../../core/storage.js";
 import { ENVELOPE_BYTES } from "../envelope.js";
 import { onFiles, onMachine } from "../errors.js";
-import { assertFramesFit, type GroupOptions, resolveGroupOptions } from "../options.js";
+import {
+  assertFramesFit,
+  coreOptionsOf,
+  type GroupOptions,
+  resolveGroupOptions,
+} from "../options.js";
 import { SessionTable } from "../session/session-table.js";
 import { snapshotFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
@@ -55,8 +60,6 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   const { group, stateMachine: machine, successors } = init;
   const { compaction, limits: given } = resolveGroupOptions(init.options ?? {}, log.maxBatchBytes);
   const limits = { ...given, maxEntryBytes: given.maxEntryBytes + ENVELOPE_BYTES };
-  if (!Number.isSafeInteger(group) || group < 1)
-    throw new RangeError(`invalid group number: ${group}`);
   assertFramesFit(given, host.transport.maxFrameBytes);
   assertPriority(init.options?.priority);
   const isFounded = await foundIfNew(log, group, init.founders, nodeId);
@@ -86,7 +89,7 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
       },
     },
     {
-      ...limits,
+      ...coreOptionsOf(limits),
       electionTicks,
       heartbeatTicks,
       applied: snapshot?.meta.index ?? 0,
