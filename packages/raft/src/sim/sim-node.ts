@@ -277,6 +277,8 @@ export class SimNode {
         }
         this.#world.onGroupEvent(this, group, event);
       },
+      // Injected disk faults cause these, and the host tries again.
+      onSnapshotFailed: () => undefined,
       onCompacted: () => coverage.hit("snapshot-taken"),
       onSpace: (isShort) => isShort && coverage.hit("log-short-of-space"),
       onDiskStall: (isStalled) => isStalled && coverage.hit("disk-stalled"),

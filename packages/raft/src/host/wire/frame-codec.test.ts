@@ -80,6 +80,9 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
     return { type: "heartbeat-response", ...ends, term, readPosition };
   }),
   base.map((ends) => ({ type: "notice-request", ...ends })),
+  fc.tuple(base, count).map(([ends, round]) => ({ type: "history-request", ...ends, round })),
+  fc.tuple(base, count).map(([ends, round]) => ({ type: "history-response", ...ends, round })),
+  fc.tuple(base, count).map(([ends, voters]) => ({ type: "history-claim", ...ends, voters })),
   fc.tuple(base, term).map(([ends, term]) => ({ type: "timeout-now", ...ends, term })),
   fc.tuple(base, term, index).map(([ends, term, index]) => {
     return { type: "sleep-request", ...ends, term, index };
@@ -123,6 +126,18 @@ describe("a frame", () => {
         if ("messages" in decoded) expect(plain(decoded.messages)).toEqual(plain(messages));
       }),
     );
+  });
+
+  test("states a history once for adjacent messages of a group, and for no other group", () => {
+    const message = { type: "timeout-now", ...ENDS, term: toTerm(3) } as const;
+    const start = { index: toLogIndex(2), term: toTerm(3) };
+    const history = { id: 2 ** 52, founders: 2 ** 32 - 1, start, isCommitted: true };
+    const stated = { group: 5, message, history };
+    const changed = { ...stated, history: { ...history, id: 7, isCommitted: false } };
+    const messages = [stated, stated, { group: 6, message }, stated, changed];
+    expect(decodeFrame(encodeFrame(messages), ENDS)).toEqual({ messages, unknownSections: 0 });
+    const added = encodeFrame([stated, stated]).length - encodeFrame([stated]).length;
+    expect(added).toBe(encodeFrame([{ group: 5, message }]).length - 1);
   });
 
   test("cut short anywhere is dropped whole, or ends between two sections", () => {

@@ -63,6 +63,16 @@ const HAS_COMMITTED = 2;
 
 export function writeMessageBody(writer: ByteWriter, message: WireMessage): void {
   if ("term" in message) writer.varint(message.term);
+  if (isPeerMessage(message)) writePeerBody(writer, message);
+  else writeHostBody(writer, message);
+}
+
+/** The protocol's own messages have the lowest codes. */
+function isPeerMessage(message: WireMessage): message is PeerMessage {
+  return MESSAGE_CODES[message.type] <= MESSAGE_CODES["snapshot-request"];
+}
+
+function writePeerBody(writer: ByteWriter, message: PeerMessage): void {
   switch (message.type) {
     case "vote-request":
     case "pre-vote-request":
@@ -107,8 +117,6 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
     case "snapshot-request":
       writeSnapshot(writer, message.snapshot);
       return;
-    default:
-      writeHostBody(writer, message);
   }
 }
 

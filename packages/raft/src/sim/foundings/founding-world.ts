@@ -10,6 +10,8 @@ const STORM_MS = 900;
 const CALL_TIMEOUT_MS = 300;
 /** Ample for a commit to reach all disks, and for a member to stop that wrongly would. */
 const CALM_MS = 800;
+/** Steps after which a run counts as one that never ends. */
+const MAX_STEPS = 200_000;
 
 export class FoundingWorld {
   readonly base: SimWorld;
@@ -75,7 +77,10 @@ export class FoundingWorld {
 
   async run(forMs: number, isOver: () => boolean = () => false): Promise<void> {
     const { loop, checker } = this.base;
-    const isEnded = (): boolean => checker.violation !== undefined || isOver();
+    const isEnded = (): boolean => {
+      if (loop.steps > MAX_STEPS) checker.report("liveness", `more than ${MAX_STEPS} steps`);
+      return checker.violation !== undefined || isOver();
+    };
     await loop.runUntil(loop.nowMs + forMs, () => this.#checkStates(), isEnded);
   }
 
