@@ -17,6 +17,7 @@ const snippets = [
   ...readmes,
   ...guides,
   "docs/raft/core.md",
+  "docs/raft/guide.md",
   "docs/reference/grpc.md",
   "docs/operate/backup.md",
 ]
