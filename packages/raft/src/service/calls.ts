@@ -12,6 +12,8 @@ export class Call {
   isUncertain = false;
   /** Why the last attempt failed. */
   reason = "no answer yet; a majority of the members must be running";
+  /** Another call whose work this one is waiting for. */
+  blocker: Call | undefined;
   /** Set once the caller has been told of a timeout or a stop. */
   error: RaftServiceError | undefined;
   /** Ends the current wait. */
@@ -63,7 +65,7 @@ export class Calls {
     this.#running.add(call);
     this.#bytes += bytes;
     const cancel = this.#clock.schedule(timeoutMs, () => {
-      const message = `${name} timed out after ${timeoutMs} ms: ${call.reason}`;
+      const message = `${name} timed out after ${timeoutMs} ms: ${(call.blocker ?? call).reason}`;
       call.end({ code: "RAFT_SERVICE_TIMEOUT", message });
     });
     const done = work(call).finally(() => {
@@ -80,7 +82,7 @@ export class Calls {
    * attempt without an answer is given up at {@link wakeAll}, and after a time that doubles.
    */
   async retry<Value>(call: Call, attempt: () => Promise<Value>): Promise<Value> {
-    const { electionMs, tickMs } = this.#settings;
+    const { electionMs, host } = this.#settings;
     let patienceMs = 2 * electionMs;
     while (call.error === undefined) {
       try {
@@ -89,8 +91,9 @@ export class Calls {
         patienceMs = Math.min(2 * patienceMs, 16 * electionMs);
       } catch (error) {
         if (isRaftServiceError(error)) throw error;
-        call.reason = reasonOf(error);
-        if (call.error === undefined) await this.#wait(call, tickMs);
+        // The host's advice does not apply, because every call waits for a leader.
+        call.reason = reasonOf(error).replace(/\. Use waitForLeader.*/, "");
+        if (call.error === undefined) await this.#wait(call, host.tickMs);
       }
     }
     throw call.error;

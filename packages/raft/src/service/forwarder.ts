@@ -50,7 +50,7 @@ export class Forwarder {
   /** Starts at random, so that a reply to an earlier process is not taken for one to this. */
   #lastId: number;
   #client: number | undefined;
-  #opening: Promise<unknown> | undefined;
+  #opening: { readonly call: Call; readonly done: Promise<unknown> } | undefined;
   #lastRequest = 0;
   /** All commands up to this number have ended, and can no longer be applied. */
   #answeredThrough = 0;
@@ -155,18 +155,18 @@ export class Forwarder {
   async #openSession(call: Call): Promise<number> {
     while (this.#client === undefined) {
       if (call.error !== undefined) throw call.error;
-      call.reason = "no leader has answered; a majority of the members must be running";
-      this.#opening ??= this.ask(call, { type: "open-session" })
-        .then((reply) => {
-          this.#client = unpack<{ client: number }>(reply).header.client;
-        })
-        .catch(() => undefined)
-        .finally(() => {
-          this.#opening = undefined;
-        });
-      await this.#opening;
+      this.#opening ??= { call, done: this.#askForSession(call) };
+      call.blocker = this.#opening.call;
+      await this.#opening.done;
+      call.blocker = undefined;
     }
     return this.#client;
+  }
+
+  async #askForSession(call: Call): Promise<void> {
+    const reply = await this.ask(call, { type: "open-session" }).catch(() => undefined);
+    if (reply !== undefined) this.#client = unpack<{ client: number }>(reply).header.client;
+    this.#opening = undefined;
   }
 }
 

@@ -11,7 +11,11 @@ import {
   type StandardSchema,
   type ValueCodec,
 } from "@titan/platform";
-import type { CompactionOptions, RaftHostOptions } from "../host/options.js";
+import {
+  type CompactionOptions,
+  type RaftHostOptions,
+  resolveHostOptions,
+} from "../host/options.js";
 import { toHostPort } from "../transport/tcp-address.js";
 import type { TcpTlsOptions } from "../transport/tcp-options.js";
 import type { RaftWalOptions } from "../wal/options.js";
@@ -145,15 +149,16 @@ export function resolveOptions<State, Command, Result>(
     typeof decoded === "object" && decoded !== null,
     "initial must be an object or an array, such as { count: 0 }, because apply changes it in place",
   );
-  const { tickMs = 100, electionTicks = 10 } = options.host ?? {};
+  const host = resolveHostOptions(options.host ?? {});
   return {
     ...options,
-    ...{ nodeId, address, cluster, codecs, initial, maxCommandBytes, tickMs },
+    ...{ nodeId, address, cluster, codecs, initial, maxCommandBytes, host },
+    observer: options.host?.observer ?? {},
     peers: peers && { ...peers },
     timeoutMs: count("timeoutMs", options.timeoutMs ?? 10_000),
     joinTimeoutMs: count("joinTimeoutMs", options.joinTimeoutMs ?? 30_000),
     maxPendingCalls: count("maxPendingCalls", options.maxPendingCalls ?? 65_536),
-    electionMs: tickMs * electionTicks,
+    electionMs: host.tickMs * host.electionTicks,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import { guardListener, reasonOf } from "@titan/platform";
 import { isEmpty } from "../host/group/founding.js";
+import { OBSERVER_METHODS } from "../host/guarded-observer.js";
 import type { HostObserver } from "../host/observer.js";
 import type { HostPorts } from "../host/ports.js";
 import { RaftHost } from "../host/raft-host.js";
@@ -44,8 +45,8 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
   };
   if (settings.onChange === undefined) changed.state = () => undefined;
   const machine = new ServiceMachine(settings, (what) => changed[what]());
-  const observer = observe(settings.host?.observer, changed.roster, (error) => {
-    ports.defer(() => service?.fail(error));
+  const observer = observe(settings, changed.roster, () => {
+    ports.defer(() => service?.fail(host?.group(GROUP)?.failure));
   });
   const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
   let host: RaftHost | undefined;
@@ -109,27 +110,26 @@ async function seekAdmission(
   });
 }
 
-/** Adds the service's own interests to the user's observer, which may be an instance of a class. */
+/** Adds the service's own interests to the user's observer. */
 function observe(
-  given: HostObserver = {},
+  { host, observer: given }: Settings,
   onMembers: () => void,
-  onFailed: (error: unknown) => void,
+  onFailed: () => void,
 ): HostObserver {
-  const own: HostObserver = {
+  const names = Object.keys(OBSERVER_METHODS) as (keyof HostObserver)[];
+  return {
+    ...Object.fromEntries(names.map((name) => [name, host.observer[name]])),
     onGroupEvent: (group, event) => {
       if (event.type === "configuration-changed" || event.type === "snapshot-restored") onMembers();
-      return given.onGroupEvent?.(group, event);
+      host.observer.onGroupEvent?.(group, event);
     },
+    // The service reports these two failures, so the host's default warnings are left out.
     onGroupFailed: (group, error) => {
-      onFailed(error);
-      return given.onGroupFailed?.(group, error);
+      onFailed();
+      given.onGroupFailed?.(group, error);
     },
-    // The group fails with the log, so the host need not warn.
     onLogFailed: (error) => given.onLogFailed?.(error),
   };
-  return new Proxy(own, {
-    get: (_, name: keyof HostObserver) => own[name]?.bind(own) ?? given[name]?.bind(given),
-  });
 }
 
 /** Returns a function that has `run` called soon, once for all calls until then. */

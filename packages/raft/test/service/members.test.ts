@@ -74,6 +74,32 @@ test("an ID cannot be used again with an empty directory", async () => {
   await expect(rejoin("/another")).rejects.toThrow("join with a new nodeId");
 });
 
+test("a founder that has lost its directory stops, and says what to do", async () => {
+  const cluster = new Cluster();
+  const [leader, wiped] = await cluster.found(3);
+  await cluster.execute(wiped, "a");
+  await cluster.read(wiped);
+  await cluster.open(wiped, { directory: "/empty", onFailure: () => undefined });
+  await expect(cluster.read(wiped)).rejects.toThrow("remove this node from the group");
+  expect(await cluster.execute(leader, "b")).toBe(2);
+});
+
+test("a member of another service at the leader's address applies no forwarded command", async () => {
+  const cluster = new Cluster();
+  const [leader, follower, third] = await cluster.found(3);
+  await cluster.execute(follower, "a");
+  cluster.node(third).crash(false);
+  // The follower is paused, so it still takes that node for its leader.
+  cluster.node(follower).process.pause();
+  const peers = { [leader]: cluster.node(leader).address };
+  await cluster.open(leader, { directory: "/other", peers });
+  await cluster.execute(leader, "other");
+  const stray = cluster.member(follower).execute("b", { timeoutMs: 1000 });
+  cluster.node(follower).process.resume();
+  await expect(cluster.settled(stray)).rejects.toMatchObject({ code: "RAFT_SERVICE_TIMEOUT" });
+  expect((await cluster.read(leader)).items).toEqual(["other"]);
+});
+
 test("a new member that lists itself in peers is told to join", async () => {
   const cluster = new Cluster();
   await cluster.found(2);

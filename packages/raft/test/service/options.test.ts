@@ -34,6 +34,7 @@ test.each<[object, string]>([
   [{ codecs: { state: {} } }, "codecs.state must be"],
   [{ timeoutMs: "5" }, "timeoutMs must be"],
   [{ maxCommandBytes: 2 ** 30 }, "maxCommandBytes must be"],
+  [{ host: { tickMs: "3" } }, "tickMs must be"],
   [{ onChange: true }, "onChange must be a function"],
   [{ tls: true }, "tls needs cert and key"],
   [{ tls: { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } }, "not their paths"],
