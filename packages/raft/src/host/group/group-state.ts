@@ -76,37 +76,6 @@ export async function restoreState(
 }
 
 /**
- * Snapshots a state machine on disk between two batches, for a member that needs it.
- * @throws RaftHostError `RAFT_HOST_CLOSED` if the group ends first, `RAFT_HOST_LOST_SIGHT` while a
- *   received snapshot is replacing the state; what the state machine throws, which the group
- *   survives
- */
-export function takeSnapshot(
-  group: HostedGroup,
-): Promise<{ readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> }> {
-  return new Promise((resolve, reject) => {
-    const take = async (): Promise<void> => {
-      try {
-        const meta = { ...group.applied, config: group.config };
-        if (meta.config.changedAt > meta.index) {
-          const message = "this state is being replaced by a snapshot";
-          throw new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", message });
-        }
-        const taken = await group.machine.snapshot();
-        const state = "chunks" in taken ? taken.chunks : taken;
-        resolve({ meta, chunks: encodeChunks(joinState(encodeSessions(group.sessions), state)) });
-      } catch (error) {
-        reject(isError(error) ? error : new Error(String(error)));
-      }
-    };
-    group.pipeline.run(take, () => {
-      const message = "the group has stopped on this host";
-      reject(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));
-    });
-  });
-}
-
-/**
  * Snapshots a state machine on disk between two batches into a file, for a member that needs it.
  * @throws RaftHostError `RAFT_HOST_CLOSED` if the group ends first, `RAFT_HOST_LOST_SIGHT` while a
  *   received snapshot is replacing the state; what the state machine throws, which the group
