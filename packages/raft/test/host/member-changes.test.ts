@@ -90,3 +90,25 @@ test("a voter that the majority needs is not removed", async () => {
     reason: "all-voters-removed",
   });
 });
+
+test("an addition continues at the next leader, and a removed member can return", async () => {
+  const first = await groupOf(3);
+  const { id } = first.status();
+  const next = (id % 3) + 1;
+  const lost = expect(first.addMember(4)).rejects.toMatchObject({ code: "RAFT_NOT_LEADER" });
+  await world.run(50);
+  first.transferLeadership(next);
+  await world.settled(lost);
+  const leader = await world.leader();
+  await join(4);
+  await world.settled(leader.addMember(4));
+  await world.settled(leader.removeMember(4));
+  await world.settled(world.host(4).removeGroup(1));
+  const machine = new JournalMachine();
+  const returned = await world.open(4, machine);
+  const { config } = await world.settled(leader.addMember(4));
+  expect(config.voters).toEqual([1, 2, 3, 4]);
+  expect(await world.settled(returned.waitForLeader())).toBe(next);
+  await world.settled(returned.readIndex());
+  expect(machine.lines).toEqual(["a", "b", "c"]);
+});
