@@ -5,10 +5,16 @@
 import { stripVTControlCharacters } from "node:util";
 
 const KEPT_LINES = 80;
+const KEPT_CAUSES = 4;
+const CAUSE_LENGTH = 200;
+/** The title of a failed test or seed, or the message of an error. */
+const CAUSE = /^\s*(FAIL(ED)?\b|\w*Error:)/;
 
 export class FailedOutput {
   /** @type {Map<string, string[]>} by the prefix that turbo gives a task's lines */
   #tails = new Map();
+  /** @type {Map<string, string[]>} by the same prefix */
+  #causes = new Map();
   /** @type {string[]} */
   #failed = [];
 
@@ -20,10 +26,19 @@ export class FailedOutput {
     const task = /^(\S+): /.exec(plain)?.[1];
     if (task === undefined) return;
     this.#tails.set(task, [...(this.#tails.get(task) ?? []), line].slice(-KEPT_LINES));
+    const text = plain.slice(task.length + 2);
+    if (!CAUSE.test(text)) return;
+    const cause = text.trim().slice(0, CAUSE_LENGTH);
+    this.#causes.set(task, [...(this.#causes.get(task) ?? []), cause].slice(-KEPT_CAUSES));
   }
 
   /** @returns {string[]} the last lines of each task that failed */
   lines() {
     return this.#failed.flatMap((task) => this.#tails.get(task) ?? []);
+  }
+
+  /** @returns {string[]} the last titles of failed tests and error messages of each task that failed */
+  causes() {
+    return this.#failed.flatMap((task) => this.#causes.get(task) ?? []);
   }
 }

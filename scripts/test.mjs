@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
 await ensureInstalled();
-process.exitCode = await turboChecks(
+const { code } = await turboChecks([
   "build",
   "typecheck",
   "lint",
@@ -17,4 +17,5 @@ process.exitCode = await turboChecks(
   // One task more than there are cores fills the gaps in which tests wait.
   `--concurrency=${availableParallelism() + 1}`,
   ...process.argv.slice(2),
-);
+]);
+process.exitCode = code;

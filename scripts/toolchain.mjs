@@ -13,7 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
+import { setPriority, tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -73,8 +73,9 @@ export function execute(command, args, options) {
 /**
  * Runs pnpm in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
+ * @param {number} [priority] of the process and its descendants, as for `os.setPriority`
  */
-function run(args, onLine) {
+function run(args, onLine, priority) {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [pnpmScript(), ...args], {
       cwd: ROOT,
@@ -82,6 +83,7 @@ function run(args, onLine) {
       env: { ...process.env, ...QUIET },
     });
     if (onLine !== undefined) readToEnd(child, onLine);
+    if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
     // A build that nobody waits for would go on.
     const end = () => child.kill();
     process.once("exit", end);
@@ -111,17 +113,23 @@ export function turbo(...args) {
   return pnpm("exec", "turbo", "run", ...args);
 }
 
-/** Runs tasks that check something. If one fails, the output ends with what it printed. */
-export async function turboChecks(...args) {
+/**
+ * Runs tasks that check something. If one fails, the output ends with what it printed.
+ * @param {string[]} args for `turbo run`
+ * @param {{ priority?: number }} [options]
+ * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
+ */
+export async function turboChecks(args, { priority } = {}) {
   const failed = new FailedOutput();
   const output = ["--output-logs=new-only", "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
-  const code = await run(["exec", "turbo", "run", ...output, ...args], (line) => {
+  const onLine = (line) => {
     console.log(line);
     failed.add(line);
-  });
+  };
+  const code = await run(["exec", "turbo", "run", ...output, ...args], onLine, priority);
   for (const line of failed.lines()) console.log(line);
-  return code;
+  return { code, causes: failed.causes() };
 }
 
 /** Changes when the lockfile or any manifest does. */

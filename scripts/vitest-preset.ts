@@ -33,7 +33,7 @@ export function preset({ long: listed = [], isolated = [], ...overrides }: Prese
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
       // Machines that run tests are busy, and no test measures time.
-      testTimeout: mode === "long" ? 900_000 : 300_000,
+      testTimeout: mode === "long" ? 1_800_000 : 300_000,
       hookTimeout: 300_000,
       expect: { poll: { timeout: 120_000 } },
       ...overrides,

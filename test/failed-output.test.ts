@@ -14,3 +14,12 @@ test("the end of each failed task is kept, and nothing of the tasks that were en
   expect(linesAfter([...failed, docs, ...others])).toEqual([docs, ...failed.slice(20)]);
   expect(linesAfter(failed)).toEqual([]);
 });
+
+test("the titles and errors of failed tests are kept, however much is printed after them", () => {
+  const output = new FailedOutput();
+  const lines = [" FAIL  a.test.ts > puts", "ClientError: timed out", ...Array(100).fill("  at x")];
+  for (const line of lines) output.add(`@titan/node:test: ${line}`);
+  output.add("@titan/raft:test: Error: ended");
+  output.add("Failed:    @titan/node#test");
+  expect(output.causes()).toEqual(["FAIL  a.test.ts > puts", "ClientError: timed out"]);
+});

@@ -16,6 +16,12 @@ export const EXCLUSIONS = {
         "The command began with `npx @titan/node`, which asks the registry for a package that is not ours.",
     },
     {
+      file: "packages/raft/test/sim/trace-hashes.test.ts",
+      test: "recorded seeds leave the traces that were recorded",
+      corrected:
+        "Followers were not told of their leader, and a sole voter waited for an election timeout. The recorded traces contain both.",
+    },
+    {
       file: "packages/bitcask/test/atomic/transaction.test.ts",
       test: "a slow scan is not starved by transactions that keep inserting",
       corrected:

@@ -41,9 +41,9 @@ test("transaction seeds pass, twice with the same trace, and check backups and w
   expect(countOf("batches: shard orders checked"), output).toBeGreaterThan(0);
 });
 
-// Each bug needs its own bundle, so this takes minutes on a busy machine.
-test("all planted bugs are found", { timeout: 900_000 }, async () => {
-  const { code, output } = await sim("--planted");
+// Each bug needs its own bundle and process: about six minutes of CPU time in all.
+test("all planted bugs are found", { timeout: 3_600_000 }, async () => {
+  const { code, output } = await sim("--planted --jobs 1");
   expect(code, output).toBe(0);
 });
 

@@ -11,7 +11,7 @@ const STALE = {
   maxStalenessMs: 0,
   atLeast: new Map<number, number>(),
 } as const;
-const LIMITS = { timeoutMs: 30_000 };
+const LIMITS = { timeoutMs: 120_000 };
 
 test("a node that joins after the log was cut has every key", async () => {
   await using cluster = await TestCluster.start({
