@@ -187,6 +187,8 @@ export class Store {
     this.parts.manifest.amend((current) => ({
       ...current,
       ...withoutImages,
+      // A crash may lose the last of these records. Later ones must not take their numbers.
+      nextSequence: Math.max(current.nextSequence, beforeSequence),
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
   }

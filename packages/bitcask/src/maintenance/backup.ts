@@ -22,6 +22,9 @@ import {
 } from "./backup-format.js";
 import { type FrozenFile, freezeFiles } from "./frozen-files.js";
 
+/** What the last frame has room for: the corrections of some 7,000 openings with a wrong clock. */
+const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
+
 /**
  * The backup, in chunks of at most about 1 MiB, which the caller may keep. The store is frozen at
  * the first `next()`; files that merges replace meanwhile stay on disk until the end, or
@@ -34,6 +37,11 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
   try {
     const { manifest, files } = frozen;
     const extras = extrasOf(manifest);
+    if (JSON.stringify(extras ?? {}).length > MAX_EXTRAS_BYTES) {
+      throw new RangeError(
+        "the store has too many corrections of its clock for a backup stream; use checkpoint()",
+      );
+    }
     const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);
     let crc = header.readUInt32LE(header.length - 4);
     yield plain(header);

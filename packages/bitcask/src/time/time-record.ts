@@ -31,8 +31,6 @@ export interface ExpiryCorrection {
   readonly byMs: number;
 }
 
-/** Most corrections that are kept. Each comes from a clock that was set soon after an opening. */
-const MAX_CORRECTIONS = 100;
 /** In earlier releases, a clock that was this far ahead froze the time of a store. */
 const FROZEN_MS = 24 * 3_600_000;
 
@@ -40,11 +38,8 @@ export function withCorrection(
   corrections: readonly ExpiryCorrection[] = [],
   correction: ExpiryCorrection,
 ): ExpiryCorrection[] {
-  const all = [...corrections, correction];
-  // The first correction is kept, because it may cover the whole store.
-  return all.length > MAX_CORRECTIONS
-    ? [...all.slice(0, 1), ...all.slice(1 - MAX_CORRECTIONS)]
-    : all;
+  // None is dropped: its records would expire at the wrong time, or come back after expiring.
+  return [...corrections, correction];
 }
 
 /** The real expiry of a record whose stored expiry is `expiresAt`. */

@@ -339,3 +339,60 @@ test.each([
 async function turns(): Promise<void> {
   for (let turn = 0; turn < 100; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
+
+test.each(["memory", "disk"] as const)(
+  "an expired key stays away after 100 more corrections of the clock (%s index)",
+  async (index) => {
+    const bench = new Bench();
+    const writeWhileAhead = async (key: string): Promise<void> => {
+      bench.clock.restart(YEARS);
+      await using db = await bench.open({ index, indexImage: false, autoMerge: false });
+      await db.put(key, "1", { ttlMs: HOUR });
+      bench.clock.jumpWall(-YEARS);
+      expect(db.has(key)).toBe(true);
+    };
+    await using first = await bench.open({ index });
+    await first.put("kept", "1");
+    await first.close();
+    for (const key of ["first", "second"]) await writeWhileAhead(key);
+    // The other 99 corrections concern no record.
+    const manifest = decodeManifest(await bench.read("manifest"), "manifest");
+    const unrelated = { fromSequence: 0, beforeSequence: 0, afterMs: 0, upToMs: 1, byMs: 1 };
+    const expiryCorrections = [...(manifest.expiryCorrections ?? []), ...Array(99).fill(unrelated)];
+    await bench.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
+    await writeWhileAhead("last");
+    bench.clock.advance(HOUR);
+    await using db = await bench.open({ indexImage: false });
+    expect(keysOf(db)).toEqual(["kept"]);
+  },
+);
+
+test("a correction does not shift the expiries of writes after a power cut", async () => {
+  const bench = new Bench();
+  await using first = await bench.open();
+  await first.put("kept", "1");
+  await first.close();
+  bench.clock.restart(YEARS);
+  const ahead = await bench.open({ sync: "never" });
+  await ahead.put("lost", "1", { ttlMs: HOUR });
+  bench.clock.jumpWall(-YEARS);
+  expect(ahead.has("lost")).toBe(true);
+  await turns();
+  bench.cutPower();
+  await using after = await bench.open({ indexImage: false });
+  await after.put("login", "1", { ttlMs: HOUR });
+  await after.close();
+  await using db = await bench.open({ indexImage: false });
+  expect(keysOf(db)).toEqual(["kept", "login"]);
+});
+
+test("a backup that could not be restored for its many corrections is refused", async () => {
+  const bench = new Bench();
+  await (await bench.open()).close();
+  const manifest = decodeManifest(await bench.read("manifest"), "manifest");
+  const unrelated = { fromSequence: 0, beforeSequence: 0, afterMs: 0, upToMs: 1, byMs: 1 };
+  const expiryCorrections = Array(16_000).fill(unrelated);
+  await bench.write("manifest", encodeManifest({ ...manifest, expiryCorrections }));
+  await using db = await bench.open();
+  await expect(collect(db.backup())).rejects.toThrow("use checkpoint()");
+});
