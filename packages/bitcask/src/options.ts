@@ -101,8 +101,8 @@ export interface BitcaskOptions {
   /**
    * Bytes of memory that the memory index may take, 4 MiB or more: some 64 per key, and its own
    * bytes beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store
-   * that needs a quarter more. It counts memory in use; the tables may allocate a quarter more, or
-   * half more under a churn of long keys, plus 2 MiB. @default Infinity
+   * that needs a quarter more. It counts memory in use; after deletions, the tables may allocate
+   * a quarter more, plus 2 MiB. @default Infinity
    */
   readonly maxKeydirBytes?: number | undefined;
   /**

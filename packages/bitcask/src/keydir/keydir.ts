@@ -58,11 +58,15 @@ import type { VersionHistory } from "./version-history.js";
 /** At the memory limit, dead records are swept once they exceed this share of the live ones. */
 const MAX_DEAD_SHARE = 1 / 32;
 /** Long keys cannot use the free records of short ones. Beyond this share of the limit they are released. */
-const SHRINK_SHARE = 9 / 8;
-/** While snapshots prevent that, long keys are refused beyond this share. */
+const SHRINK_SHARE = 17 / 16;
+/** Unless that can make room, long keys are refused beyond this share. */
 const MAX_ALLOCATED_SHARE = 5 / 4;
+/** A chunk of key ends, without which a small index could not reuse its memory. */
+const CHUNK_SLACK_BYTES = 1024 * 1024;
 /** Shrinking pays only with this share of the limit in free records. */
-const MIN_VACANT_SHARE = 1 / 8;
+const MIN_VACANT_SHARE = 1 / 32;
+/** Sweeping all leaves pays only with this share of the limit in dead records. */
+const MIN_SWEPT_SHARE = 1 / 128;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
 const TRIM_PER_READING = 16_384;
@@ -358,21 +362,29 @@ export class Keydir implements MemoryIndex {
   }
 
   #mayGrow(keyBytes: number): boolean {
-    const isBlocked = keyBytes > 0 && this.#snapshots.size > 0;
-    return !isBlocked || !this.#isWasteful(MAX_ALLOCATED_SHARE, keyBytes);
+    if (keyBytes === 0) return true;
+    const budget = this.#budget;
+    const slack = this.#snapshots.size === 0 ? CHUNK_SLACK_BYTES : 0;
+    const fits = (): boolean =>
+      budget.bytes + keyBytes <= MAX_ALLOCATED_SHARE * budget.maxBytes + slack;
+    if (fits()) return true;
+    // Dead records still hold their keys.
+    if (this.#records.deadBytes >= MIN_SWEPT_SHARE * budget.maxBytes) this.#order?.sweepAll();
+    if (fits()) return true;
+    return this.#snapshots.size === 0 && this.#isWasteful();
   }
 
-  /** Whether free records would take the allocation beyond a share of the limit. */
-  #isWasteful(share: number, moreBytes: number): boolean {
+  /** Whether free records take the allocation well beyond the limit. */
+  #isWasteful(): boolean {
     const { bytes, maxBytes } = this.#budget;
-    if (bytes + moreBytes <= share * maxBytes) return false;
+    if (bytes <= SHRINK_SHARE * maxBytes) return false;
     return this.#records.vacantCount * BYTES_PER_KEY >= MIN_VACANT_SHARE * maxBytes;
   }
 
   #insertFresh(location: Location): void {
     const { probe } = this;
     const records = this.#records;
-    if (probe.length > 16 && this.#isWasteful(SHRINK_SHARE, 0)) {
+    if (probe.length > 16 && this.#isWasteful()) {
       this.tables.shrink(this.#ownProbe);
       this.#hash = this.tables.hash;
     }

@@ -73,3 +73,36 @@ test("a sweep of expiries passes the records that were moved", () => {
   Array.from(keydir.expiries.forget(sequence, () => {}));
   expect(keydir.size).toBe(lasting.length);
 });
+
+test.each([
+  [8, 2000],
+  [2000, 2000],
+  [200, 200],
+])(
+  "keys of %i bytes that give way to keys of %i allocate at most a quarter more",
+  (first, next) => {
+    const maxBytes = 16 * 2 ** 20;
+    const random = new SeededRandom(2);
+    const keydir = new Keydir({ random }, { maxBytes });
+    let keys: string[] = [];
+    let sequence = 0;
+    const fill = (length: number): number => {
+      const before = keys.length;
+      for (;;) {
+        const key = `${++sequence}`.padEnd(length, "-");
+        if (!keydir.hasRoomFor(1, keydir.extraBytes(key))) return keys.length - before;
+        keydir.set(key, { ...createLocation(), sequence });
+        keys.push(key);
+        assert.ok(keydir.allocatedBytes <= 1.25 * maxBytes + 2 * 2 ** 20);
+      }
+    };
+    const capacity = fill(first);
+    for (let round = 0; round < 6; round++) {
+      keys = keys.filter(
+        (key) => random.nextInt(5) > 0 || keydir.delete(key, ++sequence) === "none",
+      );
+      expect(fill(next)).toBeGreaterThan(0);
+      if (first === next) expect(keys.length).toBeGreaterThanOrEqual(capacity);
+    }
+  },
+);

@@ -10,7 +10,7 @@
  * with every allocation and release, never all at once. A block has one owner, so it can be moved.
  *
  * Invariant: free words <= max(one chunk, a third of all words), but for what the running move is
- * about to give back.
+ * about to give back. Above the budget's limit, a 32nd of that limit takes the place of the third.
  */
 
 import { indexFull, type MemoryBudget } from "../tables/memory-budget.js";
@@ -29,6 +29,8 @@ const PIECE_BYTES = 4 << PIECE_BITS;
 const FREE = -1;
 /** Words looked at per call while a chunk is emptied: about 3 µs. */
 const STEP_WORDS = 512;
+/** The share of the budget's limit that may stay free while the tables are above that limit. */
+const TIGHT_FREE_SHARE = 1 / 32;
 
 /** Bytes of the block of a key of this length. */
 export function suffixBytes(keyBytes: number): number {
@@ -96,7 +98,7 @@ export class SuffixArena {
     const chunk = this.#chunkAt(at);
     const from = (at & CHUNK_MASK) + HEADER_WORDS;
     for (let index = 0; index < count; index++) chunk[from + index] = words[index + 3] as number;
-    this.#step();
+    this.#step(count);
     return at;
   }
 
@@ -107,7 +109,7 @@ export class SuffixArena {
     this.#live[index] = (this.#live[index] as number) - words;
     this.#freeWords += words;
     if (this.#live[index] === 0) this.#clear(index);
-    this.#step();
+    this.#step(count);
   }
 
   setOwner(at: number, owner: number): void {
@@ -223,12 +225,17 @@ export class SuffixArena {
     return (index << ARENA_BITS) | offset;
   }
 
-  /** Goes on with emptying a chunk, or begins when free words have passed their limit. */
-  #step(): void {
+  /**
+   * Goes on with emptying a chunk, or begins when free words have passed their limit.
+   * @param words of the block that was stored or freed
+   */
+  #step(words: number): void {
     if (this.#emptying < 0 && !this.#beginEmptying()) return;
     const source = this.#chunk(this.#emptying);
     const end = this.#filled[this.#emptying] as number;
-    const stop = Math.min(end, this.#emptiedTo + STEP_WORDS);
+    // Nearly full chunks give back little, so more must move to keep up with new blocks.
+    const pace = this.#budget.allows(0) ? 0 : (words + HEADER_WORDS) / TIGHT_FREE_SHARE;
+    const stop = Math.min(end, this.#emptiedTo + Math.max(STEP_WORDS, pace));
     while (this.#emptiedTo < stop) {
       const offset = this.#emptiedTo;
       const count = source[offset + 1] as number;
@@ -259,7 +266,8 @@ export class SuffixArena {
 
   #beginEmptying(): boolean {
     const total = (this.#chunks.length - this.#vacant.length) * CHUNK_WORDS;
-    if (this.#freeWords <= Math.max(CHUNK_WORDS, total / 3)) return false;
+    const tight = this.#budget.allows(0) ? total : (this.#budget.maxBytes / 4) * TIGHT_FREE_SHARE;
+    if (this.#freeWords <= Math.max(CHUNK_WORDS, Math.min(total / 3, tight))) return false;
     let emptiest = -1;
     for (let index = 0; index < this.#chunks.length; index++) {
       if (this.#chunks[index] === undefined || index === this.#current) continue;
