@@ -128,8 +128,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`, the reasons
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
    */
-  transaction<T>(
-    callback: ActiveTransactionCallback<T, V, K, W>,
+  transaction<T, Fake extends "tx" = never>(
+    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
     options?: TransactionOptions,
   ): Promise<T>;
 

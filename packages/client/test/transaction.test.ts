@@ -224,3 +224,19 @@ test("a read-only transaction finishes although each run follows a pointer elsew
   };
   expect(await client.transaction(follow, { maxAttempts: 4 })).toBe("4");
 });
+
+test("a fake of transaction() may pass a Transaction that has no getEntry", async () => {
+  const client = server.client();
+  const tx = { attempt: 7 } as Transaction;
+  const fakes: Pick<typeof client, "transaction">[] = [
+    { transaction: async (callback) => callback(tx) },
+    {
+      transaction: async <T>(callback: (given: Transaction) => T | PromiseLike<T>) => callback(tx),
+    },
+    { transaction: (callback, options) => client.transaction(callback, options) },
+  ];
+  const attempts = fakes.map((fake) => fake.transaction((given) => given.attempt));
+  expect(await Promise.all(attempts)).toEqual([7, 7, 1]);
+  expect(await client.transaction((given) => given.getEntry("none"))).toBeUndefined();
+  expect(await client.transaction<unknown>((given) => given.getEntry("none"))).toBeUndefined();
+});

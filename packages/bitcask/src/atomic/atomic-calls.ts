@@ -112,8 +112,8 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    *   `BITCASK_CONFLICT`, `BITCASK_TRANSACTION_TOO_LARGE`, `BITCASK_TRANSACTION_MISUSED`. Nothing is
    *   written in these cases.
    */
-  transaction<T>(
-    callback: ActiveTransactionCallback<T, V, K, W>,
+  transaction<T, Fake extends "tx" = never>(
+    callback: ActiveTransactionCallback<T, V, K, W, Fake>,
     options?: TransactionOptions,
   ): Promise<T> {
     return this.#changes.run(({ state, transactions }) => {

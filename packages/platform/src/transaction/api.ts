@@ -78,10 +78,17 @@ export interface ActiveTransaction<V = string, K extends Key = string, W = V>
 /**
  * The intersection makes TypeScript compare this parameter in both directions, so that a client
  * whose `transaction` takes a `TransactionCallback` is still a client.
+ *
+ * `Fake` is `never` for callers, who get an `ActiveTransaction`. Inside a fake `transaction` it is
+ * a type parameter, and the fake may pass a plain `Transaction`.
  */
-export type ActiveTransactionCallback<T, V = string, K extends Key = string, W = V> = ((
-  tx: ActiveTransaction<V, K, W>,
-) => T | PromiseLike<T>) &
+export type ActiveTransactionCallback<
+  T,
+  V = string,
+  K extends Key = string,
+  W = V,
+  Fake extends "tx" = never,
+> = ((tx: ActiveTransaction<V, K, W> | { tx: Transaction<V, K, W> }[Fake]) => T | PromiseLike<T>) &
   CallableFunction;
 
 export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (
