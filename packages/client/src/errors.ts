@@ -61,6 +61,7 @@ export interface ClientErrorInit {
   readonly taken?: ClientError["taken"] | undefined;
   readonly key?: Uint8Array | undefined;
   readonly result?: ClientError["result"] | undefined;
+  readonly applied?: true | undefined;
 }
 
 export interface DecodeOptions {
@@ -79,6 +80,11 @@ export class ClientError extends Error {
   readonly code: ClientErrorCode;
   /** Whether the write happened. */
   readonly outcome: Outcome;
+  /**
+   * Set if the write is known to have happened, and only a later step failed, such as decoding its
+   * result. `outcome` is then `"unknown"`, which is how all callers know not to repeat it.
+   */
+  declare readonly applied?: true;
   /**
    * The server's reason, a name of `ErrorReason` in `@titan/proto`, when a server answered.
    * `transaction()` adds `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`.
@@ -111,6 +117,7 @@ export class ClientError extends Error {
     this.retryAfterMs = init.retryAfterMs;
     this.endpoint = init.endpoint;
     this.attempts = init.attempts ?? 0;
+    if (init.applied === true) this.applied = true;
     if (init.taken !== undefined) this.taken = init.taken;
     if (init.key !== undefined) this.key = init.key;
     if (init.result !== undefined) this.result = init.result;
@@ -154,7 +161,15 @@ export function afterCall(
 ): unknown {
   if (!isClientError(error)) return error;
   const { code, message, key, cause } = error;
-  return new ClientError({ ...details, code, key, cause, message: `${message}; ${effect}` });
+  const applied = details.outcome === "unknown" || undefined;
+  return new ClientError({
+    ...details,
+    applied,
+    code,
+    key,
+    cause,
+    message: `${message}; ${effect}`,
+  });
 }
 
 /** Makes the error of a call on a client that is closed. */

@@ -113,3 +113,18 @@ test("deleting many keys is not applied only if no delete was", async () => {
   await expect(deleteEach(["bad"], remove)).rejects.toBe(refusal);
   await expect(deleteEach(["bad", "good"], remove)).rejects.toMatchObject(UNKNOWN);
 });
+
+test("an error says that its write was applied if only the result cannot be decoded", async () => {
+  await using server = newServer();
+  await server.client().put("old", "not JSON");
+  const client = server.client({ values: "json" });
+  const get = { type: "get", key: "old" } as const;
+  const put = { type: "put", key: "new", value: 1 } as const;
+  const failureOf = (call: Promise<unknown>) => call.catch((error: unknown) => error);
+  const txn = (...then: (typeof get | typeof put)[]) => failureOf(client.txn({ then }));
+  expect(await txn(put, get)).toMatchObject({ ...UNKNOWN, applied: true });
+  expect(await txn(get)).not.toHaveProperty("applied");
+  expect(await failureOf(client.take({ prefix: "old" }))).toMatchObject({ applied: true });
+  server.failNext({ method: "put", reason: "INTERNAL", outcome: "applied" });
+  expect(await failureOf(client.put("k", 1))).not.toHaveProperty("applied");
+});
