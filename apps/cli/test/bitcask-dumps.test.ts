@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { turnOfEventLoop } from "@titan/platform";
 import { VirtualClock } from "@titan/platform/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { titan } from "./rig.js";
@@ -57,4 +59,21 @@ test.each(['"5"', "0", "1.5"])("expiresAtMs %s is refused", async (expiry) => {
   const { code, stderr } = await titan(["import"], { stdin });
   expect(code).toBe(2);
   expect(stderr).toMatch(/line 1: .*"expiresAtMs"/);
+});
+
+test("a batch keeps its deadlines while it waits for the rest of its input", async () => {
+  let nowMs = 0;
+  const clock = Object.assign(new VirtualClock(), { wallMs: () => nowMs });
+  async function* slowly(): AsyncGenerator<Buffer> {
+    for (const [key, expiresAtMs] of Object.entries({ a: 5_000, b: 60_000 })) {
+      yield Buffer.from(`${JSON.stringify({ type: "put", key, value: "", expiresAtMs })}\n`);
+    }
+    await turnOfEventLoop();
+    nowMs = 10_000;
+  }
+  const { client, stderr } = await titan(["batch"], {
+    ports: { clock, stdin: Readable.from(slowly()) },
+  });
+  expect(stderr).toContain("skipped 1 key that had expired");
+  expect([...(await client.stored()).values()]).toMatchObject([{ ttlMs: 50_000 }]);
 });

@@ -1,11 +1,13 @@
+import type { Interceptor } from "@titan/client";
 import { createTestServer } from "@titan/client/testing";
 import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { PutWindow } from "../src/commands/put-window.js";
 
 test.each([
-  { delayMs: 1_000, meanwhile: "nothing", ttlMs: 60_000, late: 0 },
-  { delayMs: 4_000, meanwhile: "nothing", ttlMs: 56_000, late: 0 },
+  { delayMs: 100, meanwhile: "nothing", ttlMs: 60_000, late: 0 },
+  { delayMs: 300, meanwhile: "nothing", ttlMs: 59_400, late: 0 },
+  { delayMs: 4_000, meanwhile: "nothing", ttlMs: 55_000, late: 0 },
   { delayMs: 4_000, meanwhile: "another write", ttlMs: 5, late: 0 },
   { delayMs: 4_000, meanwhile: "a failure", ttlMs: 60_000, late: 1 },
 ])("the deadline of a put that took $delayMs ms, followed by $meanwhile", async (row) => {
@@ -37,4 +39,52 @@ test.each([
   await window.settled();
   expect(window).toMatchObject({ applied: 1, late: row.late, failures: [] });
   expect(await client.getEntry("k")).toMatchObject({ ttlMs: row.ttlMs });
+});
+
+test("puts that all take 300 ms keep their deadlines, and only the first is written twice", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  let nowMs = 0;
+  const clock = Object.assign(new ManualClock(), { wallMs: () => nowMs, monotonicMs: () => nowMs });
+  const methods: string[] = [];
+  const delay: Interceptor = async ({ method }, next) => {
+    methods.push(method);
+    nowMs += 300;
+    await server.advance(300);
+    await next();
+  };
+  const client = server.client({ keys: "bytes", values: "bytes", interceptors: [delay] });
+  const call = { signal: new AbortController().signal, timeoutMs: 5_000 };
+  const window = new PutWindow(client, call, clock);
+  for (const key of ["a", "b", "c"]) {
+    await window.add({ line: 1, key: Buffer.from(key), value: Buffer.of(), expiresAtMs: 60_000 });
+    await window.settled();
+    expect(await server.client().getEntry(key)).toMatchObject({ ttlMs: 60_000 - nowMs });
+  }
+  expect(methods).toEqual(["put", "compareAndSet", "put", "put"]);
+});
+
+test("a late deadline is corrected in a quorum keyspace too", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  await server.client().admin.createKeyspace("carts", { quorum: {} });
+  let nowMs = 0;
+  const clock = Object.assign(new ManualClock(), { wallMs: () => nowMs, monotonicMs: () => nowMs });
+  const delay: Interceptor = async (_call, next) => {
+    nowMs = 300;
+    await next();
+  };
+  const client = server.client({
+    keyspace: "carts",
+    keys: "bytes",
+    values: "bytes",
+    interceptors: [delay],
+  });
+  const window = new PutWindow(
+    client,
+    { signal: new AbortController().signal, timeoutMs: 5_000 },
+    clock,
+  );
+  await window.add({ line: 1, key: Buffer.from("k"), value: Buffer.of(), expiresAtMs: 60_000 });
+  await window.settled();
+  expect(window).toMatchObject({ applied: 1, late: 0, failures: [] });
+  expect(await client.getEntry("k")).toMatchObject({ ttlMs: 59_400 });
 });

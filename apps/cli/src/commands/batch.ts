@@ -8,7 +8,7 @@ import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { isClientError } from "../failure.js";
 import { linesOf } from "../input/lines.js";
-import { parseBatchLine, parseTxn } from "../input/operations.js";
+import { type BatchLine, parseBatchLine, parseTxn } from "../input/operations.js";
 import { readChunks, readText } from "../input/read.js";
 import { counted } from "../output/format.js";
 import { toKey } from "../parse/arguments.js";
@@ -89,25 +89,33 @@ async function readOperations(
   file: string,
   { ports, call, print }: CommandContext,
 ): Promise<BatchOperation<Uint8Array>[]> {
-  const operations: BatchOperation<Uint8Array>[] = [];
+  const lines: BatchLine[] = [];
   let bytes = 0;
-  let expired = 0;
+  let skipped = 0;
   for await (const line of linesOf(readChunks(ports, file, call.signal))) {
     if (line.text.trim() === "") continue;
-    const operation = parseBatchLine(line, ports.clock.wallMs());
-    if (operation === "expired") {
-      expired += 1;
+    const parsed = parseBatchLine(line);
+    const { operation, expiresAtMs = Infinity } = parsed;
+    if (expiresAtMs <= ports.clock.wallMs()) {
+      skipped += 1;
       continue;
     }
     bytes += operation.key.length + (operation.type === "put" ? operation.value.length : 0);
-    if (operations.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
+    if (lines.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
       throw new UsageError(
         `line ${line.number}: a batch has at most ${MAX_BATCH_OPERATIONS} operations and ` +
           `${MAX_BATCH_BYTES} bytes; split the input`,
       );
     }
-    operations.push(operation);
+    lines.push(parsed);
   }
+  // Input may arrive slowly, so deadlines become times to live only now.
+  const nowMs = ports.clock.wallMs();
+  const operations = lines.flatMap(({ operation, expiresAtMs }) => {
+    if (expiresAtMs === undefined) return operation;
+    return expiresAtMs <= nowMs ? [] : { ...operation, ttlMs: Math.ceil(expiresAtMs - nowMs) };
+  });
+  const expired = skipped + lines.length - operations.length;
   if (expired > 0) await print.warn(`skipped ${counted(expired, "key")} that had expired`);
   return operations;
 }

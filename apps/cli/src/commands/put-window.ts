@@ -8,6 +8,7 @@
 
 import type { QuorumOptions } from "@titan/client";
 import type { ImportEntry, Position } from "@titan/platform/import";
+import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
 import type { SiblingLines } from "./sibling-lines.js";
@@ -16,7 +17,11 @@ const MAX_PUTS = 512;
 /** Most bytes of keys and values under way. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
 /** A deadline that may be later than this is corrected. */
-const MAX_LATENESS_MS = 1_000;
+const MAX_LATENESS_MS = 100;
+/** A time to live is shortened by the expected delay of its put, up to this. */
+const MAX_LEAD_MS = 1_000;
+/** A slow put is half forgotten after some 700 others. */
+const LEAD_DECAY = 0.999;
 
 export class PutWindow {
   /** The number of puts that were acknowledged. */
@@ -30,6 +35,8 @@ export class PutWindow {
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
   readonly #underWay = new Set<string>();
   #bytes = 0;
+  /** The delay that is expected of the next put. */
+  #leadMs = 0;
   #wake: () => void = () => {};
   readonly #client: ByteClient;
   readonly #call: CommandContext["call"] & QuorumOptions;
@@ -84,27 +91,59 @@ export class PutWindow {
 
   /** Never rejects. */
   async #send(put: ImportEntry, siblings?: SiblingLines): Promise<void> {
-    const { key, value, expiresAtMs } = put;
-    const ttlMs = (): number | undefined =>
-      expiresAtMs ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs())) : put.ttlMs;
-    const sentAtMs = this.#clock.monotonicMs();
+    const { key, value } = put;
     try {
-      // Writing the same value twice does no harm, so an unknown outcome is retried.
-      const options = { ...this.#call, ttlMs: ttlMs(), retryUnknown: true };
       let revision = 0;
-      const isAdded = siblings !== undefined && (await siblings.add(put, options));
-      if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
-      // The server counts from when the put arrives, which queues and retries can delay.
-      if (expiresAtMs && this.#clock.monotonicMs() - sentAtMs > MAX_LATENESS_MS) {
-        const correction = { expected: { revision }, value, ttlMs: ttlMs() };
-        const { timeoutMs, signal } = this.#call;
-        await this.#client
-          .cas(key, correction, { timeoutMs, signal })
-          .catch(() => (this.late += 1));
-      }
+      let isAdded = false;
+      // A further sibling cannot be written again, so it allows for the longest delay.
+      const leadMs = siblings === undefined ? this.#leadMs : MAX_LEAD_MS;
+      const isInTime = await this.#write(put, leadMs, async (ttlMs) => {
+        // Writing the same value twice does no harm, so an unknown outcome is retried.
+        const options = { ...this.#call, ttlMs, retryUnknown: true };
+        isAdded = siblings !== undefined && (await siblings.add(put, options));
+        if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
+      });
+      if (!isInTime && (isAdded || !(await this.#correct(put, revision)))) this.late += 1;
       this.applied += 1;
     } catch (error) {
       this.failures.push({ at: put, error });
     }
+  }
+
+  /**
+   * The server counts a time to live from when the write arrives, which queues and retries delay.
+   * @returns whether the entry is certain to expire in time
+   */
+  async #write(
+    { expiresAtMs, ttlMs }: ImportEntry,
+    leadMs: number,
+    send: (ttlMs: number | undefined) => Promise<unknown>,
+  ): Promise<boolean> {
+    const sentAtMs = this.#clock.monotonicMs();
+    await send(
+      expiresAtMs ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs() - leadMs)) : ttlMs,
+    );
+    const delayMs = this.#clock.monotonicMs() - sentAtMs;
+    this.#leadMs = Math.min(MAX_LEAD_MS, Math.max(delayMs, this.#leadMs * LEAD_DECAY));
+    return !expiresAtMs || delayMs - leadMs <= MAX_LATENESS_MS;
+  }
+
+  /** Writes the entry again, unless it has changed. @returns whether it now expires in time */
+  #correct(put: ImportEntry, revision: number): Promise<boolean> {
+    const { key, value } = put;
+    const { timeoutMs, signal } = this.#call;
+    return this.#write(put, this.#leadMs, async (ttlMs) => {
+      try {
+        await this.#client.cas(
+          key,
+          { expected: { revision }, value, ttlMs },
+          { timeoutMs, signal },
+        );
+      } catch (error) {
+        if (!isClientError(error) || error.reason !== "NEEDS_CONSENSUS") throw error;
+        // A quorum keyspace has no conditions. The key's further siblings have not been sent yet.
+        await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
+      }
+    }).catch(() => false);
   }
 }

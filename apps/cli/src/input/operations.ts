@@ -31,20 +31,24 @@ const LINE_EXAMPLE = '{"type":"put","key":"k","value":"v"}';
 const TXN_EXAMPLE =
   '{"if":[{"key":"k","exists":false}],"then":[{"type":"put","key":"k","value":"v"}]}';
 
+export interface BatchLine {
+  readonly operation: Operation<"put" | "delete">;
+  readonly expiresAtMs?: number;
+}
+
 /**
  * A put may have `expiresAtMs`, as `titan export` writes it, which takes precedence over `ttlMs`.
- * @param nowMs milliseconds since the Unix epoch
  */
-export function parseBatchLine(line: Line, nowMs: number): Operation<"put" | "delete"> | "expired" {
+export function parseBatchLine(line: Line): BatchLine {
   return at(`line ${line.number}`, () => {
     const { expiresAtMs, ...fields } = parseObject(line.text, LINE_EXAMPLE);
-    if (expiresAtMs === undefined) return toOperation(fields, ["put", "delete"]);
+    if (expiresAtMs === undefined) return { operation: toOperation(fields, ["put", "delete"]) };
     if (fields["type"] === "delete") throw new UsageError('a "delete" has no field "expiresAtMs"');
     const put = toOperation(fields, ["put"]);
     if (!isIntegerFrom(1, expiresAtMs)) {
       throw new UsageError('"expiresAtMs" must be a whole number of milliseconds since 1970');
     }
-    return expiresAtMs <= nowMs ? "expired" : { ...put, ttlMs: Math.ceil(expiresAtMs - nowMs) };
+    return { operation: put, expiresAtMs };
   });
 }
 
