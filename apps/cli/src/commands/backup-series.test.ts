@@ -133,3 +133,29 @@ test("a base that is named through a symbolic link stays too", async () => {
   await add(2);
   expect(list()).toEqual([1, 2].map(nameOf));
 });
+
+test.each(["utf8", "utf16le"] as const)(
+  "a base that is named by a copy of its manifest in %s stays too",
+  async (encoding) => {
+    const { directory, add, write, list } = series(1);
+    const elsewhere = series(1).directory;
+    const [copy, incremental] = [join(elsewhere, "last.json"), join(elsewhere, "mon")];
+    const { manifest } = await add(1, { series: directory });
+    writeFileSync(copy, `\uFEFF${JSON.stringify(manifest)}`, encoding);
+    write(incremental, 8, { baseId: "id1" });
+    await noteDependent(copy, "8".repeat(32), incremental);
+    await add(2);
+    expect(list()).toEqual([1, 2].map(nameOf));
+    rmSync(incremental, { recursive: true });
+    await add(3);
+    await expect(noteDependent(copy, "9".repeat(32), incremental)).rejects.toThrow(nameOf(1));
+  },
+);
+
+test("the base of a stream stays until it is deleted by hand", async () => {
+  const { add, list, warnings } = series(1);
+  await noteDependent((await add(1)).path, "8".repeat(32), undefined);
+  await add(2);
+  expect(list()).toEqual([1, 2].map(nameOf));
+  expect(warnings).toEqual([expect.stringContaining("went to standard output")]);
+});

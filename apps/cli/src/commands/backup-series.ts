@@ -51,7 +51,7 @@ export async function addToSeries(
   await steps.create(partial);
   const newest = await steps.inspect(partial);
   const { manifest } = newest;
-  const path = join(directory, `titan-${manifest.startedAt.replaceAll(/[-:.]/g, "")}`);
+  const path = datedPath(directory, manifest);
   await rename(partial, path);
   await syncNames(new NodeFileSystem(), directory);
   const others: Dated[] = [];
@@ -64,11 +64,35 @@ export async function addToSeries(
   return { manifest, path, removed };
 }
 
-/** Keeps `base` in its series for as long as `path` exists. It does nothing for other bases. */
-export async function noteDependent(base: string, id: string, path: string): Promise<void> {
-  const directory = (await realpath(base)).replace(/manifest\.json$/, "");
-  if (!COMPLETE.test(basename(directory))) return;
-  await writeFile(join(directory, `needed-by-${id}`), resolve(path), { flush: true });
+function datedPath(directory: string, { startedAt }: BackupManifest): string {
+  return join(directory, `titan-${startedAt.replaceAll(/[-:.]/g, "")}`);
+}
+
+/**
+ * Keeps `base` in its series for as long as `path` exists. It does nothing for other bases.
+ * @param base a backup or its manifest, or a copy of either
+ * @param path absent for a stream, whose base is kept until the note is deleted
+ */
+export async function noteDependent(
+  base: string,
+  id: string,
+  path: string | undefined,
+): Promise<void> {
+  const directory = await datedBackupOf(base);
+  if (directory === undefined) return;
+  const note = join(directory, `needed-by-${id}`);
+  await writeFile(note, resolve(path ?? note), { flush: true });
+}
+
+async function datedBackupOf(base: string): Promise<string | undefined> {
+  const named = (await realpath(base)).replace(/manifest\.json$/, "");
+  const manifest = await manifestOf(base);
+  const original = manifest?.series && datedPath(manifest.series, manifest);
+  if (original && (await manifestOf(original))?.id === manifest?.id) return original;
+  // The series may have moved, and the manifests of earlier releases do not name it.
+  if (COMPLETE.test(basename(named))) return named;
+  if (!original || !base.endsWith(".json")) return undefined;
+  throw new Error(`${original} is not on this machine; keep it, or a copy, with this backup`);
 }
 
 async function findObsolete(
@@ -149,14 +173,21 @@ async function dependentOf(
     );
     if (!isGone) paths.push(dependent);
   }
-  return paths[0] && `the incremental backup ${paths[0]} builds on it`;
+  const [first] = paths;
+  if (first === undefined) return undefined;
+  return DEPENDENT.test(basename(first))
+    ? "an incremental backup that went to standard output builds on it"
+    : `the incremental backup ${first} builds on it`;
 }
 
 /** The manifest in a directory, or one that `--manifest` wrote, if it is readable. */
 async function manifestOf(path: string): Promise<BackupManifest | undefined> {
   try {
     const file = path.endsWith(".json") ? path : join(path, "manifest.json");
-    const manifest = JSON.parse(await readFile(file, "utf8")) as BackupManifest;
+    const bytes = await readFile(file);
+    // A copy may have been saved as UTF-16, or with a byte order mark.
+    const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
+    const manifest = JSON.parse(text) as BackupManifest;
     return Array.isArray(manifest.shards) ? manifest : undefined;
   } catch {
     return undefined;

@@ -1,6 +1,7 @@
 /** `backup`, `backup verify` and `restore`. They load the SDK's backup code only when they run. */
 
 import { Buffer } from "node:buffer";
+import { resolve } from "node:path";
 import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
 import { type Command, Option } from "commander";
 import { messageOf, StoppedMidway, UsageError } from "../errors.js";
@@ -33,6 +34,7 @@ interface BackupFlags extends TransferFlags {
 interface RestoreFlags extends TransferFlags {
   readonly ttl?: "deadline" | "remaining";
   readonly minToken?: number;
+  readonly spaceCheck: boolean;
 }
 
 export function registerBackup(program: CliCommand): void {
@@ -99,6 +101,7 @@ async function createBackup(
   context: CommandContext,
   path: string,
   flags: BackupFlags,
+  series?: string,
 ): Promise<BackupManifest> {
   const { client, ports, print } = context;
   const isStream = path === "-";
@@ -117,7 +120,7 @@ async function createBackup(
         if (progress.phase === "backup") keys = progress.keys;
         show(progress);
       };
-      return backup(client, isStream ? ports.stdout : path, { ...options, onProgress });
+      return backup(client, isStream ? ports.stdout : path, { ...options, series, onProgress });
     });
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
@@ -133,7 +136,7 @@ async function runBackup(context: CommandContext, path: string, flags: BackupFla
   const { print } = context;
   const manifest = await createBackup(context, path, flags);
   const dependent = path === "-" ? flags.manifest : path;
-  if (flags.base !== undefined && dependent !== undefined) {
+  if (flags.base !== undefined) {
     await noteDependent(flags.base, manifest.id, dependent).catch((error: unknown) =>
       print.warn(`--keep may remove the base of this backup: ${messageOf(error)}`),
     );
@@ -152,7 +155,7 @@ async function runSeries(
   const { inspectBackup } = await import("@titan/client/backup");
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
   const { manifest, path, removed } = await addToSeries(directory, keep, {
-    create: (partial) => createBackup(context, partial, flags),
+    create: (partial) => createBackup(context, partial, flags, resolve(directory)),
     inspect: (one) => inspectBackup(one, options),
     warn: (text) => context.print.warn(text),
   });
@@ -216,6 +219,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
     .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
+    .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
   command.run((context, paths: string[]) => runRestore(context, paths, command.optsWithGlobals()));
@@ -245,6 +249,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
     ...(await transferOptions(flags, context)),
     ttl: flags.ttl,
     minToken: flags.minToken,
+    spaceCheck: flags.spaceCheck,
   };
   const result = await withProgress(context, (onProgress) =>
     restore(context.client, sources, { ...options, onProgress }),

@@ -232,6 +232,7 @@ export class GrpcFrontEnd {
     return encodeJson({
       status: Buffer.from(status).toString("base64"),
       minFreeBytes: this.#settings.minFreeBytes,
+      compresses: this.#settings.compression !== "none",
       reads: this.#recent.read.summary(CHART_SLOTS),
       writes: this.#recent.write.summary(CHART_SLOTS),
       transactions: this.#routing?.router.transactionStats,

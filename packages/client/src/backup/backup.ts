@@ -24,7 +24,13 @@ import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
 import { verifyBackup } from "./verify.js";
 
-const OPTIONS = { ...TRANSFER_OPTIONS, base: true, stale: true, allowMissingShards: true } as const;
+const OPTIONS = {
+  ...TRANSFER_OPTIONS,
+  base: true,
+  stale: true,
+  allowMissingShards: true,
+  series: true,
+} as const;
 /** How often one shard may lose its pin before the backup gives up. */
 const MAX_LOSSES = 5;
 const MAX_STARTS = 3;
@@ -59,6 +65,9 @@ export async function backup(
   if (options.resume && !isDirectory) throw new TypeError("a stream cannot be resumed");
   if (options.allowMissingShards && !options.stale) {
     throw new TypeError("allowMissingShards needs stale");
+  }
+  if (options.series !== undefined && typeof options.series !== "string") {
+    throw new TypeError("series must be the path of a directory");
   }
   const calls = new ClusterCalls(client, options);
   const base = await loadBase(options);
@@ -97,7 +106,7 @@ async function loadBase({ base, encryptionKey, signal }: BackupOptions) {
 
 async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
   const { calls, writer, base, options } = job;
-  const { stale = false, allowMissingShards = false } = options;
+  const { stale = false, allowMissingShards = false, series } = options;
   const selection = toSelection(options);
   const { clusterId, shards } = await calls.read("getClusterMap", WITHOUT_WAITING);
   const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
@@ -111,7 +120,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
       const startedAt = new Date(calls.wallMs()).toISOString();
       const keyspaces = selectKeyspaces(await pins.take(), selection, "cluster");
       const level = base === undefined ? 0 : base.level + 1;
-      plan = { id: backupId, ...wanted, level, startedAt, keyspaces };
+      plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
       if (settings.protection?.encrypted === true && options.encryptionKey === undefined) {
         await options.onWarning?.(

@@ -44,6 +44,8 @@ export interface BackupPlan {
   /** The keyspaces that were asked for (`null` for all), and the prefix in hex. */
   readonly selection: { readonly keyspaces: readonly string[] | null; readonly prefix: string };
   readonly keyspaces: readonly BackupKeyspace[];
+  /** The directory of dated backups that this one was added to by `titan backup --keep`. */
+  readonly series?: string;
 }
 
 export interface BackupManifest extends BackupPlan, BackupCounts {

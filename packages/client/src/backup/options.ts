@@ -60,6 +60,8 @@ export interface BackupOptions extends TransferOptions {
   readonly stale?: boolean | undefined;
   /** With `stale`, leaves out shards that have no surviving replica. @default false */
   readonly allowMissingShards?: boolean | undefined;
+  /** Recorded as the manifest's `series`. @default none */
+  readonly series?: string | undefined;
 }
 
 export interface RestoreOptions extends TransferOptions {
@@ -70,6 +72,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly ttl?: "deadline" | "remaining" | undefined;
   /** New fencing tokens exceed this one, whatever the clocks say. @default none */
   readonly minToken?: number | undefined;
+  /** With `false`, too little estimated disk space only causes a warning. @default true */
+  readonly spaceCheck?: boolean | undefined;
 }
 
 export interface RestoreResult {

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import type { GetStatusResponse, RestoreEntriesRequest } from "@titan/proto";
 import { expect, test } from "vitest";
 import type { ClusterCalls } from "./cluster-calls.js";
@@ -30,6 +31,29 @@ test("a node needs disk space for its share of what remains to be written", asyn
   );
   expect(await check(1032)).toEqual([expect.stringContaining("may need up to 2064 bytes")]);
   expect(await check(1032, 1)).toEqual([]);
+});
+
+test("compression counts towards disk space, and the check can be turned off", async () => {
+  const store = { diskFreeBytes: 5_000, keyMemoryBytes: 0, maxKeyMemoryBytes: 1024 };
+  const cluster = { nodeNumber: 1, shards: [{ replicas: [{ nodeNumber: 1 }] }] };
+  const status = { nodeId: "n1", store, cluster } as unknown as GetStatusResponse;
+  const check = (value: Buffer, compresses: boolean, spaceCheck?: boolean) => {
+    async function* batches(): AsyncGenerator<RestoreEntriesRequest> {
+      yield {
+        keyspace: "a",
+        entries: [{ key: Buffer.of(1), value, revision: 0, ttlMs: undefined }],
+      };
+    }
+    const nodes = [{ node: 1, status, minFreeBytes: 0, compresses }];
+    return checkLimits(batches(), 0, { status, quotas: [], nodes, spaceCheck });
+  };
+  const text = Buffer.alloc(10_000, "text");
+  const noise = createHash("shake256", { outputLength: 10_000 }).digest();
+  const warning = [expect.stringContaining("may need up to")];
+  await expect(check(text, false)).rejects.toMatchObject(refusal("--no-space-check"));
+  await expect(check(noise, true)).rejects.toMatchObject(refusal("needs about 10033 bytes"));
+  expect(await check(text, true)).toEqual(warning);
+  expect(await check(noise, false, false)).toEqual(warning);
 });
 
 test("the limits of every node count, and a node that did not answer is named", async () => {

@@ -1,5 +1,6 @@
 /** Checks that what a restore is about to write fits the limits of the cluster. */
 
+import { deflateRawSync } from "node:zlib";
 import type {
   GetStatusResponse,
   KeyspaceQuota,
@@ -15,6 +16,8 @@ const INDEX = { slotBytes: 64, inlineBytes: 14 };
 const SECOND_KEY_BYTES = 11;
 /** What a key takes on disk beside its bytes and those of its value. */
 const RECORD_BYTES = 32;
+/** How much of a batch's largest value is compressed, to estimate the rest. */
+const SAMPLE_BYTES = 32 * 1024;
 
 type Usage = Record<"keys" | "bytes", { all: number; added: number }>;
 
@@ -23,6 +26,8 @@ interface Demand {
   readonly keyspaces: Map<string, Usage>;
   indexBytes: number;
   bytes: number;
+  /** The estimated part of `bytes` that a node saves by compressing values. */
+  savedBytes: number;
   keys: number;
 }
 
@@ -32,6 +37,7 @@ interface Capacity {
   readonly maxSiblingBytes?: number;
   /** Without them, only the node that gave `status` is checked. */
   readonly nodes?: readonly NodeCapacity[] | undefined;
+  readonly spaceCheck?: boolean | undefined;
 }
 
 /**
@@ -43,9 +49,13 @@ interface Capacity {
 export async function checkLimits(
   batches: AsyncIterable<RestoreEntriesRequest>,
   mayExist: number,
-  { status, quotas, maxSiblingBytes = 0, nodes = [] }: Capacity,
+  { status, quotas, maxSiblingBytes = 0, nodes = [], spaceCheck = true }: Capacity,
 ): Promise<string[]> {
-  const demand = await measure(batches, mayExist);
+  const demand = await measure(
+    batches,
+    mayExist,
+    nodes.some(({ compresses }) => compresses),
+  );
   const node = status.cluster?.nodeNumber ?? 0;
   const known = nodes.some((one) => one.node === node)
     ? nodes
@@ -54,7 +64,7 @@ export async function checkLimits(
   const problems = [
     ...sizeProblems(demand, known),
     ...quotaProblems(demand, quotas),
-    ...known.flatMap((one) => [...spaceProblems(demand, status, one, warnings)]),
+    ...known.flatMap((one) => [...spaceProblems(demand, status, one, warnings, spaceCheck)]),
   ];
   const { siblingBytes } = demand.largest;
   if (siblingBytes > maxSiblingBytes) {
@@ -69,9 +79,17 @@ export async function checkLimits(
 async function measure(
   batches: AsyncIterable<RestoreEntriesRequest>,
   mayExist: number,
+  isCompressed: boolean,
 ): Promise<Demand> {
   const largest = { keyBytes: 0, valueBytes: 0, batchBytes: 0, siblingBytes: 0 };
-  const demand: Demand = { largest, keyspaces: new Map(), indexBytes: 0, bytes: 0, keys: 0 };
+  const demand: Demand = {
+    largest,
+    keyspaces: new Map(),
+    indexBytes: 0,
+    bytes: 0,
+    savedBytes: 0,
+    keys: 0,
+  };
   let count = 0;
   for await (const { keyspace, entries } of batches) {
     count += 1;
@@ -80,6 +98,7 @@ async function measure(
       bytes: { all: 0, added: 0 },
     };
     demand.keyspaces.set(keyspace, usage);
+    if (isCompressed && count > mayExist) demand.savedBytes += savedByCompression(entries);
     for (const entry of entries) {
       const { key, ttlMs, versions } = entry;
       const bytes = sizeOf(entry);
@@ -102,6 +121,16 @@ async function measure(
     }
   }
   return demand;
+}
+
+function savedByCompression(entries: RestoreEntriesRequest["entries"]): number {
+  const values = entries.flatMap(
+    ({ value, versions }) => versions?.siblings.map((one) => one.value) ?? [value],
+  );
+  const largest = values.reduce((a, b) => (b.length > a.length ? b : a), new Uint8Array(0));
+  const sample = largest.subarray(0, SAMPLE_BYTES);
+  const share = Math.max(0, 1 - deflateRawSync(sample).length / sample.length);
+  return Math.floor(share * values.reduce((sum, { length }) => sum + length, 0));
 }
 
 function indexBytes(keyBytes: number): number {
@@ -154,8 +183,9 @@ function* quotaProblems(demand: Demand, quotas: readonly KeyspaceQuota[]): Gener
 function* spaceProblems(
   demand: Demand,
   { cluster }: GetStatusResponse,
-  { node, status, minFreeBytes }: NodeCapacity,
+  { node, status, minFreeBytes, compresses }: NodeCapacity,
   warnings: string[],
+  spaceCheck: boolean,
 ): Generator<string> {
   const { store, nodeId } = status ?? {};
   if (store === undefined || cluster === undefined || demand.bytes === 0) return;
@@ -168,14 +198,16 @@ function* spaceProblems(
   if (store.index === undefined && memory > store.maxKeyMemoryBytes) {
     yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes}, add nodes or use --index disk`;
   }
-  const disk = Math.ceil((demand.bytes + demand.keys * RECORD_BYTES) * share);
+  const log = Math.ceil((demand.bytes + demand.keys * RECORD_BYTES) * share);
+  const disk = compresses ? log - Math.floor(demand.savedBytes * share) : log;
   const room = Math.max(0, store.diskFreeBytes - minFreeBytes);
   const has = `${room}${minFreeBytes > 0 ? " above --min-free-bytes" : ""}`;
-  if (disk > room) {
-    yield `node ${nodeId} needs at least ${disk} bytes of disk space and has ${has}, so free some or add nodes`;
-  } else if (2 * disk > room) {
+  if (disk > room && spaceCheck) {
+    const need = compresses ? "about" : "at least";
+    yield `node ${nodeId} needs ${need} ${disk} bytes of disk space and has ${has}, so free some, add nodes, or pass --no-space-check if the data will take less`;
+  } else if (disk + log > room) {
     warnings.push(
-      `with its log, node ${nodeId} may need up to ${2 * disk} bytes of disk space and has ${has}: if the restore stops, free some and continue with --resume`,
+      `with its log, node ${nodeId} may need up to ${disk + log} bytes of disk space and has ${has}: if the restore stops, free some and continue with --resume`,
     );
   }
 }

@@ -34,7 +34,7 @@ import { latestNodeTime, MAX_MIN_TOKEN, raiseRevisions } from "./restore-revisio
 import { type Checkpoint, NO_PROGRESS, type RestorePlan, RestoreTarget } from "./restore-target.js";
 import { type Chain, openChain } from "./verify.js";
 
-const OPTIONS = { ...TRANSFER_OPTIONS, ttl: true, minToken: true } as const;
+const OPTIONS = { ...TRANSFER_OPTIONS, ttl: true, minToken: true, spaceCheck: true } as const;
 const BATCH_BYTES = 512 * 1024;
 const BATCH_KEYS = 2048;
 const BATCHES_IN_FLIGHT = 4;
@@ -71,6 +71,9 @@ export async function restore(
   checkOptions(options, OPTIONS, "restore()");
   if (![undefined, "deadline", "remaining"].includes(options.ttl)) {
     throw new TypeError('ttl must be "deadline" or "remaining"');
+  }
+  if (![undefined, true, false].includes(options.spaceCheck)) {
+    throw new TypeError("spaceCheck must be true or false");
   }
   const { minToken = 0 } = options;
   if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN) {
@@ -126,7 +129,13 @@ async function prepare(job: Job, maxSiblingBytes: number): Promise<Prepared> {
   });
   const { quotas } = await calls.read("listQuotas", {});
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
-  const limits = { status, quotas, maxSiblingBytes, nodes: job.capacity?.nodes };
+  const limits = {
+    status,
+    quotas,
+    maxSiblingBytes,
+    nodes: job.capacity?.nodes,
+    spaceCheck: options.spaceCheck,
+  };
   const warnings = [
     ...(await checkLimits(previewBatches(job), mayExist, limits)),
     ...access.warnings,

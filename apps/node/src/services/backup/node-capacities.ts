@@ -11,7 +11,11 @@ type Parts = Pick<Cluster, "map" | "calls">;
 const MAX_WAIT_MS = 5_000;
 /** Every backup waits for this check, half of this at most. */
 const DISK_CHECK_MS = 2_000;
-const activitySchema = z.object({ status: z.string(), minFreeBytes: z.number().optional() });
+const activitySchema = z.object({
+  status: z.string(),
+  minFreeBytes: z.number().optional(),
+  compresses: z.boolean().optional(),
+});
 
 /**
  * Leaves out the nodes that do not answer.
@@ -26,11 +30,16 @@ export async function nodeCapacities(
   const answers = await Promise.allSettled(
     presentNodes(map.current).map(async ({ number }): Promise<NodeCapacity> => {
       const body = await calls.call(number, "activity", new Uint8Array(0), limits);
-      const { status, minFreeBytes = ownMinFreeBytes } = decodeJson(activitySchema, body);
+      const {
+        status,
+        minFreeBytes = ownMinFreeBytes,
+        compresses,
+      } = decodeJson(activitySchema, body);
       return {
         node: number,
         status: GetStatusResponse.decode(Buffer.from(status, "base64")),
         minFreeBytes,
+        compresses,
       };
     }),
   );

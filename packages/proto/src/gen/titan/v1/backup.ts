@@ -172,6 +172,8 @@ export interface NodeCapacity {
     | undefined;
   /** Its --min-free-bytes. */
   minFreeBytes: number;
+  /** Set if it compresses the values that it stores. */
+  compresses?: boolean | undefined;
 }
 
 /** What a restore needs to know of the whole cluster. */

@@ -6612,12 +6612,14 @@ function writeNodeCapacity($w: WireWriter, $m: backup.DeepPartial<backup.NodeCap
   if ($m.node != null && !($m.node === 0)) $w.uint32(8, $m.node);
   if ($m.status != null) { $w.open(18); writeGetStatusResponse($w, $m.status); $w.close(); }
   if ($m.minFreeBytes != null && !($m.minFreeBytes === 0)) $w.uint64(24, $m.minFreeBytes);
+  if ($m.compresses != null) { $w.bool(32, $m.compresses); }
 }
 
 function readNodeCapacity($r: WireReader, $end: number): backup.NodeCapacity {
   let node: backup.NodeCapacity["node"] = 0;
   let status: backup.NodeCapacity["status"] = undefined;
   let minFreeBytes: backup.NodeCapacity["minFreeBytes"] = 0;
+  let compresses: backup.NodeCapacity["compresses"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6630,12 +6632,15 @@ function readNodeCapacity($r: WireReader, $end: number): backup.NodeCapacity {
       case 24:
         minFreeBytes = $r.safeUint64();
         break;
+      case 32:
+        compresses = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { node, status, minFreeBytes };
+  return { node, status, minFreeBytes, compresses };
 }
 
 function completeNodeCapacity($m: backup.DeepPartial<backup.NodeCapacity>): backup.NodeCapacity {
@@ -6643,6 +6648,7 @@ function completeNodeCapacity($m: backup.DeepPartial<backup.NodeCapacity>): back
     node: $m.node ?? 0,
     status: $m.status == null ? undefined : completeGetStatusResponse($m.status),
     minFreeBytes: $m.minFreeBytes ?? 0,
+    compresses: $m.compresses ?? undefined,
   };
 }
 
