@@ -72,12 +72,13 @@ test("a late deadline is corrected in a quorum keyspace too", async () => {
     nowMs = 300;
     await next();
   };
-  const client = server.client({
-    keyspace: "carts",
-    keys: "bytes",
-    values: "bytes",
-    interceptors: [delay],
-  });
+  const client = server
+    .client({
+      keys: "bytes",
+      values: "bytes",
+      interceptors: [delay],
+    })
+    .keyspace("carts");
   const window = new PutWindow(
     client,
     { signal: new AbortController().signal, timeoutMs: 5_000 },
