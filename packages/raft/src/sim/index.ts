@@ -13,6 +13,9 @@ export { runFoundings } from "./foundings/run-foundings.js";
 // Running a seed, and shrinking a failed run.
 export type { ShrunkRun, SimOptions, SimResult } from "./run-seed.js";
 export { runSeed, shrinkRun } from "./run-seed.js";
+// The service layer, with members that join, leave and move.
+export type { ServiceSimResult } from "./service-run.js";
+export { runServiceSeed } from "./service-run.js";
 export type { SimSettings } from "./settings.js";
 export { drawSettings } from "./settings.js";
 // For state machines of one's own.

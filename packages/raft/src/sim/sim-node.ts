@@ -279,6 +279,10 @@ export class SimNode {
       },
       // Injected disk faults cause these, and the host tries again.
       onSnapshotFailed: () => undefined,
+      onDropped: (from, reason) => {
+        if (reason !== "other-history") return;
+        checker.report("no-false-alarm", `node ${this.id} refuses node ${from} of its own history`);
+      },
       onCompacted: () => coverage.hit("snapshot-taken"),
       onSpace: (isShort) => isShort && coverage.hit("log-short-of-space"),
       onDiskStall: (isStalled) => isStalled && coverage.hit("disk-stalled"),

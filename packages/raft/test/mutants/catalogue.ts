@@ -10,6 +10,7 @@ import { MEMBERSHIP } from "./membership.js";
 import type { Mutant } from "./mutant.js";
 import { READS } from "./reads.js";
 import { REPLICATION } from "./replication.js";
+import { SERVICES } from "./services.js";
 
 export const MUTANTS: readonly Mutant[] = [
   ...ELECTIONS,
@@ -19,6 +20,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBERSHIP,
   ...HOSTS,
   ...FOUNDINGS,
+  ...SERVICES,
   ...LOGS,
   ...CORNERS,
 ].sort((a, b) => a.pitfall - b.pitfall || a.id.localeCompare(b.id));

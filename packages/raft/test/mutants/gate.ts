@@ -42,6 +42,7 @@ const RIG_NAMES: Readonly<Record<Rig, string>> = {
   "sick-disk": "hosts, a disk that hangs",
   standstill: "hosts, all standing still",
   foundings: "hosts, founded separately",
+  service: "services",
 };
 
 /** All bugs and the seeds that find them, as Markdown. */

@@ -41,7 +41,8 @@ export type Rig =
   | "host-sleep"
   | "sick-disk"
   | "standstill"
-  | "foundings";
+  | "foundings"
+  | "service";
 
 export const RIGS: readonly Rig[] = [
   "core",
@@ -54,6 +55,7 @@ export const RIGS: readonly Rig[] = [
   "sick-disk",
   "standstill",
   "foundings",
+  "service",
 ];
 
 /** A run that comes to no verdict: it never ends, ends its thread, or leaves a rejection unhandled. */

@@ -17,6 +17,7 @@ const A_FEW: ReadonlySet<string> = new Set([
   "leader-counts-itself-early",
   "host-acknowledges-before-sync",
   "history-same-for-all-foundings",
+  "service-retries-outside-its-session",
 ]);
 
 const isThorough = process.env["TITAN_MUTANTS"] === "all";

@@ -154,6 +154,9 @@ export class FoundingNode {
         if (event.type === "became" && event.role === "leader") this.#world.onElected(this);
       },
       onDropped: (from, reason) => reason === "other-history" && this.#world.onAlarm(this, from),
+      onFrameReceived: (_from, bytes) => {
+        this.#world.frameBytes += bytes;
+      },
       onSnapshotFailed: () => undefined,
       onGroupFailed: (_group, error) => this.#onFailed(error),
       onLogFailed: (error) => this.#onFailed(error),

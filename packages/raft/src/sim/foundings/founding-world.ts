@@ -10,8 +10,8 @@ const STORM_MS = 900;
 const CALL_TIMEOUT_MS = 300;
 /** Ample for a commit to reach all disks, and for a member to stop that wrongly would. */
 const CALM_MS = 800;
-/** Steps after which a run counts as one that never ends. */
-const MAX_STEPS = 200_000;
+/** Far more than a run sends. Mixed logs can reject each other's entries without end. */
+const MAX_FRAME_BYTES = 2_000_000;
 
 export class FoundingWorld {
   readonly base: SimWorld;
@@ -20,6 +20,8 @@ export class FoundingWorld {
   mayStop: ReadonlySet<FoundingNode> | undefined;
   /** Both histories began in contact, where emptied disks can stop a member in other ways too. */
   allowsAnyFailure = false;
+  /** Bytes that all nodes have received. */
+  frameBytes = 0;
   /** Called before a node starts again during a storm. */
   onRestart: (node: FoundingNode) => void = () => undefined;
   readonly #nodes = new Map<number, FoundingNode>();
@@ -78,7 +80,7 @@ export class FoundingWorld {
   async run(forMs: number, isOver: () => boolean = () => false): Promise<void> {
     const { loop, checker } = this.base;
     const isEnded = (): boolean => {
-      if (loop.steps > MAX_STEPS) checker.report("liveness", `more than ${MAX_STEPS} steps`);
+      if (this.frameBytes > MAX_FRAME_BYTES) checker.report("liveness", "messages without end");
       return checker.violation !== undefined || isOver();
     };
     await loop.runUntil(loop.nowMs + forMs, () => this.#checkStates(), isEnded);

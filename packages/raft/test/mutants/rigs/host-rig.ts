@@ -5,7 +5,9 @@ import {
   type FaultSchedule,
   runFoundings,
   runSeed,
+  runServiceSeed,
   type SimSettings,
+  type Violation,
 } from "../../../src/sim/index.js";
 import { SeededRandom } from "../../../src/testing/seeded-random.js";
 
@@ -34,11 +36,13 @@ async function run(
 ): Promise<{ readonly seen: Seen | undefined; readonly elections: number }> {
   const options = schedule === undefined ? { settings } : { settings, schedule };
   const { violation, coverage } = await runSeed(seed, options);
-  const elections = coverage["leader-elected"];
-  if (violation === undefined) return { seen: undefined, elections };
+  return { seen: seenIn(violation), elections: coverage["leader-elected"] };
+}
+
+function seenIn(violation: Violation | undefined): Seen | undefined {
+  if (violation === undefined) return undefined;
   const { invariant, message } = violation;
-  const isSelfReported = invariant === "no-failure";
-  return { seen: { violation: `${invariant}: ${message}`, isSelfReported }, elections };
+  return { violation: `${invariant}: ${message}`, isSelfReported: invariant === "no-failure" };
 }
 
 function unless(holds: boolean, violation: string): Seen | undefined {
@@ -73,13 +77,9 @@ function lonelyLeaders(seed: number): FaultSchedule {
 export const rigs: Rigs = {
   host: async (seed) => (await run(seed)).seen,
 
-  foundings: async (seed) => {
-    const { violation, scenario } = await runFoundings(seed);
-    if (violation === undefined) return undefined;
-    const { invariant, message } = violation;
-    const isSelfReported = invariant === "no-failure";
-    return { violation: `${invariant}: ${message} (${scenario})`, isSelfReported };
-  },
+  foundings: async (seed) => seenIn((await runFoundings(seed)).violation),
+
+  service: async (seed) => seenIn((await runServiceSeed(seed)).violation),
 
   /** Leaders hold leases, and are cut off or stand still again and again. */
   "host-lease": async (seed) => {
