@@ -1,12 +1,13 @@
 import { openService } from "@titan/raft/service";
 
 const peers = { 1: "127.0.0.1:7101", 2: "127.0.0.1:7102", 3: "127.0.0.1:7103" };
+const seats: Record<string, string> = {};
 const start = (nodeId: number) =>
   openService({
     nodeId,
     peers,
     directory: `seats-${nodeId}`,
-    initial: { seats: {} as Record<string, string> },
+    initial: { seats },
     apply: (state, { seat, name }: { seat: string; name: string }) => (state.seats[seat] ??= name),
   });
 

@@ -118,7 +118,8 @@ class ServiceRun {
         initial: { operations: [] },
         apply: this.#checks.apply,
         ...(isFounder ? { peers: this.#peers } : { join: this.#random.pick(others).address }),
-        ...{ host, compaction, log: wal, maxCommandBytes: 512, joinTimeoutMs: 1500 },
+        host: { ...host, observer: { onSnapshotFailed: () => undefined } },
+        ...{ compaction, log: wal, maxCommandBytes: 512, joinTimeoutMs: 1500 },
         onFailure: (error) => this.#checks.expectFailure(error),
       });
     } catch (error) {

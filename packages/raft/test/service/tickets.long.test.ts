@@ -107,8 +107,8 @@ test("each acknowledged sale is applied once, through a join, five leader kills 
       const holder = `${id}/${seller}/${sale}`;
       const answer = await cluster.call(id, holder);
       answers.set(holder, answer);
-      if (answer?.ticket === undefined) await pause(50);
-      else sold.set(id, (sold.get(id) ?? 0) + 1);
+      if (answer?.ticket !== undefined) sold.set(id, (sold.get(id) ?? 0) + 1);
+      await pause(answer === undefined ? 100 : 10);
     }
   };
   const expectSales = async (ids: readonly number[]): Promise<void> => {
