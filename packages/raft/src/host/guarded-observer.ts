@@ -54,10 +54,10 @@ export function guardObserver(observer: HostObserver): HostObserver {
   }) as HostObserver;
 }
 
-/** Transfers of snapshots end whenever a member goes away. */
+/** Transfers of snapshots end whenever a member goes away or is busy. */
 function isRoutine(error: unknown): boolean {
   if (!isRaftHostError(error)) return isRaftTransportError(error);
-  return error.code === "RAFT_HOST_CLOSED" || error.code === "RAFT_HOST_LOST_SIGHT";
+  return ["RAFT_HOST_CLOSED", "RAFT_HOST_LOST_SIGHT", "RAFT_HOST_OVERLOADED"].includes(error.code);
 }
 
 /** A method that is absent stays so, which callers use to skip measurements. */

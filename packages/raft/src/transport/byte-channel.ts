@@ -28,7 +28,9 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
 
   /** Discards the waiting chunks, and makes the iteration throw. */
   fail(failure: Error): void {
-    if (this.#end === "open") this.#end = { failure };
+    // An end that follows discarded chunks would make a truncated stream look complete.
+    const isCutShort = this.#end === "ended" && this.#chunks.length > 0;
+    if (this.#end === "open" || isCutShort) this.#end = { failure };
     this.#releaseWaiters();
     this.#wake();
   }

@@ -1,0 +1,11 @@
+import { buffer } from "node:stream/consumers";
+import { expect, test } from "vitest";
+import { ByteChannel } from "./byte-channel.js";
+
+test("a failure after the end is thrown if it discards chunks", async () => {
+  const channel = new ByteChannel();
+  void channel.push(Uint8Array.of(1));
+  channel.end();
+  channel.fail(new Error("cut"));
+  await expect(buffer(channel)).rejects.toThrow("cut");
+});
