@@ -2,10 +2,10 @@ import { preset } from "../../scripts/vitest-preset.js";
 
 export default preset({
   long: [
-    "src/keydir/keydir-model.test.ts",
-    "src/keydir/keydir-scale.test.ts",
-    "src/keydir/leaf-sort.test.ts",
-    "src/keydir/renumbering.test.ts",
+    "src/index/memory/keydir-model.test.ts",
+    "src/index/memory/keydir-scale.test.ts",
+    "src/index/memory/leaf-sort.test.ts",
+    "src/index/memory/renumbering.test.ts",
     "test/behaviour/cached-reads.test.ts",
     "test/behaviour/full-of-small-values.test.ts",
     "test/behaviour/image-kept.test.ts",

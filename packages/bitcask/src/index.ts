@@ -50,35 +50,45 @@ export type {
   TxnRequest,
   UpdateOptions,
   WriteOperation,
-} from "./atomic/requests.js";
-export { Bitcask } from "./bitcask.js";
-export type { KeysOption, ViewOptions } from "./coding.js";
-export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
-export type { CompressionOptions } from "./compression/value-packer.js";
-export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./disk-index/index-memory.js";
-export type { EncryptionKeySource, EncryptionOptions } from "./encryption/key-ring.js";
-export type { Key, StoredEntry, TxnAnswer, TxnResult } from "./entries.js";
-export {
-  BitcaskError,
-  type BitcaskErrorCode,
-  isBitcaskError,
-  type WriteOutcome,
-} from "./errors.js";
-export type { BitcaskEvent, BitcaskObserver } from "./events.js";
-export type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
-export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js";
-export type { KeyInDoubt } from "./maintenance/keys-in-doubt.js";
-export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
-export type { ByteSource } from "./maintenance/restore.js";
-export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";
-export type { CareProgress, IndexVerdict } from "./maintenance/store-examination.js";
+} from "./api/atomic/requests.js";
+export { Bitcask } from "./api/bitcask.js";
+export type { CheckpointOptions, CheckpointReport } from "./api/maintenance/checkpoint.js";
+export type { Damage, DamageKind, LostRecord } from "./api/maintenance/damage.js";
+export type { KeyInDoubt } from "./api/maintenance/keys-in-doubt.js";
+export { type RepairOptions, type RepairReport, repair } from "./api/maintenance/repair.js";
+export type { ByteSource } from "./api/maintenance/restore.js";
+export { type RestoreOptions, type RestoreReport, restore } from "./api/maintenance/restore.js";
+export type { CareProgress, IndexVerdict } from "./api/maintenance/store-examination.js";
 export {
   type VerifiedFile,
   type VerifyOptions,
   type VerifyReport,
   verify,
-} from "./maintenance/verify.js";
-export type { MergeResult } from "./merge/merge.js";
+} from "./api/maintenance/verify.js";
+export type { TypedBitcask, TypedSnapshot } from "./api/typed-bitcask.js";
+export type {
+  KeyWatchEvent,
+  Watch,
+  WatchEvent,
+  WatchOptions,
+  WatchPosition,
+} from "./api/watch/api.js";
+export type { MergeResult } from "./engine/merge/merge.js";
+export { resizeCacheGroup } from "./engine/read/cache-budget.js";
+export { Snapshot } from "./engine/read/snapshot.js";
+export { brotliCodec, type Codec, deflateCodec } from "./files/compression/codec.js";
+export type { CompressionOptions } from "./files/compression/value-packer.js";
+export type { EncryptionKeySource, EncryptionOptions } from "./files/encryption/key-ring.js";
+export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./index/disk/index-memory.js";
+export type { KeysOption, ViewOptions } from "./model/coding.js";
+export type { Key, StoredEntry, TxnAnswer, TxnResult } from "./model/entries.js";
+export {
+  BitcaskError,
+  type BitcaskErrorCode,
+  isBitcaskError,
+  type WriteOutcome,
+} from "./model/errors.js";
+export type { BitcaskEvent, BitcaskObserver } from "./model/events.js";
 export type {
   BatchOperation,
   BitcaskOptions,
@@ -90,9 +100,7 @@ export type {
   ScanOptions,
   SyncMode,
   WriteOptions,
-} from "./options.js";
-export { resizeCacheGroup } from "./read/cache-budget.js";
-export { Snapshot } from "./read/snapshot.js";
+} from "./model/options.js";
 export type {
   BitcaskStats,
   CacheStats,
@@ -104,6 +112,4 @@ export type {
   OpenReport,
   TornTail,
   WriteStats,
-} from "./stats.js";
-export type { TypedBitcask, TypedSnapshot } from "./typed-bitcask.js";
-export type { KeyWatchEvent, Watch, WatchEvent, WatchOptions, WatchPosition } from "./watch/api.js";
+} from "./model/stats.js";

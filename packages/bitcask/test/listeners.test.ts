@@ -2,8 +2,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { verify } from "../src/api/maintenance/verify.js";
 import { Bitcask } from "../src/index.js";
-import { verify } from "../src/maintenance/verify.js";
 
 function throwing(): never {
   throw new Error("broken listener");

@@ -16,7 +16,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "index-image-covers-unsynced-records",
     part: "state machine",
-    file: "packages/bitcask/src/open/image-saver.ts",
+    file: "packages/bitcask/src/engine/open/image-saver.ts",
     before: "log.syncInBackground()",
     after: "Promise.resolve()",
     needs: ["crash in an index save"],
@@ -24,7 +24,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "index-tail-skips-deletions",
     part: "state machine",
-    file: "packages/bitcask/src/open/image-tail.ts",
+    file: "packages/bitcask/src/engine/open/image-tail.ts",
     before: "yield* this.#drain(this.#deletions, this.#delete);",
     after: "",
     needs: ["queue", "crash in an index save"],

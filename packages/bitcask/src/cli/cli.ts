@@ -1,12 +1,12 @@
 /** Runs one command line. Commands that only read work beside a process that has the store open. */
 import { reasonOf, SystemClock } from "@titan/platform";
 import { EntryReader, type ImportEntry } from "@titan/platform/import";
-import { Bitcask } from "../bitcask.js";
-import { BitcaskError, isBitcaskError } from "../errors.js";
-import { repair } from "../maintenance/repair.js";
-import { restore } from "../maintenance/restore.js";
-import { verify } from "../maintenance/verify.js";
-import type { BitcaskOptions } from "../options.js";
+import { Bitcask } from "../api/bitcask.js";
+import { repair } from "../api/maintenance/repair.js";
+import { restore } from "../api/maintenance/restore.js";
+import { verify } from "../api/maintenance/verify.js";
+import { BitcaskError, isBitcaskError } from "../model/errors.js";
+import type { BitcaskOptions } from "../model/options.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
 import { LoadError, type LoadResult, load, MAX_KEY_BYTES } from "./load.js";

@@ -1,9 +1,9 @@
 /** Formats results for people, or as JSON. */
 import { isBytes } from "@titan/platform";
-import type { Damage, LostRecord } from "../maintenance/damage.js";
-import type { RepairReport } from "../maintenance/repair.js";
-import type { VerifyReport } from "../maintenance/verify.js";
-import type { BitcaskStats } from "../stats.js";
+import type { Damage, LostRecord } from "../api/maintenance/damage.js";
+import type { RepairReport } from "../api/maintenance/repair.js";
+import type { VerifyReport } from "../api/maintenance/verify.js";
+import type { BitcaskStats } from "../model/stats.js";
 import { toJsonBytes } from "./ndjson.js";
 
 /** Most damages that are printed; `--json` lists all. */

@@ -7,9 +7,9 @@ import {
   type Position,
   positionText,
 } from "@titan/platform/import";
-import type { Bitcask } from "../bitcask.js";
-import { BitcaskError } from "../errors.js";
-import type { BatchOperation } from "../options.js";
+import type { Bitcask } from "../api/bitcask.js";
+import { BitcaskError } from "../model/errors.js";
+import type { BatchOperation } from "../model/options.js";
 
 /** The highest limit that a store can have. */
 export const MAX_KEY_BYTES = 131_071;

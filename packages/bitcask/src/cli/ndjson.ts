@@ -1,7 +1,7 @@
 /** Writes entries as lines of JSON. Bytes that are not UTF-8 are written as base64. */
 import { isUtf8 } from "node:buffer";
 import { MAX_RECORD_LENGTH } from "@titan/platform/import";
-import { asBuffer } from "../bytes.js";
+import { asBuffer } from "../model/bytes.js";
 
 export interface LineEntry {
   readonly key: Uint8Array;

@@ -2,7 +2,7 @@
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { NodeFileSystem } from "@titan/platform";
-import { isUnableToLink } from "../system/file-system-limits.js";
+import { isUnableToLink } from "../model/system/file-system-limits.js";
 
 /** Only the owner can read the file. @throws Error when the file exists; it stays as it was */
 export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {

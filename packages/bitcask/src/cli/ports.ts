@@ -1,5 +1,5 @@
 /** What the command asks of the process around it. */
-import type { OptionalPorts } from "../options.js";
+import type { OptionalPorts } from "../model/options.js";
 
 /** The reader of the output has gone. The command ends without an error. */
 export class OutputClosed extends Error {

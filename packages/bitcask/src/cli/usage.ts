@@ -2,7 +2,7 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { reasonOf } from "@titan/platform";
 import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/platform/import";
-import { MIN_INDEX_MEMORY_BYTES } from "../disk-index/index-memory.js";
+import { MIN_INDEX_MEMORY_BYTES } from "../index/disk/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 

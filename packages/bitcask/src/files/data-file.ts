@@ -1,8 +1,8 @@
 /** The in-memory state of one data file: its size, how much is durable, and how much is live. */
 
 import type { FileHandle } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
-import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
+import type { FileCipher } from "./encryption/file-cipher.js";
+import { DATA_HEADER_BYTES } from "./format/data-file-header.js";
 
 /** Width of the id in file names; ids are unsigned 32-bit. */
 const ID_DIGITS = 10;

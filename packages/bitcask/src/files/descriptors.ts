@@ -3,7 +3,7 @@
  * that are only read stay open until another file needs their place.
  */
 import type { FileHandle, FileSystem, OpenMode } from "@titan/platform";
-import { isOutOfDescriptors } from "../system/io-errors.js";
+import { isOutOfDescriptors } from "../model/system/io-errors.js";
 
 /** The lock holds the directory and a socket. */
 const LOCK_DESCRIPTORS = 2;

@@ -6,11 +6,11 @@
  */
 
 import { type FileHandle, posixCode } from "@titan/platform";
-import { storeClosed } from "../errors.js";
-import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import { toBitcaskError } from "../system/io-errors.js";
+import { storeClosed } from "../model/errors.js";
+import { toBitcaskError } from "../model/system/io-errors.js";
 import type { DataFile } from "./data-file.js";
 import type { Descriptors, Reopenable } from "./descriptors.js";
+import { DATA_HEADER_BYTES } from "./format/data-file-header.js";
 import {
   type RecordVisitor,
   type ScanEnd,

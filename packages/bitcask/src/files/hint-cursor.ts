@@ -1,16 +1,16 @@
 import { crc32 } from "node:zlib";
 import type { FileSystem } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
-import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
-import type { DataFileHeader } from "../format/data-file-header.js";
+import type { FileCipher } from "./encryption/file-cipher.js";
+import { openContents, type ReadableFile } from "./encryption/sealed-file.js";
+import type { DataFileHeader } from "./format/data-file-header.js";
 import {
   createHintEntry,
   decodeHintHeader,
   HINT_HEADER_BYTES,
   type HintHeader,
   readHintEntry,
-} from "../format/hint-format.js";
-import { BLOCK_HEADER_BYTES, packedBytes, unpackBlock } from "../format/hint-packing.js";
+} from "./format/hint-format.js";
+import { BLOCK_HEADER_BYTES, packedBytes, unpackBlock } from "./format/hint-packing.js";
 import { openIfPresent } from "./unreadable-blocks.js";
 
 const CHUNK_BYTES = 256 * 1024;

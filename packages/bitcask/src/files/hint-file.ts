@@ -6,8 +6,11 @@ import {
   turnOfEventLoop,
   unlinkIfPresent,
 } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
-import { openContents, writeSealed } from "../encryption/sealed-file.js";
+import { readFault } from "../model/system/io-errors.js";
+import type { WorkSlices } from "../model/work-slices.js";
+import { type DataFile, hintFileName } from "./data-file.js";
+import type { FileCipher } from "./encryption/file-cipher.js";
+import { openContents, writeSealed } from "./encryption/sealed-file.js";
 import {
   decodeHintHeader,
   encodeHintHeader,
@@ -15,17 +18,14 @@ import {
   type HintFields,
   hintEntryBytes,
   writeHintEntry,
-} from "../format/hint-format.js";
+} from "./format/hint-format.js";
 import {
   BLOCK_HEADER_BYTES,
   EntryPacker,
   packedBytes,
   unpackBlock,
-} from "../format/hint-packing.js";
-import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "../format/record-format.js";
-import { readFault } from "../system/io-errors.js";
-import type { WorkSlices } from "../work-slices.js";
-import { type DataFile, hintFileName } from "./data-file.js";
+} from "./format/hint-packing.js";
+import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "./format/record-format.js";
 import type { LogParts } from "./log-parts.js";
 import type { RecordVisitor, ScanPauses } from "./record-scanner.js";
 

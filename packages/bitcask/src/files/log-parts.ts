@@ -1,7 +1,7 @@
-import type { KeyRing } from "../encryption/key-ring.js";
-import type { Health } from "../health.js";
-import type { ResolvedOptions } from "../options.js";
-import type { StoreTime } from "../time/store-time.js";
+import type { Health } from "../model/health.js";
+import type { ResolvedOptions } from "../model/options.js";
+import type { StoreTime } from "../model/time/store-time.js";
+import type { KeyRing } from "./encryption/key-ring.js";
 import type { FileSet } from "./file-set.js";
 import type { ManifestStore } from "./manifest-store.js";
 

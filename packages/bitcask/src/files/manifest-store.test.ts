@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeFileSystem } from "@titan/platform";
 import { expect, onTestFinished, test } from "vitest";
-import type { Manifest } from "../format/manifest.js";
-import type { Health } from "../health.js";
+import type { Health } from "../model/health.js";
+import type { Manifest } from "./format/manifest.js";
 import { ManifestStore } from "./manifest-store.js";
 
 test("an amendment comes after the replacements that were requested before it", async () => {

@@ -7,16 +7,21 @@ import {
   syncNames,
   turnOfEventLoop,
 } from "@titan/platform";
+import type { Health } from "../model/health.js";
+import {
+  isOutOfDescriptors,
+  isOutOfSpace,
+  isShortage,
+  writeFailure,
+} from "../model/system/io-errors.js";
+import type { StoreTime } from "../model/time/store-time.js";
+import type { DataFile } from "./data-file.js";
 import {
   encodeManifest,
   MANIFEST_NAME,
   type Manifest,
   type ManifestFile,
-} from "../format/manifest.js";
-import type { Health } from "../health.js";
-import { isOutOfDescriptors, isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
-import type { StoreTime } from "../time/store-time.js";
-import type { DataFile } from "./data-file.js";
+} from "./format/manifest.js";
 import { SpareSpace } from "./spare-space.js";
 
 type LogProgress = Readonly<Record<"upcomingFileId" | "upcomingSequence", number>>;

@@ -1,9 +1,10 @@
 /** Walks the records of a data file in order, in bounded memory, and finds where they stop. */
 
 import { type FileHandle, turnOfEventLoop } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
-import { ByteView } from "../format/byte-view.js";
-import { crc32Of } from "../format/crc32.js";
+import { readFailure } from "../model/system/io-errors.js";
+import type { FileCipher } from "./encryption/file-cipher.js";
+import { ByteView } from "./format/byte-view.js";
+import { crc32Of } from "./format/crc32.js";
 import {
   createRecordHeader,
   decodeRecordHeader,
@@ -14,8 +15,7 @@ import {
   RECORD_HEADER_BYTES,
   type RecordHeader,
   syncedBefore,
-} from "../format/record-format.js";
-import { readFailure } from "../system/io-errors.js";
+} from "./format/record-format.js";
 
 const WINDOW_BYTES = 1024 * 1024;
 /** Offsets that a search tries before it lets the event loop turn. */

@@ -8,9 +8,9 @@
  */
 
 import type { FileHandle, FileSystem } from "@titan/platform";
-import { BitcaskError, isBitcaskError } from "../errors.js";
-import { IMAGE_NAME } from "../format/image-format.js";
-import { isOutOfSpace } from "../system/io-errors.js";
+import { BitcaskError, isBitcaskError } from "../model/errors.js";
+import { isOutOfSpace } from "../model/system/io-errors.js";
+import { IMAGE_NAME } from "./format/image-format.js";
 import type { LogParts } from "./log-parts.js";
 
 export const SPARE_NAME = "spare";

@@ -6,12 +6,12 @@
 import { EventEmitter } from "node:events";
 import { reasonOf } from "@titan/platform";
 import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
-import type { Bitcask } from "../bitcask.js";
-import { asBuffer } from "../bytes.js";
-import type { ViewOptions } from "../coding.js";
-import { isBitcaskError, notApplied } from "../errors.js";
+import type { Bitcask } from "../api/bitcask.js";
 import { deleteRange, partlyDeleted } from "../level/delete-range.js";
-import type { BatchOperation, BitcaskOptions } from "../options.js";
+import { asBuffer } from "../model/bytes.js";
+import type { ViewOptions } from "../model/coding.js";
+import { isBitcaskError, notApplied } from "../model/errors.js";
+import type { BatchOperation, BitcaskOptions } from "../model/options.js";
 import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */

@@ -1,8 +1,8 @@
 /** Adapters with the same directory and options share one store, which the last of them closes. */
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { Bitcask } from "../bitcask.js";
-import type { BitcaskOptions } from "../options.js";
+import { Bitcask } from "../api/bitcask.js";
+import type { BitcaskOptions } from "../model/options.js";
 
 export interface SharedStore {
   readonly path: string;

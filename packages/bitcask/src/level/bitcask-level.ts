@@ -1,9 +1,9 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
-import { Bitcask } from "../bitcask.js";
-import { isBitcaskError } from "../errors.js";
-import type { MergeResult } from "../merge/merge.js";
-import type { BatchOperation, BitcaskOptions } from "../options.js";
-import type { BitcaskStats } from "../stats.js";
+import { Bitcask } from "../api/bitcask.js";
+import type { MergeResult } from "../engine/merge/merge.js";
+import { isBitcaskError } from "../model/errors.js";
+import type { BatchOperation, BitcaskOptions } from "../model/options.js";
+import type { BitcaskStats } from "../model/stats.js";
 import { deleteRange } from "./delete-range.js";
 import {
   BitcaskLevelSnapshot,

@@ -1,8 +1,8 @@
 /** Removes many keys in batches of bounded size. */
-import { type Bitcask, queueOf } from "../bitcask.js";
-import { BitcaskError, isBitcaskError } from "../errors.js";
-import type { BatchOperation, SyncMode } from "../options.js";
-import { FullDiskDeletion } from "../write/full-disk-deletion.js";
+import { type Bitcask, queueOf } from "../api/bitcask.js";
+import { FullDiskDeletion } from "../engine/write/full-disk-deletion.js";
+import { BitcaskError, isBitcaskError } from "../model/errors.js";
+import type { BatchOperation, SyncMode } from "../model/options.js";
 
 export interface DeleteRangeOptions {
   /** @default the store's */

@@ -5,9 +5,9 @@ import {
   AbstractSnapshot,
   AbstractValueIterator,
 } from "abstract-level";
-import type { Bitcask } from "../bitcask.js";
-import type { ScanOptions } from "../options.js";
-import { markAsScan, type Snapshot } from "../read/snapshot.js";
+import type { Bitcask } from "../api/bitcask.js";
+import { markAsScan, type Snapshot } from "../engine/read/snapshot.js";
+import type { ScanOptions } from "../model/options.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import { type LevelRange, toScanOptions } from "./level-options.js";
 import {

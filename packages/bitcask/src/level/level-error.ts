@@ -1,5 +1,5 @@
 /** Translates the store's errors to Level's codes, with the original as `cause`. */
-import { isBitcaskError, type WriteOutcome } from "../errors.js";
+import { isBitcaskError, type WriteOutcome } from "../model/errors.js";
 
 /** The codes of {@link BitcaskLevelError}: abstract-level's, where it has a fitting one. */
 export type BitcaskLevelErrorCode =

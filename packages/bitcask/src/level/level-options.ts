@@ -14,7 +14,7 @@ import {
   type ScanOptions,
   STORE_OPTIONS,
   type SyncMode,
-} from "../options.js";
+} from "../model/options.js";
 import { toStoredKey } from "./stored-key.js";
 
 /** Options of the constructor: abstract-level's and the store's. */

@@ -9,7 +9,7 @@
  * A bijection between all keys and the keys that are not empty, which keeps their order; bounds of
  * ranges map by the same rule.
  */
-import { asBuffer } from "../bytes.js";
+import { asBuffer } from "../model/bytes.js";
 
 /** A key in one of the formats that the database takes from its encodings. */
 export type LevelKey = Uint8Array | string;

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { setImmediate as idle } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LatestState } from "../../src/atomic/latest-state.js";
+import { LatestState } from "../../src/api/atomic/latest-state.js";
 import type { Bitcask } from "../../src/index.js";
 import { Bench } from "../behaviour/bench-store.js";
 

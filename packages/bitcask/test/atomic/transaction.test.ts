@@ -3,7 +3,7 @@ import { AsyncResource } from "node:async_hooks";
 import { setImmediate as tick } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { deflateCodec, type Transaction, type TransactionRange } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { SeededRandom } from "../../src/testing/index.js";
 import { Bench, collect, text } from "../behaviour/bench-store.js";
 

@@ -1,6 +1,6 @@
 /** A store on a simulated disk, clock and machine, for tests of behaviour. */
 import { Bitcask } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import {
   FakeMachine,
   ManualClock,

@@ -3,7 +3,7 @@ import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeManifest, encodeManifest, salvageTime } from "../../src/format/manifest.js";
+import { decodeManifest, encodeManifest, salvageTime } from "../../src/files/format/manifest.js";
 import { Bitcask, repair, restore } from "../../src/index.js";
 import { ManualClock } from "../../src/testing/index.js";
 import { Bench, collect, DIRECTORY, text } from "./bench-store.js";

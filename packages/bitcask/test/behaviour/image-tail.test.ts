@@ -1,7 +1,7 @@
 /** An image of the index stays while few records follow it, and opening replays those. */
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { Bench, text } from "./bench-store.js";
 
 const IMAGE = "keydir.image";

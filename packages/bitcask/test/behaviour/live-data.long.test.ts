@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { setImmediate as idle } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { LatestState } from "../../src/atomic/latest-state.js";
+import { LatestState } from "../../src/api/atomic/latest-state.js";
+import { ExpirySweep } from "../../src/engine/merge/expiry-sweep.js";
+import { VersionHistory } from "../../src/index/memory/version-history.js";
 import type { Bitcask } from "../../src/index.js";
-import { VersionHistory } from "../../src/keydir/version-history.js";
-import { ExpirySweep } from "../../src/merge/expiry-sweep.js";
 import { SeededRandom } from "../../src/testing/index.js";
 import { Bench, text } from "./bench-store.js";
 

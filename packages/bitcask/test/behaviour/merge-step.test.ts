@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { MergeStep } from "../../src/merge/merge-step.js";
+import { MergeStep } from "../../src/engine/merge/merge-step.js";
 import { Bench } from "./bench-store.js";
 
 test("the output of a merge is discounted from the garbage only until its inputs are gone", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DATA_HEADER_BYTES } from "../../src/format/data-file-header.js";
+import { DATA_HEADER_BYTES } from "../../src/files/format/data-file-header.js";
 import { verify } from "../../src/index.js";
 import { Bench, DIRECTORY, text } from "./bench-store.js";
 

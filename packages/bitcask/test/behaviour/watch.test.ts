@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { deflateCodec, type Watch, type WatchEvent, type WatchOptions } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { Bench } from "./bench-store.js";
 
 async function open(options: InternalOptions = {}) {

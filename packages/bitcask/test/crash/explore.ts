@@ -9,8 +9,8 @@
  * 4. the store takes a durable write, which the next power cut spares; and a merge changes nothing.
  */
 import { createHash } from "node:crypto";
+import { runFileName } from "../../src/index/disk/runs/run-format.js";
 import type { BitcaskOptions, Random } from "../../src/index.js";
-import { runFileName } from "../../src/runs/run-format.js";
 import {
   type CrashBounds,
   crashChoices,

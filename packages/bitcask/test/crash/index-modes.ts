@@ -1,8 +1,8 @@
 /** Settings and checks for running a suite with the disk index. */
 import assert from "node:assert/strict";
-import { decodeManifest, encodeManifest, type Manifest } from "../../src/format/manifest.js";
+import { decodeManifest, encodeManifest, type Manifest } from "../../src/files/format/manifest.js";
 import { Bitcask, verify } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { DIRECTORY, type Machine, TINY_FILES } from "./machine.js";
 

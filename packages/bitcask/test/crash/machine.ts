@@ -1,6 +1,6 @@
 /** A simulated machine that runs one store, can lose power, and boots again over what is left. */
 import { Bitcask, type ProcessIdentity, type ProcessTable, type Random } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import {
   ManualClock,
   MemoryDisk,

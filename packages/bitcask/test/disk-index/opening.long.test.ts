@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { IndexMemory } from "../../src/index.js";
-import type { OpenProgress } from "../../src/stats.js";
+import type { OpenProgress } from "../../src/model/stats.js";
 import { Bench, collect, text } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MemtableCursor } from "../../src/disk-index/memtable-cursor.js";
+import { MemtableCursor } from "../../src/index/disk/memtable-cursor.js";
 import { type Bitcask, IndexMemory } from "../../src/index.js";
 import { Bench, text } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { ReplayCounts } from "../../src/disk-index/replay-counts.js";
-import { RunSet } from "../../src/runs/run-set.js";
+import { ReplayCounts } from "../../src/index/disk/replay-counts.js";
+import { RunSet } from "../../src/index/disk/runs/run-set.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
 

@@ -4,8 +4,8 @@
  * mostly empty: they always are, with every byte at either end.
  */
 import { describe, expect, test } from "vitest";
+import { IMAGE_NAME } from "../../src/files/format/image-format.js";
 import { SPARE_NAME } from "../../src/files/spare-space.js";
-import { IMAGE_NAME } from "../../src/format/image-format.js";
 import { verify } from "../../src/index.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
 import { FORM_NAMES } from "../crash/forms.js";

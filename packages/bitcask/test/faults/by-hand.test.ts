@@ -3,7 +3,7 @@
  * harm at a time. Opening refuses and names the file, or shows everything; it never shows something else.
  */
 import { expect, test } from "vitest";
-import { IMAGE_NAME } from "../../src/format/image-format.js";
+import { IMAGE_NAME } from "../../src/files/format/image-format.js";
 import { verify } from "../../src/index.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { FORM_NAMES, type FormName } from "../crash/forms.js";

@@ -1,7 +1,7 @@
 /** A small store with everything in it, and what opening it after some harm comes to. */
 import { expect } from "vitest";
 import { type Bitcask, isBitcaskError } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import type { MemoryDisk } from "../../src/testing/index.js";
 import { FORMS, type FormName } from "../crash/forms.js";
 import { readState, type State } from "../crash/history.js";

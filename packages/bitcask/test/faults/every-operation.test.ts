@@ -4,8 +4,8 @@
  * opened by the image of their index, and without one by hints and records.
  */
 import { describe, expect, test } from "vitest";
-import { IMAGE_NAME } from "../../src/format/image-format.js";
-import type { InternalOptions } from "../../src/options.js";
+import { IMAGE_NAME } from "../../src/files/format/image-format.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { type Fault, isChange, type Operation } from "../../src/testing/index.js";
 import { FORMS } from "../crash/forms.js";
 import { assertEqualsRebuild, TINY_DISK } from "../crash/index-modes.js";

@@ -13,7 +13,7 @@ test.each(["DATA_FILE_VERSIONS", "MANIFEST_VERSIONS"])(
     try {
       await cp(join(import.meta.dirname, "v1"), directory, { recursive: true });
       vi.resetModules();
-      vi.doMock("../../src/format/format-versions.js", async (original) => ({
+      vi.doMock("../../src/files/format/format-versions.js", async (original) => ({
         ...(await original()),
         [kind]: { oldest: 1, newest: 3, memoryIndex: 3 },
       }));
@@ -28,7 +28,7 @@ test.each(["DATA_FILE_VERSIONS", "MANIFEST_VERSIONS"])(
       expect(Buffer.from(again.getSync("key-9") ?? []).toString()).toBe("value 19");
       await again.close();
 
-      vi.doUnmock("../../src/format/format-versions.js");
+      vi.doUnmock("../../src/files/format/format-versions.js");
       vi.resetModules();
       const { Bitcask } = await import("../../src/index.js");
       await expect(Bitcask.open(directory)).rejects.toMatchObject({ code: "BITCASK_NEWER_FORMAT" });

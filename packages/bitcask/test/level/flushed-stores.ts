@@ -4,13 +4,13 @@
  * and a full compaction, and its reads go to the runs. Later ones fill a memtable of two entries.
  */
 import { vi } from "vitest";
-import { DiskIndex } from "../../src/disk-index/disk-index.js";
-import type { IndexFlusher } from "../../src/disk-index/index-flusher.js";
+import { DiskIndex } from "../../src/index/disk/disk-index.js";
+import type { IndexFlusher } from "../../src/index/disk/index-flusher.js";
+import { Compaction } from "../../src/index/disk/runs/compaction.js";
+import { RunFiles } from "../../src/index/disk/runs/run-files.js";
+import { RunTree } from "../../src/index/disk/runs/run-tree.js";
 import { Bitcask, type IndexMode } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
-import { Compaction } from "../../src/runs/compaction.js";
-import { RunFiles } from "../../src/runs/run-files.js";
-import { RunTree } from "../../src/runs/run-tree.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import type { TapeTest } from "./tape-run.js";
 
 interface TestWork {

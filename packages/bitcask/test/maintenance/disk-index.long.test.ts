@@ -1,7 +1,7 @@
 /** Conversion, checkpoints, backups, verification and repair of stores with a disk index. */
 import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
-import type { IndexState } from "../../src/format/manifest.js";
+import type { IndexState } from "../../src/files/format/manifest.js";
 import { type BatchOperation, Bitcask, repair, restore, verify } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { describeRepair } from "../../src/cli/describe.js";
 import { type RepairReport, repair } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { Bench, DIRECTORY, text } from "../behaviour/bench-store.js";
 import { portsOver, read, sampleStore } from "./stores.js";
 

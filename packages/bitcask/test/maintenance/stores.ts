@@ -1,6 +1,6 @@
 /** Small stores in memory with everything in them that care must cope with. */
 import { Bitcask, type BitcaskOptions } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { type MemoryDisk, MemoryFileSystem } from "../../src/testing/index.js";
 import { DIRECTORY, Machine } from "../crash/machine.js";
 

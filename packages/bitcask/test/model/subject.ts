@@ -1,8 +1,8 @@
 /** The store under test, driven by {@link Action}s side by side with its model. */
 
-import { IMAGE_NAME } from "../../src/format/image-format.js";
+import { IMAGE_NAME } from "../../src/files/format/image-format.js";
 import type { BatchOperation, Bitcask, ScanOptions, Snapshot, SyncMode } from "../../src/index.js";
-import type { InternalOptions } from "../../src/options.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { ManualClock, type MemoryDisk, SeededRandom } from "../../src/testing/index.js";
 import { FORMS, type FormName } from "../crash/forms.js";
 import {

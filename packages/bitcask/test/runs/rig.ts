@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { ManualClock, MemoryFileSystem, SeededRandom, seedFrom } from "@titan/platform/testing";
-import { KeyRing } from "../../src/encryption/key-ring.js";
 import { Descriptors } from "../../src/files/descriptors.js";
-import { createLocation, type Location } from "../../src/keydir/key-index.js";
-import { BlockCache } from "../../src/runs/block-cache.js";
-import { FOUND } from "../../src/runs/run.js";
-import { RunFiles } from "../../src/runs/run-files.js";
-import type { RunLayout } from "../../src/runs/run-format.js";
-import { RunKey } from "../../src/runs/run-key.js";
-import type { RunSet } from "../../src/runs/run-set.js";
-import { runSizes } from "../../src/runs/run-sizes.js";
-import { RunTree } from "../../src/runs/run-tree.js";
-import { RunWriter } from "../../src/runs/run-writer.js";
+import { KeyRing } from "../../src/files/encryption/key-ring.js";
+import { BlockCache } from "../../src/index/disk/runs/block-cache.js";
+import { FOUND } from "../../src/index/disk/runs/run.js";
+import { RunFiles } from "../../src/index/disk/runs/run-files.js";
+import type { RunLayout } from "../../src/index/disk/runs/run-format.js";
+import { RunKey } from "../../src/index/disk/runs/run-key.js";
+import type { RunSet } from "../../src/index/disk/runs/run-set.js";
+import { runSizes } from "../../src/index/disk/runs/run-sizes.js";
+import { RunTree } from "../../src/index/disk/runs/run-tree.js";
+import { RunWriter } from "../../src/index/disk/runs/run-writer.js";
+import { createLocation, type Location } from "../../src/index/key-index.js";
 
 export const seed = seedFrom(process.env, 1);
 /** Keys are Latin-1, which sorts like its bytes. `undefined` is a tombstone. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
-import { createLocation } from "../../src/keydir/key-index.js";
-import { BlockCache, DATA, METADATA } from "../../src/runs/block-cache.js";
-import { FOUND, UNCACHED } from "../../src/runs/run.js";
+import { BlockCache, DATA, METADATA } from "../../src/index/disk/runs/block-cache.js";
+import { FOUND, UNCACHED } from "../../src/index/disk/runs/run.js";
+import { createLocation } from "../../src/index/key-index.js";
 import { assertHolds, get, keyOf, nameOf, numbered, Rig } from "./rig.js";
 
 const CORRUPT = { code: "BITCASK_CORRUPT" };

@@ -1,0 +1,87 @@
+/**
+ * The keys that `take` has handed out with `holdMs`, as of the latest queued write. A write to a key
+ * ends its hold. Holds live in memory only, because their takers end with the process.
+ */
+import { HoldIndex } from "@titan/platform";
+import type { WriteCohort } from "../../engine/write/write-backlog.js";
+import { notApplied } from "../../model/errors.js";
+import { type LatestState, toKeyText, type Version, type WriteObserver } from "./latest-state.js";
+
+export class Holds implements WriteObserver {
+  readonly #state: LatestState;
+  readonly #index = new HoldIndex();
+  /** The holds as they were before each unanswered cohort, in case it is refused. */
+  readonly #undo = new Map<WriteCohort, Map<string, number | undefined>>();
+  #claimMs = 0;
+  /** Called for a key whose hold has ended without a write. */
+  onFree: ((keyText: string) => void) | undefined;
+
+  constructor(state: LatestState) {
+    this.#state = state;
+    state.queued.observers.push(this);
+  }
+
+  get isActive(): boolean {
+    return this.#index.size > 0 || this.#index.hasRuns;
+  }
+
+  /** The index as of now. Its times are those of the monotonic clock. */
+  current(): HoldIndex {
+    const { options, time } = this.#state.store;
+    for (const key of this.#index.expire(options.clock.monotonicMs())) this.onFree?.(key);
+    // Correcting a wrong clock brings expired keys back without a write.
+    const { claimMs } = time;
+    if (claimMs !== this.#claimMs) this.#index.dropRuns();
+    this.#claimMs = claimMs;
+    return this.#index;
+  }
+
+  /** @throws BitcaskError `BITCASK_OVERLOADED` when `count` more holds would be too many */
+  checkRoom(count: number): void {
+    const { maxHolds } = this.#state.store.options;
+    if (this.#index.size + count <= maxHolds) return;
+    const message = `take() holds at most ${maxHolds} keys at once; delete those that are done`;
+    throw notApplied("BITCASK_OVERLOADED", message);
+  }
+
+  /** Holds the versions for the take that has just been queued. */
+  add(versions: readonly Version[], holdMs: number): void {
+    const { queue, options, time } = this.#state.store;
+    const cohort = queue.backlog.lastCohort;
+    for (const { key, expiresAt } of versions) {
+      const keyText = toKeyText(key);
+      const lifeMs = expiresAt === 0 ? holdMs : expiresAt + 1 - time.certainNow();
+      this.#index.hold(keyText, options.clock.monotonicMs() + Math.min(holdMs, lifeMs));
+      if (cohort !== undefined) this.#remember(cohort, keyText, undefined);
+    }
+  }
+
+  onWrite(keyText: string, cohort: WriteCohort): void {
+    const untilMs = this.isActive ? this.#index.release(keyText) : undefined;
+    if (untilMs !== undefined) this.#remember(cohort, keyText, untilMs);
+  }
+
+  onLeft(cohort: WriteCohort, isApplied: boolean): void {
+    if (isApplied) this.#undo.delete(cohort);
+    else this.#rollBack(cohort);
+    // Without holds the runs are of little use, and plain writes would pay for keeping them.
+    if (this.isActive && this.current().size === 0) this.#index.dropRuns();
+  }
+
+  #remember(cohort: WriteCohort, keyText: string, untilMs: number | undefined): void {
+    const before = this.#undo.get(cohort) ?? new Map<string, number | undefined>();
+    if (!before.has(keyText)) this.#undo.set(cohort, before.set(keyText, untilMs));
+  }
+
+  /** Undoes a cohort and all later ones, which are refused with it. */
+  #rollBack(refused: WriteCohort): void {
+    this.#index.dropRuns();
+    if (!this.#undo.has(refused)) return;
+    for (const [cohort, before] of [...this.#undo].reverse()) {
+      // A hold that never began is ended like one whose time is over.
+      for (const [key, untilMs] of before) this.#index.hold(key, untilMs ?? -Infinity);
+      this.#undo.delete(cohort);
+      if (cohort === refused) return;
+    }
+  }
+}

@@ -1,0 +1,272 @@
+/**
+ * The store as it will be once every queued write is applied. Atomic changes read this state and
+ * queue their records in one synchronous step, so no write can come between the two, and they share
+ * group commits like any other write.
+ *
+ * A step may build on a write that later fails. That is safe because the write queue refuses
+ * everything behind a refused write, and a crash leaves a prefix of the log. A step that writes
+ * nothing waits in the queue too, so its answer never rests on a write that did not happen.
+ */
+
+import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
+import type { FrozenView } from "../../engine/read/scan.js";
+import type { Store } from "../../engine/store.js";
+import type { RecordBuffer } from "../../engine/write/record-buffer.js";
+import type { QueuedRecord, WriteBacklog, WriteCohort } from "../../engine/write/write-backlog.js";
+import type { ValueUnpacker } from "../../files/compression/value-packer.js";
+import {
+  COMPRESSED,
+  CONTROL,
+  createRecordHeader,
+  TOMBSTONE,
+} from "../../files/format/record-format.js";
+import { createLocation } from "../../index/key-index.js";
+import type { StoredEntry } from "../../model/entries.js";
+import { asNotApplied, notApplied } from "../../model/errors.js";
+import type { SyncMode } from "../../model/options.js";
+
+const IDLE_ANSWERS_PER_TURN = 256;
+
+export type ByteEntry = StoredEntry<Uint8Array, Uint8Array>;
+
+/** A key's value at one point in the order of writes. Valid only during the step that found it. */
+export interface Version {
+  readonly key: Uint8Array;
+  /** In the store's time; 0 means never. */
+  readonly expiresAt: number;
+  /** The sequence number of a stored version, or the queued write. It outlasts the step. */
+  readonly identity?: unknown;
+  /** Returns a copy of the value, blocking if it has to read the disk. */
+  read(shouldCache?: boolean): Uint8Array;
+}
+
+/** What a step has decided. */
+export interface Decision<T> {
+  readonly records: readonly QueuedRecord[];
+  readonly result: T;
+  /** Called within the step, once the queue has accepted the records. */
+  readonly onQueued?: () => void;
+}
+
+export class LatestState {
+  readonly store: Store;
+  readonly queued: QueuedWrites;
+  #idleAnswers = 0;
+
+  constructor(store: Store) {
+    this.store = store;
+    this.queued = new QueuedWrites(store.queue.backlog, store.options.unpacker);
+  }
+
+  /**
+   * Decides at the call's place in the order of writes, and answers when the decision is stored.
+   * @param bytes size of the call's arguments, for the bounds of the queue
+   */
+  async change<T>(bytes: number, sync: SyncMode, decide: () => Decision<T>): Promise<T> {
+    const { queue } = this.store;
+    return this.inTurn(bytes, async () => {
+      let decision: Decision<T>;
+      try {
+        decision = decide();
+      } catch (error) {
+        await queue.append([], "never");
+        await this.pause();
+        throw asNotApplied(error);
+      }
+      const { records, result, onQueued } = decision;
+      const stored = queue.append(records, sync);
+      onQueued?.();
+      await stored;
+      if (records.length === 0) await this.pause();
+      return result;
+    });
+  }
+
+  /**
+   * Awaited before the answer of a call that wrote nothing. It gives the event loop a turn now and
+   * then, or a loop that retries a `cas` would starve the code that it is waiting for.
+   */
+  pause(): Promise<void> | undefined {
+    return ++this.#idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
+  }
+
+  /** Runs `step` at the call's place in the order of writes. */
+  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+    this.store.health.assertSound();
+    return this.store.queue.inTurn(bytes, () => {
+      this.queued.catchUp();
+      try {
+        return step();
+      } catch (error) {
+        throw asNotApplied(error);
+      }
+    });
+  }
+
+  /** The latest version of `key`, unless it is absent. Call it in a step, or after `catchUp`. */
+  find(key: Uint8Array, keyText = toKeyText(key)): Version | undefined {
+    const { keydir, time, reader, files } = this.store;
+    const write = this.queued.newest.get(keyText);
+    if (write !== undefined) {
+      if (write.isDelete || time.hasExpired(write.expiresAt)) return undefined;
+      return {
+        key,
+        expiresAt: write.expiresAt,
+        identity: write,
+        read: () => this.queued.read(write),
+      };
+    }
+    const location = createLocation();
+    if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
+    const read = (shouldCache = false) =>
+      shouldCache
+        ? reader.readAndCacheSync(key, location)
+        : reader.readSync(key, location, files.get(location.fileId));
+    return { key, expiresAt: location.expiresAt, identity: location.sequence, read };
+  }
+
+  /** The version of `key` in an earlier, stored state. */
+  findIn(view: FrozenView, key: Uint8Array): Version | undefined {
+    const { keydir, reader } = this.store;
+    const location = createLocation();
+    if (!keydir.get(key, location, view.snapshot) || view.hasExpired(location.expiresAt))
+      return undefined;
+    const read = () => reader.readSync(key, location, view.file(location.fileId));
+    return { key, expiresAt: location.expiresAt, read };
+  }
+
+  entryOf(version: Version): ByteEntry {
+    const entry = { key: new Uint8Array(version.key), value: version.read() };
+    if (version.expiresAt === 0) return entry;
+    return { ...entry, ttlMs: Math.max(1, version.expiresAt - this.store.time.now()) };
+  }
+}
+
+export function deletionOf(key: Uint8Array): QueuedRecord {
+  return { key, value: undefined, expiresAt: 0 };
+}
+
+/** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */
+export function toKeyText(key: Uint8Array): string {
+  // Copying a short array is faster than asking for its `buffer`, which moves it off the heap.
+  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
+}
+
+export function fromKeyText(text: string): Uint8Array {
+  return new Uint8Array(Buffer.from(text, "latin1"));
+}
+
+/** Follows the writes of a store. Unless it is active, it may miss some. */
+export interface WriteObserver {
+  readonly isActive: boolean;
+  /** Called for each write in order, before any later step. */
+  onWrite?(keyText: string, cohort: WriteCohort): void;
+  onPutApplied?(keyText: string): void;
+  /** Called for every cohort that is applied or refused. */
+  onLeft(cohort: WriteCohort, isApplied: boolean): void;
+}
+
+interface QueuedWrite {
+  readonly keyText: string;
+  readonly isDelete: boolean;
+  readonly expiresAt: number;
+  readonly cohort: WriteCohort;
+  /** The record lies in this buffer at `offset` until its cohort is answered. */
+  readonly records: RecordBuffer;
+  readonly offset: number;
+}
+
+/**
+ * An index by key over the writes that are queued and not yet visible. It reads the backlog's
+ * encoded records when an atomic change asks for it, so plain writes do nothing to maintain it.
+ * It has at most one entry per record in the backlog, which `maxQueuedBytes` bounds.
+ */
+class QueuedWrites {
+  readonly #backlog: WriteBacklog;
+  readonly #unpacker: ValueUnpacker;
+  readonly #header = createRecordHeader();
+  /** How far each cohort has been read. Only the backlog's last cohort can still grow. */
+  readonly #indexed = new ChurnMap<WriteCohort, { end: number; writes: QueuedWrite[] }>();
+  /** The newest queued write of each key, as of the last {@link QueuedWrites.catchUp}. */
+  readonly newest = new ChurnMap<string, QueuedWrite>();
+  readonly observers: WriteObserver[] = [];
+  /** Kept from the first walk of a range until the queue is empty. */
+  #sortedPuts: SortedMap<string, string> | undefined;
+
+  constructor(backlog: WriteBacklog, unpacker: ValueUnpacker) {
+    this.#backlog = backlog;
+    this.#unpacker = unpacker;
+    backlog.onLeaving = (cohort, applied) => this.#forget(cohort, applied);
+  }
+
+  /** Indexes the records that were queued since the last call. */
+  catchUp(): void {
+    if (this.#backlog.calls === 0) return;
+    const unread = [];
+    for (const queued of this.#backlog.newestFirst()) {
+      unread.push(queued);
+      if (this.#indexed.has(queued.cohort)) break;
+    }
+    for (const { cohort, records } of unread.reverse()) this.#index(cohort, records);
+  }
+
+  /** The keys whose newest queued write is a put. */
+  sortedPuts(): SortedMap<string, string> {
+    if (this.#sortedPuts !== undefined) return this.#sortedPuts;
+    this.#sortedPuts = new SortedMap();
+    for (const { keyText, isDelete } of this.newest.values()) {
+      if (!isDelete) this.#sortedPuts.set(keyText, keyText);
+    }
+    return this.#sortedPuts;
+  }
+
+  /** A copy of the value of a put that is still queued. */
+  read({ records, offset }: QueuedWrite): Uint8Array {
+    records.readHeader(offset, this.#header);
+    const { flags, keyStart, keySize, valueSize } = this.#header;
+    const start = offset + keyStart + keySize;
+    const stored = new Uint8Array(records.bytes.subarray(start, start + valueSize));
+    if (!(flags & COMPRESSED)) return stored;
+    const value = this.#unpacker.unpack(stored, { file: "the write queue", offset });
+    if (typeof value !== "string") return value;
+    throw notApplied("BITCASK_READ_FAILED", `cannot read a queued write: ${value}`);
+  }
+
+  /** @param isApplied whether the writes are visible already, so that only observers need them */
+  #index(cohort: WriteCohort, records: RecordBuffer, isApplied = false): void {
+    const header = this.#header;
+    const known = this.#indexed.get(cohort) ?? { end: cohort.start, writes: [] };
+    for (let offset = known.end; offset < cohort.end; offset += header.recordSize) {
+      records.readHeader(offset, header);
+      if (header.flags & CONTROL) continue;
+      const start = offset + header.keyStart;
+      const keyText = records.bytes.toString("latin1", start, start + header.keySize);
+      const isDelete = (header.flags & TOMBSTONE) !== 0;
+      const write = { keyText, isDelete, expiresAt: header.expiresAt, cohort, records, offset };
+      known.writes.push(write);
+      for (const observer of this.observers) observer.onWrite?.(keyText, cohort);
+      if (isApplied) continue;
+      this.newest.set(keyText, write);
+      if (isDelete) this.#sortedPuts?.delete(keyText);
+      else this.#sortedPuts?.set(keyText, keyText);
+    }
+    known.end = cohort.end;
+    this.#indexed.set(cohort, known);
+  }
+
+  #forget(cohort: WriteCohort, applied: RecordBuffer | undefined): void {
+    const { observers } = this;
+    if (applied && observers.some(({ isActive }) => isActive)) this.#index(cohort, applied, true);
+    for (const write of this.#indexed.get(cohort)?.writes ?? []) {
+      if (this.newest.get(write.keyText) === write) {
+        this.newest.delete(write.keyText);
+        this.#sortedPuts?.delete(write.keyText);
+      }
+      if (applied === undefined || write.isDelete) continue;
+      for (const observer of observers) observer.onPutApplied?.(write.keyText);
+    }
+    this.#indexed.delete(cohort);
+    if (this.newest.size === 0) this.#sortedPuts = undefined;
+    for (const observer of observers) observer.onLeft(cohort, applied !== undefined);
+  }
+}

@@ -1,0 +1,206 @@
+/** Walks a range of the latest state in order, merging the index with the queued puts. */
+
+import { AFTER_ALL_KEYS, checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
+import { toSyncMode } from "../../engine/call-arguments.js";
+import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
+import { FullDiskDeletion } from "../../engine/write/full-disk-deletion.js";
+import type { QueuedRecord } from "../../engine/write/write-backlog.js";
+import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
+import type { DiskCursor } from "../../index/disk/disk-cursor.js";
+import type { IndexCursor } from "../../index/key-index.js";
+import { toBytes } from "../../model/bytes.js";
+import { BitcaskError, isBitcaskError } from "../../model/errors.js";
+import type { ScanOptions } from "../../model/options.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import { Holds } from "./holds.js";
+import {
+  type Decision,
+  deletionOf,
+  fromKeyText,
+  type LatestState,
+  toKeyText,
+  type Version,
+} from "./latest-state.js";
+import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
+
+/** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
+const BATCH_BYTES = 32 * 1024;
+const DISK_BATCH_BYTES = 8 * 1024;
+const MAX_HIDDEN_KEYS = 4000;
+
+export interface BoundedRange extends TextSpan {
+  readonly reverse: boolean;
+}
+
+/** @throws TypeError when no bound is given: a forgotten one would empty the store */
+export function toBoundedRange(options: TakeOptions | undefined, call: string): BoundedRange {
+  if (!options || BOUND_NAMES.every((name) => options[name] === undefined)) {
+    throw new TypeError(`${call} needs prefix, gt, gte, lt or lte; { prefix: "" } means all keys`);
+  }
+  return toTextRange(options);
+}
+
+export function toTextRange(options: ScanOptions): BoundedRange {
+  const cursor = toRange(options) ?? { lt: "" };
+  const bounds = BOUND_NAMES.map((name) => {
+    const bound = cursor[name];
+    return bound === undefined ? undefined : toKeyText(toBytes(bound, name));
+  });
+  const [gt, gte = "", lt = AFTER_ALL_KEYS, lte, prefix = ""] = bounds;
+  const lower = [gt === undefined ? "" : `${gt}\0`, gte, prefix];
+  const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix(prefix)];
+  const from = lower.reduce((a, b) => (a > b ? a : b));
+  const to = upper.reduce((a, b) => (a < b ? a : b));
+  return { from, to, reverse: cursor.reverse === true };
+}
+
+/** The first key after all that begin with `prefix`. */
+function afterPrefix(prefix: string): string {
+  let last = prefix.length - 1;
+  while (prefix[last] === "\xff") last--;
+  if (last < 0) return AFTER_ALL_KEYS;
+  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+}
+
+/** The versions in a range that are not held, in order, for use within one step. */
+export function* freeVersions(
+  state: LatestState,
+  range: BoundedRange,
+  holds: Holds,
+): Generator<Version> {
+  state.store.keydir.assertOrdered();
+  let version: Version | undefined;
+  const keys = holds.current().freeKeys(range, range.reverse, {
+    keysIn: (span) => keysIn(state, span, range.reverse),
+    isAbsent(key) {
+      version = state.find(fromKeyText(key), key);
+      return version === undefined;
+    },
+  });
+  for (const _ of keys) yield version as Version;
+}
+
+function openCursor({ store }: LatestState, { from, to }: TextSpan, reverse: boolean): IndexCursor {
+  const lt = to === AFTER_ALL_KEYS ? undefined : fromKeyText(to);
+  const range = toRange({ gte: fromKeyText(from), lt, reverse });
+  return store.keydir.cursor({ ...range, time: store.time });
+}
+
+/** The keys of the index and those of queued puts, each once. */
+export function* keysIn(
+  state: LatestState,
+  { from, to }: TextSpan,
+  reverse: boolean,
+): Generator<string> {
+  const cursor = openCursor(state, { from, to }, reverse);
+  try {
+    const puts = state.queued.sortedPuts().within(from, to, reverse);
+    let queued = puts.next().value;
+    while (cursor.next()) {
+      const stored = toKeyText(cursor.key());
+      while (queued !== undefined && (reverse ? queued >= stored : queued <= stored)) {
+        if (queued !== stored) yield queued;
+        queued = puts.next().value;
+      }
+      yield stored;
+    }
+    if (queued !== undefined) yield queued;
+    yield* puts;
+  } finally {
+    cursor.close();
+  }
+}
+
+export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
+  prefix: true,
+  gt: true,
+  gte: true,
+  lt: true,
+  lte: true,
+  sync: true,
+};
+
+/** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
+const emptyHolds = new WeakMap<LatestState, Holds>();
+
+/** `deleteRange`: one pass over a range, in batches of bounded size. */
+export async function deleteRange(
+  state: LatestState,
+  options: DeleteRangeOptions,
+): Promise<number> {
+  const settings = state.store.options;
+  checkOptions(options, RANGE_OPTIONS, "deleteRange()");
+  let range = toBoundedRange(options, "deleteRange()");
+  const holds = emptyHolds.get(state) ?? new Holds(state);
+  emptyHolds.set(state, holds);
+  const sync = toSyncMode(options, settings.sync);
+  const batchBytes = state.store.parts.diskIndex === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
+  const maxBytes = Math.min(batchBytes, settings.maxBatchBytes);
+  const slices = new WorkSlices(settings.clock);
+  const { merger, queue } = state.store;
+  const deletion = new FullDiskDeletion(
+    { merge: () => merger.mergeAll(false), queue },
+    Math.ceil(maxBytes / RECORD_HEADER_BYTES),
+  );
+  let deleted = 0;
+  try {
+    for (;;) {
+      const rest = range;
+      const batch = await deletion.next((maxKeys) =>
+        state.change(0, sync, () => {
+          const end = endOfStep(state, rest);
+          const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
+          return nextBatch(versions, { maxBytes, maxKeys }, end);
+        }),
+      );
+      deleted += batch.count;
+      if (batch.next === undefined) break;
+      range = { ...range, from: batch.next };
+      await slices.pause();
+    }
+    await deletion.finish();
+    return deleted;
+  } catch (cause) {
+    if (deleted === 0 || !isBitcaskError(cause)) throw cause;
+    const message = `deleteRange() stopped after ${deleted} keys: ${cause.message}`;
+    const { code, file } = cause;
+    throw new BitcaskError({ code, message, file, cause, outcome: "unknown" });
+  } finally {
+    deletion.release();
+  }
+}
+
+/** Where a batch has to end, if it would otherwise pass too many tombstones of a disk index. */
+function endOfStep(state: LatestState, range: BoundedRange): string | undefined {
+  if (state.store.parts.diskIndex === undefined || range.from >= range.to) return undefined;
+  const cursor = openCursor(state, range, false) as DiskCursor;
+  try {
+    for (let keys = 0; keys * RECORD_HEADER_BYTES <= DISK_BATCH_BYTES; ) {
+      if (!cursor.skip()) {
+        if (!cursor.next()) break;
+        keys += 1;
+      }
+      if (cursor.hiddenKeys >= MAX_HIDDEN_KEYS) return toKeyText(cursor.key());
+    }
+    return undefined;
+  } finally {
+    cursor.close();
+  }
+}
+
+function nextBatch(
+  versions: Iterable<Version>,
+  { maxBytes, maxKeys }: { readonly maxBytes: number; readonly maxKeys: number },
+  next: string | undefined,
+): Decision<{ count: number; next: string | undefined }> {
+  const records: QueuedRecord[] = [];
+  let bytes = 0;
+  for (const { key } of versions) {
+    bytes += RECORD_HEADER_BYTES + key.length;
+    if ((bytes > maxBytes && records.length > 0) || records.length === maxKeys) {
+      return { records, result: { count: records.length, next: toKeyText(key) } };
+    }
+    records.push(deletionOf(key));
+  }
+  return { records, result: { count: records.length, next } };
+}

@@ -1,0 +1,70 @@
+/** `increment`, `expire` and `persist`. Counters are stored as decimal text, as in a cluster. */
+import {
+  checkCounter,
+  checkOptions,
+  counterSum,
+  type OptionNames,
+  type ResolvedCodec,
+} from "@titan/platform";
+import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
+import { keyBytes, valueBytes } from "../../model/bytes.js";
+import type { Key } from "../../model/entries.js";
+import { notApplied } from "../../model/errors.js";
+import type { WriteOptions } from "../../model/options.js";
+import type { LatestState } from "./latest-state.js";
+import type { IncrementOptions, IncrementResult } from "./requests.js";
+
+const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
+
+export function increment(
+  state: LatestState,
+  codec: ResolvedCodec<unknown>,
+  givenKey: Key,
+  delta: number,
+  options: IncrementOptions = {},
+): Promise<IncrementResult> {
+  const { time, options: settings } = state.store;
+  const key = keyBytes(givenKey, settings.maxKeyBytes);
+  if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
+  if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
+  checkOptions(options, OPTIONS, "increment()");
+  const { ttlMs, initialTtlMs } = options;
+  if (ttlMs !== undefined && initialTtlMs !== undefined) {
+    throw new TypeError("specify ttlMs or initialTtlMs, not both");
+  }
+  checkDuration(initialTtlMs, "initialTtlMs");
+  const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
+  return state.change(key.length, toSyncMode(options, settings.sync), () => {
+    const old = state.find(key);
+    const stored = old?.read();
+    const sum = counterSum(stored, delta, (message) =>
+      notApplied("BITCASK_NOT_A_COUNTER", message),
+    );
+    checkCounter(codec, stored, sum);
+    const value = valueBytes(String(sum), settings.maxValueBytes);
+    const expiresAt = old !== undefined && ttlMs === undefined ? old.expiresAt : newExpiry;
+    return { records: [{ key, value, expiresAt }], result: { value: sum } };
+  });
+}
+
+/**
+ * Writes the key's value again with another expiry, because the expiry is part of the record.
+ * @param ttlMs `undefined` removes the expiry
+ * @returns whether the key exists
+ */
+export function setExpiry(
+  state: LatestState,
+  givenKey: Key,
+  ttlMs: number | undefined,
+  options: WriteOptions | undefined,
+): Promise<boolean> {
+  const { time, options: settings } = state.store;
+  const key = keyBytes(givenKey, settings.maxKeyBytes);
+  checkOptions(options, WRITE_OPTIONS, ttlMs === undefined ? "persist()" : "expire()");
+  const expiresAt = toExpiry({ ttlMs }, time);
+  return state.change(key.length, toSyncMode(options, settings.sync), () => {
+    const old = state.find(key);
+    if (old === undefined) return { records: [], result: false };
+    return { records: [{ key, value: old.read(), expiresAt }], result: true };
+  });
+}

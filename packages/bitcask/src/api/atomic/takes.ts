@@ -1,0 +1,81 @@
+/** `take`: hands the first entries of a range to one caller, and removes or holds them. */
+import { checkOptions, type OptionNames } from "@titan/platform";
+import { checkDuration, checkSignal, toSyncMode } from "../../engine/call-arguments.js";
+import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
+import { notApplied } from "../../model/errors.js";
+import { Holds } from "./holds.js";
+import {
+  type ByteEntry,
+  type Decision,
+  deletionOf,
+  type LatestState,
+  type Version,
+} from "./latest-state.js";
+import { type BoundedRange, freeVersions, RANGE_OPTIONS, toBoundedRange } from "./range-walk.js";
+import type { TakeOptions } from "./requests.js";
+import { WaitingTakes } from "./waiting-takes.js";
+
+const OPTIONS: OptionNames<TakeOptions> = {
+  ...RANGE_OPTIONS,
+  reverse: true,
+  limit: true,
+  holdMs: true,
+  waitMs: true,
+  onError: true,
+  signal: true,
+};
+const MAX_LIMIT = 1000;
+
+export class Takes {
+  readonly #state: LatestState;
+  readonly #holds: Holds;
+  readonly waiting: WaitingTakes;
+
+  constructor(state: LatestState) {
+    this.#state = state;
+    this.#holds = new Holds(state);
+    this.waiting = new WaitingTakes(state, this.#holds);
+  }
+
+  take(options: TakeOptions): Promise<ByteEntry[]> {
+    checkOptions(options, OPTIONS, "take()");
+    const range = toBoundedRange(options, "take()");
+    const { limit = 1, holdMs, waitMs = 0, signal } = options;
+    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
+      throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);
+    }
+    checkDuration(holdMs, "holdMs");
+    if (typeof waitMs !== "number" || !(waitMs >= 0)) {
+      throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
+    }
+    checkSignal(signal);
+    const sync = toSyncMode(options, this.#state.store.options.sync);
+    const attempt = () =>
+      this.#state.change(0, sync, () => {
+        if (signal?.aborted)
+          throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
+        return this.#decide(range, limit, holdMs);
+      });
+    return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
+  }
+
+  #decide(range: BoundedRange, limit: number, holdMs?: number): Decision<ByteEntry[]> {
+    const { maxBatchBytes } = this.#state.store.options;
+    const versions: Version[] = [];
+    const entries: ByteEntry[] = [];
+    let bytes = 0;
+    for (const version of freeVersions(this.#state, range, this.#holds)) {
+      const entry = this.#state.entryOf(version);
+      bytes += RECORD_HEADER_BYTES + entry.key.length + entry.value.length;
+      if (bytes > maxBatchBytes && entries.length > 0) break;
+      versions.push(version);
+      entries.push(entry);
+      if (entries.length === limit) break;
+    }
+    if (holdMs === undefined) {
+      return { records: versions.map(({ key }) => deletionOf(key)), result: entries };
+    }
+    this.#holds.checkRoom(versions.length);
+    return { records: [], result: entries, onQueued: () => this.#holds.add(versions, holdMs) };
+  }
+}

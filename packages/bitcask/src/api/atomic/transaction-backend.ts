@@ -1,0 +1,323 @@
+/**
+ * The store's side of `transaction()`. Reads see queued writes, so the transactions on a hot key
+ * share group commits. Every answer waits in the write queue, and fails with the writes before it.
+ */
+
+import {
+  AFTER_ALL_KEYS,
+  type BufferedWrite,
+  type CommitRequest,
+  type CommitResult,
+  type KeyRead,
+  type KeySpan,
+  type PageRequest,
+  type RangePage,
+  type RangeRead,
+  type TransactionBackend,
+  type TransactionCall,
+  type TransactionCoding,
+  type TransactionLimits,
+  TransactionRunner,
+} from "@titan/platform";
+import { FrozenView, toRange } from "../../engine/read/scan.js";
+import { plainBytes } from "../../engine/write/record-buffer.js";
+import type { QueuedRecord } from "../../engine/write/write-backlog.js";
+import { keyBytes, valueBytes } from "../../model/bytes.js";
+import { type Coding, createCoding } from "../../model/coding.js";
+import type { Key } from "../../model/entries.js";
+import {
+  asNotApplied,
+  BitcaskError,
+  isBitcaskError,
+  notApplied,
+  storeReadOnly,
+} from "../../model/errors.js";
+import type { ResolvedOptions, SyncMode } from "../../model/options.js";
+import { fromKeyText, type LatestState, toKeyText, type Version } from "./latest-state.js";
+import { keysIn, toTextRange } from "./range-walk.js";
+import { DEFAULT_TIMEOUT_MS } from "./update.js";
+
+/** A commit checks and queues all keys without yielding to the event loop. */
+const MAX_KEYS = 100_000;
+const MIN_READ_BYTES = 128 * 1024 * 1024;
+const PAGE_BYTES = 1024 * 1024;
+const NOT_APPLIED = { outcome: "not-applied" } as const;
+
+interface StoreRead extends KeyRead {
+  readonly keyText: string;
+  readonly expiresAt: number;
+  readonly identity: unknown;
+  /** How many groups had been applied at the time of the read. */
+  readonly groupCount: number;
+}
+
+export function createRunner({ clock, random }: ResolvedOptions): TransactionRunner {
+  return new TransactionRunner({
+    clock,
+    random,
+    timeoutMs: DEFAULT_TIMEOUT_MS,
+    error: (code, message, details) =>
+      new BitcaskError({ ...details, ...NOT_APPLIED, code: `BITCASK_${code}`, message }),
+  });
+}
+
+export function transactionCoding<V, K extends Key, W>(
+  coding: Coding<V, K, W>,
+  options: ResolvedOptions,
+): TransactionCoding<V, K, W> {
+  const { maxKeyBytes, maxValueBytes } = options;
+  return {
+    encodeKey: (key) => keyBytes(key, maxKeyBytes),
+    encodeValue: (value) => valueBytes(coding.encode(value), maxValueBytes),
+    decodeKey: (key) => coding.key(key, NOT_APPLIED),
+    decodeValue: (value, key) => coding.value(value, key, NOT_APPLIED),
+    withValues: (values) =>
+      transactionCoding(
+        { ...createCoding({ values }), key: (key, write) => coding.key(key, write) },
+        options,
+      ),
+    spanOf(range) {
+      const { from, to } = toTextRange(range);
+      if (from >= to) return undefined;
+      return { from: fromKeyText(from), to: fromKeyText(to === AFTER_ALL_KEYS ? "" : to) };
+    },
+  };
+}
+
+export class StoreBackend implements TransactionBackend<StoreRead> {
+  readonly keyspace = "";
+  readonly limits: TransactionLimits;
+  readonly #state: LatestState;
+  readonly #runner: TransactionRunner;
+  readonly #sync: SyncMode;
+  /** What the attempt after a read-only conflict reads, so that writers cannot starve it. */
+  #view: FrozenView | undefined;
+  #isReleased = false;
+
+  constructor(state: LatestState, runner: TransactionRunner, sync: SyncMode) {
+    const { maxBatchBytes } = state.store.options;
+    this.#state = state;
+    this.#runner = runner;
+    this.#sync = sync;
+    this.limits = {
+      maxReads: MAX_KEYS,
+      maxReadBytes: Math.max(MIN_READ_BYTES, maxBatchBytes),
+      maxWrites: MAX_KEYS,
+      maxWriteBytes: maxBatchBytes,
+    };
+  }
+
+  read(keys: readonly Uint8Array[], _: TransactionCall, names: readonly string[]): StoreRead[] {
+    return this.#reading(() =>
+      keys.map((key, index) => {
+        const keyText = names[index] as string;
+        const version = this.#view
+          ? this.#state.findIn(this.#view, key)
+          : this.#state.find(key, keyText);
+        return this.#toRead(key, keyText, version, true);
+      }),
+    );
+  }
+
+  scan(page: PageRequest): RangePage<StoreRead> {
+    return this.#reading(() => {
+      const entries: StoreRead[] = [];
+      let bytes = 0;
+      const versions = this.#view
+        ? this.#versionsIn(this.#view, page)
+        : this.#versions(page, page.reverse);
+      for (const [keyText, version] of versions) {
+        const entry = this.#toRead(version.key, keyText, version);
+        entries.push(entry);
+        bytes += entry.value?.length ?? 0;
+        if (entries.length === page.limit || bytes >= PAGE_BYTES) return { entries, hasMore: true };
+      }
+      return { entries, hasMore: false };
+    });
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    this.#dropView();
+  }
+
+  commit(
+    request: CommitRequest<StoreRead>,
+    call: TransactionCall,
+  ): CommitResult | Promise<CommitResult> {
+    const isFromView = this.#view !== undefined;
+    this.#dropView();
+    if (request.writes.length > 0) return this.#commit(request, call);
+    return this.#validate(isFromView ? { reads: [], ranges: [], writes: [] } : request, call);
+  }
+
+  async #validate(request: CommitRequest<StoreRead>, call: TransactionCall): Promise<CommitResult> {
+    const { store } = this.#state;
+    const result = await this.#commit(request, call);
+    if (result.committed) return result;
+    // The view must include the writes that were called before the transaction.
+    await store.queue.backlog.lastCohort?.promise.catch(() => undefined);
+    try {
+      if (!this.#isReleased) this.#view = new FrozenView(store);
+    } catch (error) {
+      if (!isBitcaskError(error) || error.code !== "BITCASK_TOO_MANY_SNAPSHOTS") throw error;
+    }
+    return result;
+  }
+
+  #dropView(): void {
+    this.#view?.release();
+    this.#view = undefined;
+  }
+
+  #commit(
+    request: CommitRequest<StoreRead>,
+    call: TransactionCall,
+  ): CommitResult | Promise<CommitResult> {
+    const { writes } = request;
+    if (this.#state.store.isReadOnly) {
+      if (writes.length > 0) throw storeReadOnly();
+      return this.#reading(() => this.#decide(request));
+    }
+    const bytes = writes.reduce(
+      (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
+      0,
+    );
+    let hasEnded = false;
+    const result = this.#state.inTurn(bytes, (): CommitResult => {
+      call.onEndInCommit = undefined;
+      return hasEnded ? { committed: false, keys: [] } : this.#decide(request);
+    });
+    if ("committed" in result) return result;
+    // The queue is full. Until the step runs, the call can still end without having written.
+    return new Promise((resolve, reject) => {
+      call.onEndInCommit = (error) => {
+        hasEnded = true;
+        reject(error);
+      };
+      result.then(resolve, reject);
+    });
+  }
+
+  #decide({ reads, ranges, writes }: CommitRequest<StoreRead>): CommitResult {
+    const state = this.#state;
+    // Found before the reads are checked: a key that expires in between must not count as new.
+    const kept = writes.map(({ key, keepTtl }) =>
+      keepTtl ? state.find(key)?.expiresAt : undefined,
+    );
+    const keys: Uint8Array[] = [];
+    for (const read of reads) {
+      if (this.#isUntouched(read)) continue;
+      if (!isUnchanged(read, state.find(read.key, read.keyText))) keys.push(read.key);
+    }
+    for (const range of ranges) {
+      const key = this.#firstChange(range);
+      if (key !== undefined) keys.push(key);
+    }
+    if (keys.length > 0) return { committed: false, keys };
+    if (state.store.isReadOnly) return { committed: true, durable: state.pause() };
+    // Otherwise a blocking sync would come between each transaction and the next on its keys.
+    if (writes.length > 0 && this.#runner.size > 1) state.store.queue.gather();
+    const stored = state.store.queue.append(this.#toRecords(writes, kept), this.#sync);
+    return {
+      committed: true,
+      durable: writes.length > 0 ? stored : stored.then(() => state.pause()),
+    };
+  }
+
+  /** Spares a lookup if the value came from the index, and no write can have replaced it. */
+  #isUntouched({ identity, expiresAt, groupCount, keyText }: StoreRead): boolean {
+    const { store, queued } = this.#state;
+    return (
+      typeof identity === "number" &&
+      expiresAt === 0 &&
+      groupCount === store.queue.written.groupCount &&
+      !queued.newest.has(keyText)
+    );
+  }
+
+  #firstChange(range: RangeRead<StoreRead>): Uint8Array | undefined {
+    let index = 0;
+    for (const [keyText, version] of this.#versions(range, false)) {
+      const read = range.entries[index++];
+      if (read === undefined || keyText < read.keyText) return version.key;
+      if (keyText !== read.keyText || !isUnchanged(read, version)) return read.key;
+    }
+    return range.entries[index]?.key;
+  }
+
+  #toRecords(
+    writes: readonly BufferedWrite[],
+    kept: readonly (number | undefined)[],
+  ): QueuedRecord[] {
+    const { time, options } = this.#state.store;
+    // Keys with the same TTL expire together.
+    let nowMs: number | undefined;
+    const records = writes.map(({ key, value, ttlMs }, at) => {
+      if (kept[at] !== undefined || ttlMs === undefined)
+        return { key, value, expiresAt: kept[at] ?? 0 };
+      nowMs ??= time.now();
+      return { key, value, expiresAt: Math.min(nowMs + ttlMs, Number.MAX_SAFE_INTEGER) };
+    });
+    if (plainBytes(records) <= options.maxBatchBytes) return records;
+    const message = `the transaction writes more than ${options.maxBatchBytes} bytes; split it`;
+    throw notApplied("BITCASK_TRANSACTION_TOO_LARGE", message);
+  }
+
+  *#versions({ from, to }: KeySpan, reverse: boolean): Generator<[string, Version]> {
+    const span = { from: toKeyText(from), to: toKeyText(to) || AFTER_ALL_KEYS };
+    for (const keyText of keysIn(this.#state, span, reverse)) {
+      if (this.#state.queued.newest.get(keyText)?.isDelete) continue;
+      const version = this.#state.find(fromKeyText(keyText), keyText);
+      if (version !== undefined) yield [keyText, version];
+    }
+  }
+
+  *#versionsIn(view: FrozenView, { from, to, reverse }: PageRequest): Generator<[string, Version]> {
+    const range = toRange({ gte: from, lt: to.length === 0 ? undefined : to, reverse });
+    const cursor = this.#state.store.keydir.cursor({
+      ...range,
+      snapshot: view.snapshot,
+      time: view,
+    });
+    try {
+      while (cursor.next()) {
+        const version = this.#state.findIn(view, cursor.key());
+        if (version !== undefined) yield [toKeyText(version.key), version];
+      }
+    } finally {
+      cursor.close();
+    }
+  }
+
+  /** Reads do not wait for a full queue: the commit does, and notices the writes they missed. */
+  #reading<T>(read: () => T): T {
+    try {
+      this.#state.store.assertReadable();
+      this.#state.queued.catchUp();
+      return read();
+    } catch (error) {
+      throw asNotApplied(error);
+    }
+  }
+
+  #toRead(
+    key: Uint8Array,
+    keyText: string,
+    version: Version | undefined,
+    shouldCache = false,
+  ): StoreRead {
+    const value = version?.read(shouldCache);
+    const expiresAt = version?.expiresAt ?? 0;
+    const ttlMs =
+      expiresAt === 0 ? undefined : Math.max(1, expiresAt - this.#state.store.time.now());
+    const { groupCount } = this.#state.store.queue.written;
+    return { key, keyText, value, groupCount, expiresAt, ttlMs, identity: version?.identity };
+  }
+}
+
+function isUnchanged(read: StoreRead, now: Version | undefined): boolean {
+  if (now === undefined) return read.value === undefined;
+  if (read.value === undefined || read.expiresAt !== now.expiresAt) return false;
+  return read.identity === now.identity || Buffer.compare(read.value, now.read()) === 0;
+}

@@ -1,0 +1,131 @@
+/** `txn`: checks conditions and writes one of two lists as a batch. `cas` is a special case. */
+import {
+  type ComparedEntry,
+  type ConditionContext,
+  casCondition,
+  checkOptions,
+  conditionHolds,
+  type OptionNames,
+  parseCondition,
+} from "@titan/platform";
+import { batchRecords, toList } from "../../engine/call-arguments.js";
+import type { Store } from "../../engine/store.js";
+import type { QueuedRecord } from "../../engine/write/write-backlog.js";
+import { keyBytes, toBytes } from "../../model/bytes.js";
+import type { Key, TxnAnswer, TxnResult } from "../../model/entries.js";
+import type { SyncMode } from "../../model/options.js";
+import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
+import type { CasRequest, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
+
+const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
+
+type Encode<W> = (value: W) => Uint8Array;
+type ByteResult = TxnResult<Uint8Array, Uint8Array>;
+
+interface Operation extends QueuedRecord {
+  readonly type: "put" | "delete" | "get";
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+}
+
+export function transact<W>(
+  state: LatestState,
+  request: TxnRequest<W>,
+  context: ConditionContext,
+  sync: SyncMode,
+): Promise<ByteResult> {
+  const { store } = state;
+  checkOptions(request, TXN_FIELDS, "txn()");
+  const encode = (value: W) => context.encode(value);
+  const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
+    parseCondition(given, context).map((condition) => ({
+      condition,
+      key: keyBytes(given.key, store.options.maxKeyBytes),
+      value: condition.type === "value" ? condition.value : undefined,
+    })),
+  );
+  const onSuccess = toOperations(store, toList(request.then, "then"), encode);
+  const onFailure = toOperations(store, toList(request.otherwise, "otherwise"), encode);
+  const bytes = [...conditions, ...onSuccess, ...onFailure].reduce(
+    (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
+    0,
+  );
+  return state.change(bytes, sync, () => {
+    const succeeded = conditions.every(({ condition, key }) =>
+      conditionHolds(condition, toCompared(state.find(key))),
+    );
+    return perform(state, succeeded ? onSuccess : onFailure, succeeded);
+  });
+}
+
+/** The transaction that does a `cas`, and reads the key if it is not as expected. */
+export function casTransaction<W>(
+  key: Key,
+  request: CasRequest<W>,
+  context: ConditionContext,
+): TxnRequest<W> {
+  const condition = { ...casCondition(request, context), key } as TxnCompare<W>;
+  const { value, ttlMs } = request;
+  return {
+    if: [condition],
+    then: [value === undefined ? { type: "delete", key } : { type: "put", key, value, ttlMs }],
+    otherwise: [{ type: "get", key }],
+  };
+}
+
+/** Reads the disk only if the condition needs the value. The store has no revisions. */
+function toCompared(version: Version | undefined): ComparedEntry | undefined {
+  if (version === undefined) return undefined;
+  return {
+    revision: 0,
+    get value() {
+      return version.read();
+    },
+  };
+}
+
+function toOperations<W>(
+  store: Store,
+  given: readonly TxnOperation<W>[],
+  encode: Encode<W>,
+): Operation[] {
+  const writes = given
+    .filter((one) => one.type !== "get")
+    .map((one) => (one.type === "put" ? { ...one, value: encode(one.value) } : one));
+  const records = batchRecords(store, writes);
+  let next = 0;
+  return given.map((operation) => {
+    const { type } = operation;
+    const key = keyBytes(operation.key, store.options.maxKeyBytes);
+    if (type === "get") {
+      checkOptions(operation, { type: true, key: true }, "a get of txn()");
+      return { type, key, value: undefined, expiresAt: 0 };
+    }
+    const { value, expiresAt } = records[next++] as QueuedRecord;
+    return { type, key, value: value === undefined ? value : toBytes(value, "value"), expiresAt };
+  });
+}
+
+/** Each operation sees the writes of those before it. */
+function perform(
+  state: LatestState,
+  operations: readonly Operation[],
+  succeeded: boolean,
+): Decision<ByteResult> {
+  const written = new Map<string, Operation>();
+  const find = (key: Uint8Array): Version | undefined => {
+    const own = written.get(toKeyText(key));
+    if (own === undefined) return state.find(key);
+    const { value, expiresAt } = own;
+    if (value === undefined || state.store.time.hasExpired(expiresAt)) return undefined;
+    return { key, expiresAt, read: () => new Uint8Array(value) };
+  };
+  const answers = operations.map((operation): TxnAnswer<Uint8Array, Uint8Array> => {
+    const { type, key } = operation;
+    const old = type === "put" ? undefined : find(key);
+    if (type === "get") return { type, entry: old && state.entryOf(old) };
+    written.set(toKeyText(key), operation);
+    return type === "put" ? { type } : { type, existed: old !== undefined };
+  });
+  return { records: [...written.values()], result: { succeeded, answers } };
+}

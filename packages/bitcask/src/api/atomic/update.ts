@@ -1,0 +1,225 @@
+/**
+ * `update`, by optimistic concurrency control: read the latest value, call the function, and queue
+ * the result if the value is still the same; otherwise try again until the deadline. No lock is
+ * held while the function runs. With a synchronous function and room in the queue, all of that
+ * happens before the call returns, which is why nothing here is awaited unless it is a promise.
+ */
+import {
+  type Change,
+  type Clock,
+  checkOptions,
+  checkUntouched,
+  completeUpdate,
+  type KeyTurns,
+  type OptionNames,
+  onAbort,
+  REMOVE,
+  turnOfEventLoop,
+} from "@titan/platform";
+import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";
+import { keyBytes, valueBytes } from "../../model/bytes.js";
+import type { Coding } from "../../model/coding.js";
+import type { Key } from "../../model/entries.js";
+import { type BitcaskError, notApplied } from "../../model/errors.js";
+import type { SyncMode } from "../../model/options.js";
+import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
+import type { UpdateOptions } from "./requests.js";
+
+const OPTIONS: OptionNames<UpdateOptions> = {
+  ttlMs: true,
+  timeoutMs: true,
+  signal: true,
+  sync: true,
+};
+export const DEFAULT_TIMEOUT_MS = 5000;
+
+/** An attempt that needs no retry. Its answer is given once `stored` has resolved. */
+interface Finished<V> {
+  readonly stored: Promise<unknown> | undefined;
+  answer(): V | undefined;
+}
+
+export class Update<V, W> {
+  readonly #state: LatestState;
+  readonly #coding: Coding<V, Key, W>;
+  readonly #key: Uint8Array;
+  readonly #keyText: string;
+  readonly #change: Change<V, W>;
+  readonly #ttlMs: number | undefined;
+  readonly #sync: SyncMode;
+  readonly #deadline: Deadline;
+
+  constructor(
+    state: LatestState,
+    coding: Coding<V, Key, W>,
+    key: Key,
+    change: Change<V, W>,
+    options: UpdateOptions = {},
+  ) {
+    const settings = state.store.options;
+    if (typeof change !== "function")
+      throw new TypeError("update() requires a function: old => next");
+    checkOptions(options, OPTIONS, "update()");
+    const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
+    checkDuration(ttlMs, "ttlMs");
+    checkDuration(timeoutMs, "timeoutMs");
+    checkSignal(signal);
+    this.#state = state;
+    this.#coding = coding;
+    this.#key = keyBytes(key, settings.maxKeyBytes);
+    this.#keyText = toKeyText(this.#key);
+    this.#change = change;
+    this.#ttlMs = ttlMs;
+    this.#sync = toSyncMode(options, settings.sync);
+    this.#deadline = new Deadline(settings.clock, timeoutMs, signal);
+  }
+
+  async run(turns: KeyTurns): Promise<V | undefined> {
+    const { clock } = this.#state.store.options;
+    let finished: Finished<V> | undefined;
+    let tookMs = 0;
+    for (let conflicts = 0; finished === undefined; conflicts++) {
+      // Repeated conflicts must not keep timers and I/O from running.
+      if (conflicts > 1) await turnOfEventLoop();
+      const isContended = conflicts > 0 || turns.isContended(this.#keyText);
+      const turn = isContended ? turns.join([this.#keyText], tookMs) : undefined;
+      try {
+        if (turn !== undefined) await this.#deadline.race(turn.begun);
+        const startMs = clock.monotonicMs();
+        finished = await this.#attempt();
+        tookMs = clock.monotonicMs() - startMs;
+      } finally {
+        turn?.end();
+      }
+    }
+    await (finished.stored ?? this.#state.pause());
+    return finished.answer();
+  }
+
+  /** @returns `undefined` when another write changed the key meanwhile */
+  async #attempt(): Promise<Finished<V> | undefined> {
+    const state = this.#state;
+    const deadline = this.#deadline;
+    const key = this.#key;
+    deadline.check();
+    const reading = state.inTurn(0, () => ({
+      old: state.find(key, this.#keyText)?.read(),
+      stored: state.queued.newest.get(this.#keyText)?.cohort.promise,
+    }));
+    const { old, stored } = isThenable(reading) ? await deadline.race(reading) : reading;
+    let value: Uint8Array | undefined;
+    let result: V | undefined;
+    try {
+      const argument = this.#decode(old);
+      const returned = this.#change(argument);
+      const next = isThenable(returned) ? await deadline.race(returned) : returned;
+      if (next === undefined) {
+        checkUntouched(argument, () => this.#decode(old));
+        return { stored, answer: () => this.#decode(old) };
+      }
+      if (next !== REMOVE) {
+        const bytes = completeUpdate(this.#coding.codec, old, this.#coding.encode(next as W));
+        value = valueBytes(bytes, state.store.options.maxValueBytes);
+        result = this.#decode(value);
+      }
+    } catch (error) {
+      deadline.check();
+      // The error may be about a queued value, so it stands only if that value is stored.
+      const answer = (): never => {
+        throw error;
+      };
+      return { stored, answer };
+    }
+    const writing = state.inTurn(value?.length ?? 0, () => this.#commit(old, value, result));
+    return isThenable(writing) ? deadline.race(writing) : writing;
+  }
+
+  #commit(
+    old: Uint8Array | undefined,
+    value: Uint8Array | undefined,
+    result: V | undefined,
+  ): Finished<V> | undefined {
+    const state = this.#state;
+    const key = this.#key;
+    const ttlMs = this.#ttlMs;
+    const { time, queue } = state.store;
+    this.#deadline.check();
+    const current = state.find(key, this.#keyText);
+    const isSame = current && old ? Buffer.compare(current.read(), old) === 0 : !current && !old;
+    if (!isSame) return undefined;
+    const expiresAt = ttlMs === undefined ? (current?.expiresAt ?? 0) : toExpiry({ ttlMs }, time);
+    const record = value === undefined ? deletionOf(key) : { key, value, expiresAt };
+    const stored = queue.append([record], this.#sync);
+    this.#deadline.lift();
+    return { stored, answer: () => result };
+  }
+
+  /** Decodes a copy, which the caller's function may change. */
+  #decode(bytes: Uint8Array | undefined): V | undefined {
+    return (
+      bytes && this.#coding.value(new Uint8Array(bytes), this.#key, { outcome: "not-applied" })
+    );
+  }
+}
+
+function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
+  return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
+}
+
+/** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
+class Deadline {
+  readonly #clock: Clock;
+  readonly #timeoutMs: number;
+  readonly #endMs: number;
+  readonly #signal: AbortSignal | undefined;
+  #failure: BitcaskError | undefined;
+  #isLifted = false;
+
+  constructor(clock: Clock, timeoutMs: number, signal: AbortSignal | undefined) {
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+    this.#endMs = clock.monotonicMs() + timeoutMs;
+    this.#signal = signal;
+  }
+
+  /** @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
+  check(): void {
+    const isOver = this.#signal?.aborted || this.#clock.monotonicMs() >= this.#endMs;
+    if (isOver || this.#failure !== undefined) throw this.#fail();
+  }
+
+  /** Called once the write is queued: from then on, "not-applied" would be untrue. */
+  lift(): void {
+    this.#isLifted = true;
+  }
+
+  /** Waits for `work`. @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
+  async race<T>(work: PromiseLike<T>): Promise<T> {
+    let end!: () => void;
+    const ended = new Promise<never>((_, reject) => {
+      end = () => {
+        if (!this.#isLifted) reject(this.#fail());
+      };
+    });
+    const leftMs = Math.max(0, this.#endMs - this.#clock.monotonicMs());
+    const cancel = this.#clock.schedule(leftMs, end, true);
+    const stopListening = this.#signal && onAbort(this.#signal, end);
+    try {
+      return await Promise.race([work, ended]);
+    } finally {
+      cancel();
+      stopListening?.();
+    }
+  }
+
+  #fail(): BitcaskError {
+    this.#failure ??= this.#signal?.aborted
+      ? notApplied("BITCASK_ABORTED", "update() was aborted", this.#signal.reason)
+      : notApplied(
+          "BITCASK_TIMEOUT",
+          `update() did not write within ${this.#timeoutMs} ms: its function did not return, ` +
+            "the key kept changing, or the write queue stayed full",
+        );
+    return this.#failure;
+  }
+}

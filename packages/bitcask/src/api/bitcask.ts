@@ -1,0 +1,387 @@
+/**
+ * The public face of the store: it checks arguments, then hands over to `write-queue.ts`,
+ * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
+ */
+
+import { checkOptions } from "@titan/platform";
+import {
+  batchRecords,
+  MERGE_OPTIONS,
+  PUT_OPTIONS,
+  toExpiry,
+  toOnDamage,
+  toSyncMode,
+  WRITE_OPTIONS,
+} from "../engine/call-arguments.js";
+import type { MergeResult } from "../engine/merge/merge.js";
+import { openStore } from "../engine/open/open-store.js";
+import type { RecordReader } from "../engine/read/record-reader.js";
+import { FrozenView } from "../engine/read/scan.js";
+import { Snapshot } from "../engine/read/snapshot.js";
+import type { Store } from "../engine/store.js";
+import { checkKey, checkValue } from "../model/bytes.js";
+import { createCoding, RAW_CODING, type ViewOptions } from "../model/coding.js";
+import type { Entry, KeyedEntry } from "../model/entries.js";
+import { rejection, storeClosed, storeReadOnly } from "../model/errors.js";
+import {
+  type BatchOperation,
+  type BitcaskOptions,
+  type MergeOptions,
+  type PutOptions,
+  type ReadOptions,
+  resolveOptions,
+  type ScanOptions,
+  type WriteOptions,
+} from "../model/options.js";
+import type { BitcaskStats } from "../model/stats.js";
+import { AtomicCalls, Changes } from "./atomic/atomic-calls.js";
+import { streamBackup } from "./maintenance/backup.js";
+import {
+  type CheckpointOptions,
+  type CheckpointReport,
+  makeCheckpoint,
+} from "./maintenance/checkpoint.js";
+import type { CreateView, OpenBitcask } from "./signatures.js";
+import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
+
+/** For adapters. `undefined` for a store from another copy of this package. */
+export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
+
+/**
+ * An embedded key-value store. Keys and values are bytes; strings stand for their UTF-8 form.
+ *
+ * **Order.** Writes take effect in the order in which they were called, decided before the call
+ * returns its promise. **Visibility.** Reads and scans see a write from the moment it is as durable
+ * as it asked to be, which is when its promise resolves; never before. **Failures.** A rejected
+ * write says in `outcome` whether it happened. After a failed write or fsync every call fails with
+ * the same code until the store is reopened.
+ *
+ * Buffers passed in must not change until the promise has settled; buffers handed out are the
+ * caller's. A small value's `buffer` is shared with other values and cannot be transferred: copy it
+ * (`slice()`) first.
+ */
+export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
+  /** Gives {@link queueOf} access to the queue without a public member. */
+  static {
+    queueOf = (db) => (#store in db ? db.#store.queue : undefined);
+  }
+
+  /** The directory, as given to {@link Bitcask.open}. */
+  readonly directory: string;
+  readonly #store: Store;
+  readonly #changes: Changes;
+  #closing: Promise<void> | undefined;
+  /** Checkpoints under way: closing waits for them. */
+  readonly #copies = new Set<Promise<unknown>>();
+
+  private constructor(directory: string, store: Store) {
+    const changes = new Changes(
+      store,
+      (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
+    );
+    super(changes, RAW_CODING);
+    this.#changes = changes;
+    this.directory = directory;
+    this.#store = store;
+  }
+
+  /**
+   * Opens the store in `directory`, creating it unless `createIfMissing` is off. With `values` or
+   * `keys` it is a {@link TypedBitcask}; without them, a store of bytes.
+   * @throws BitcaskError `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
+   *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, `BITCASK_INDEX_FULL`,
+   *   `BITCASK_INCOMPLETE_COPY`, `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_FAILED`, `BITCASK_WRITE_FAILED`,
+   *   `BITCASK_SYNC_FAILED`
+   */
+  static open = ((directory: string, options?: BitcaskOptions & ViewOptions) =>
+    Bitcask.#open(directory, options)) as OpenBitcask;
+
+  /**
+   * Opens the store for reading, also while another process writes to it. Shows it as it was at one
+   * moment of the opening, for as long as it is open; open again to see more. That may include the
+   * latest writes before their writer was answered. Takes no lock and writes nothing; needs a file
+   * descriptor per data file, and keeps the space of files that merges remove meanwhile.
+   * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES`, …
+   */
+  static openReadOnly = ((directory: string, options?: BitcaskOptions) =>
+    Bitcask.open(directory, { ...options, readOnly: true })) as OpenBitcask;
+
+  static async #open(
+    directory: string,
+    options: BitcaskOptions & ViewOptions = {},
+  ): Promise<unknown> {
+    checkDirectory(directory);
+    const { values, keys, ...ofStore } = options;
+    const coding = values === undefined && keys === undefined ? undefined : createCoding(options);
+    const resolved = resolveOptions(coding === undefined ? options : ofStore);
+    const db = new Bitcask(directory, await openStore(directory, resolved));
+    return coding === undefined ? db : new TypedBitcask(db, db.#changes, coding, "owner");
+  }
+
+  /**
+   * The same store with typed keys and values: `db.view({ values: "json" })`. Both are strings
+   * unless the options say otherwise. Closing a view does nothing.
+   */
+  get view(): CreateView<string, string, string> {
+    return viewsOf(this, this.#changes, RAW_CODING.options);
+  }
+
+  /**
+   * Stores `value` under `key`. An empty value is a value. Calls that are answered together may get
+   * the same promise.
+   * @throws BitcaskError `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`, `BITCASK_VALUE_TOO_LARGE`,
+   *   `BITCASK_INVALID_STRING`, `BITCASK_DISK_FULL`, `BITCASK_OVERLOADED`, `BITCASK_INDEX_FULL`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_ONLY`, `BITCASK_CLOSED`, `BITCASK_WRITE_FAILED`,
+   *   `BITCASK_SYNC_FAILED`
+   */
+  put(key: Uint8Array | string, value: Uint8Array | string, options?: PutOptions): Promise<void> {
+    try {
+      const store = this.#writable();
+      checkKey(key, store.options.maxKeyBytes);
+      checkValue(value, store.options.maxValueBytes);
+      checkOptions(options, PUT_OPTIONS, "put()");
+      const expiresAt = options === undefined ? 0 : toExpiry(options, store.time);
+      return store.queue.put(key, value, expiresAt, toSyncMode(options, store.options.sync));
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** Removes `key`. @returns whether it was there, at the delete's place in the order of writes */
+  delete(key: Uint8Array | string, options?: WriteOptions): Promise<boolean> {
+    try {
+      const store = this.#writable();
+      checkKey(key, store.options.maxKeyBytes);
+      checkOptions(options, WRITE_OPTIONS, "delete()");
+      return store.queue.delete(key, toSyncMode(options, store.options.sync));
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /**
+   * Applies all operations in order, or none: also across a crash. Readers and scans see all of
+   * them at once. An empty batch does nothing.
+   * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE` and those of {@link Bitcask.put}
+   */
+  batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
+    try {
+      const store = this.#writable();
+      checkOptions(options, WRITE_OPTIONS, "batch()");
+      const records = batchRecords(store, operations);
+      const sync = toSyncMode(options, store.options.sync);
+      return records.length === 0 ? Promise.resolve() : store.queue.batch(records, sync);
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /**
+   * The value of `key`, or `undefined`. Blocks for one read of the disk.
+   * @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_READ_FAILED`, `BITCASK_UNKNOWN_CODEC`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`,
+   *   `BITCASK_INVALID_STRING`, `BITCASK_CLOSED`
+   */
+  getSync(key: Uint8Array | string): Uint8Array | undefined {
+    return this.#readerFor(key).getSync(key);
+  }
+
+  /** As {@link Bitcask.getSync}, without blocking for large values. */
+  get(key: Uint8Array | string): Promise<Uint8Array | undefined> {
+    try {
+      return Promise.resolve(this.#readerFor(key).getSoon(key));
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** As {@link Bitcask.getSync}, with the time of expiry. */
+  getEntrySync(key: Uint8Array | string): Entry | undefined {
+    return this.#readerFor(key).getEntrySync(key);
+  }
+
+  /** As {@link Bitcask.get}, with the time of expiry. */
+  async getEntry(key: Uint8Array | string): Promise<Entry | undefined> {
+    return this.#readerFor(key).getEntry(key);
+  }
+
+  /**
+   * The values of `keys`, in their order, all as of the call; `undefined` for those that are not
+   * there. Blocks for one read of the disk per small value. With `onDamage`, a damaged value does
+   * not fail the others.
+   */
+  getMany(
+    keys: readonly (Uint8Array | string)[],
+    options: ReadOptions = {},
+  ): Promise<(Uint8Array | undefined)[]> {
+    try {
+      const { reader, options: limits } = this.#readable();
+      for (const key of keys) checkKey(key, limits.maxKeyBytes);
+      const onDamage = toOnDamage(options);
+      if (options.consistent !== true) return reader.getMany(keys, onDamage);
+      const view = new FrozenView(this.#store);
+      try {
+        return reader.at(view).getMany(keys, onDamage);
+      } finally {
+        // All lookups are done, and reads under way pin their files.
+        view.release();
+      }
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /**
+   * Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
+   * a slow disk. No result depends on it: invalid keys and read errors are left to those calls.
+   * @returns `undefined` when there is nothing to wait for, as with a memory index
+   */
+  prefetch(keys: readonly (Uint8Array | string)[]): Promise<void> | undefined {
+    return this.#closing === undefined ? this.#store.keydir.prefetch?.(keys) : undefined;
+  }
+
+  /** Whether `key` is there. Reads no value, but a disk index may block and fail as in a get. */
+  has(key: Uint8Array | string): boolean {
+    return this.#readerFor(key).has(key);
+  }
+
+  /**
+   * Entries in byte order of their keys, as of the first `next()`: later writes and merges do not
+   * change them. The view ends with the last row, or when the loop is left. One that is abandoned
+   * without `return()` ends when the collector finds it, or when another scan needs its place.
+   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
+   *   and those of {@link Bitcask.getSync}
+   */
+  entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
+    return this.#readable().scans.entries(options);
+  }
+
+  /** As {@link Bitcask.entries}, keys only. Reads no values. */
+  keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    return this.#readable().scans.keys(options);
+  }
+
+  /** As {@link Bitcask.entries}, values only. */
+  values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    return this.#readable().scans.values(options);
+  }
+
+  /** As {@link Bitcask.entries}, blocking for each read: several times faster per row. */
+  entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
+    return this.#readable().scans.entriesSync(options);
+  }
+
+  /** As {@link Bitcask.keys}, without promises. */
+  keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
+    return this.#readable().scans.keysSync(options);
+  }
+
+  /**
+   * A view of the store as it is now, for reads and scans that must fit together. It has to be
+   * released.
+   * @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS`: 4,096 are open
+   */
+  snapshot(): Snapshot {
+    return new Snapshot(this.#readable());
+  }
+
+  /** Resolves once every write that resolved before the call is on stable storage. */
+  sync(): Promise<void> {
+    try {
+      return this.#writable().queue.sync();
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /**
+   * Reclaims space: rewrites the live records of files that have dead bytes or an old encryption
+   * key, and removes those files. The active file is sealed first if it has dead bytes. Reads and
+   * writes go on. A call joins a merge under way, unless it asks for `all` and that one does not.
+   * @throws BitcaskError `BITCASK_DISK_FULL` when there is no room; the store is unharmed
+   */
+  async merge(options: MergeOptions = {}): Promise<MergeResult> {
+    checkOptions(options, MERGE_OPTIONS, "merge()");
+    return this.#writable().merger.mergeAll(options.all === true);
+  }
+
+  /**
+   * Copies the store into `directory`, which must be new or empty. With hard links that takes
+   * milliseconds at any size; without them (exFAT, another file system) files are copied. The copy
+   * has every write that resolved before the call, and is durable when the promise resolves. A copy
+   * that a crash interrupted is refused when opened.
+   * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_DISK_FULL`, …
+   */
+  async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<CheckpointReport> {
+    checkDirectory(directory);
+    const copy = makeCheckpoint(this.#writable(), directory, options);
+    this.#copies.add(copy);
+    try {
+      return await copy;
+    } finally {
+      this.#copies.delete(copy);
+    }
+  }
+
+  /**
+   * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every
+   * record is checked, reads and writes go on. Chunks are of about 1 MiB and the caller may keep
+   * them. End the loop, or call `return()`, to let merges remove the files again.
+   * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, …
+   */
+  backup(): AsyncIterableIterator<Uint8Array> {
+    return streamBackup(this.#readable());
+  }
+
+  /** The store's current figures; see {@link BitcaskStats}. */
+  stats(): BitcaskStats {
+    return this.#readable().stats();
+  }
+
+  /**
+   * Completes queued writes, syncs, records the clean end and releases the directory. Idempotent.
+   * It waits for each `deleteRange`, and for each `update` and `transaction` up to its `timeoutMs`.
+   * @throws BitcaskError the error that stopped the store, such as `BITCASK_WRITE_FAILED` or
+   *   `BITCASK_SYNC_FAILED`; everything is released all the same
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#closeAfterCalls();
+    return this.#closing;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #closeAfterCalls(): Promise<void> {
+    const calls = [...this.#copies, ...this.#changes.stop()];
+    if (calls.length > 0) await Promise.allSettled(calls);
+    await this.#store.close();
+  }
+
+  #readable(outcome?: "not-applied"): Store {
+    if (this.#closing !== undefined) throw storeClosed(outcome);
+    this.#store.health.assertSound();
+    return this.#store;
+  }
+
+  #readerFor(key: Uint8Array | string): RecordReader {
+    const store = this.#readable();
+    checkKey(key, store.options.maxKeyBytes);
+    return store.reader;
+  }
+
+  #writable(): Store {
+    if (this.#closing !== undefined) throw storeClosed("not-applied");
+    if (this.#store.isReadOnly) throw storeReadOnly();
+    this.#store.health.assertSound();
+    return this.#store;
+  }
+}
+
+function checkDirectory(directory: unknown): void {
+  if (typeof directory !== "string" || directory === "") {
+    throw new TypeError("directory must be a non-empty string");
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * A copy of a running store by hard links: sealed files never change, so a second name is a copy.
+ * Where no link can be made, they are copied. The end of the file that takes writes is copied, or
+ * sealed when there is much of it.
+ */
+
+import { checkOptions, createSyncedFile, posixCode } from "@titan/platform";
+import type { Store } from "../../engine/store.js";
+import { dataFileName, hintFileName } from "../../files/data-file.js";
+import type { Manifest } from "../../files/format/manifest.js";
+import { type BitcaskOptions, resolveOptions } from "../../model/options.js";
+import { linkOrCopy } from "../../model/system/file-system-limits.js";
+import { writeFailure } from "../../model/system/io-errors.js";
+import { CopyTarget } from "./copy-target.js";
+import { type FrozenFile, type FrozenFiles, freezeFiles } from "./frozen-files.js";
+
+/** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
+const MAX_COPIED_BYTES = 1024 * 1024;
+
+export interface CheckpointOptions {
+  /** The index of the copy. If it differs, the first opening builds it. @default the store's */
+  readonly index?: BitcaskOptions["index"];
+}
+
+export interface CheckpointReport {
+  readonly files: number;
+  /** Bytes of data files, most of them shared with the store. */
+  readonly bytes: number;
+  /** Bytes of data files that were copied rather than linked. */
+  readonly copiedBytes: number;
+}
+
+/** @throws BitcaskError; the target is then as it was, or marked as incomplete */
+export async function makeCheckpoint(
+  store: Store,
+  directory: string,
+  options: CheckpointOptions,
+): Promise<CheckpointReport> {
+  checkOptions(options, { index: true }, "checkpoint()");
+  const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
+  const index = mode === "disk" ? mode : undefined;
+  try {
+    return await CopyTarget.fill(store.options.fileSystem, directory, async (target) => {
+      const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk");
+      const manifest: Manifest = { ...frozen.manifest, index };
+      return fill(store, { ...frozen, manifest }, target).finally(() => frozen.release());
+    });
+  } catch (error) {
+    throw writeFailure(error, "create a checkpoint in", directory);
+  }
+}
+
+async function fill(
+  store: Store,
+  { files, runs, manifest }: FrozenFiles,
+  target: CopyTarget,
+): Promise<CheckpointReport> {
+  let copiedBytes = 0;
+  for (const frozen of files) {
+    const { file, bytes, isSealed } = frozen;
+    if (isSealed) {
+      const path = target.claim(dataFileName(file.id));
+      const isCopied = (await linkOrCopy(target.fileSystem, file.path, path)) === "copied";
+      if (isCopied) copiedBytes += bytes;
+      await linkHint(store, file.id, target);
+    } else {
+      await copyTail(store, frozen, target);
+      copiedBytes += bytes;
+    }
+  }
+  for (const name of runs) {
+    const { fileSystem } = target;
+    await linkOrCopy(fileSystem, fileSystem.join(store.parts.directory, name), target.claim(name));
+  }
+  await target.complete(manifest);
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+  return { files: files.length, bytes, copiedBytes };
+}
+
+async function linkHint(store: Store, fileId: number, target: CopyTarget): Promise<void> {
+  const { fileSystem } = store.options;
+  const path = fileSystem.join(store.parts.directory, hintFileName(fileId));
+  try {
+    await linkOrCopy(fileSystem, path, target.claim(hintFileName(fileId)));
+  } catch (error) {
+    // The hint has not been written yet; the copy's first opening reads the data file instead.
+    if (posixCode(error) !== "ENOENT") throw error;
+  }
+}
+
+async function copyTail(store: Store, frozen: FrozenFile, target: CopyTarget): Promise<void> {
+  const { file } = frozen;
+  const bytes = Buffer.allocUnsafe(frozen.bytes);
+  const count = await store.files.readerOf(file).read(bytes, 0);
+  if (count < bytes.length) throw new Error(`${file.path} is truncated`);
+  await createSyncedFile(target.fileSystem, target.claim(dataFileName(file.id)), bytes);
+}

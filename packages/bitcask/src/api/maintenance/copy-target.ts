@@ -1,0 +1,92 @@
+/**
+ * The directory that a checkpoint or a restore fills. Marked as incomplete before the first file
+ * comes and until the manifest is durable: after a crash it is whole, or refused, or not there.
+ */
+
+import { createSyncedFile, type FileSystem, posixCode, syncNames } from "@titan/platform";
+import {
+  absolutePath,
+  createDirectory,
+  INCOMPLETE_NAME,
+  syncAncestors,
+} from "../../engine/open/directory.js";
+import { encodeManifest, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
+import { BitcaskError } from "../../model/errors.js";
+import { isSystemName } from "../../model/system/file-system-limits.js";
+
+export class CopyTarget {
+  readonly fileSystem: FileSystem;
+  readonly directory: string;
+  readonly #hasMadeDirectory: boolean;
+  readonly #names: string[] = [];
+
+  private constructor(fileSystem: FileSystem, directory: string, hasMadeDirectory: boolean) {
+    this.fileSystem = fileSystem;
+    this.directory = directory;
+    this.#hasMadeDirectory = hasMadeDirectory;
+  }
+
+  /**
+   * Marks the directory and runs `fill`, which has to call `complete`. A failure removes what was
+   * made.
+   * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`
+   */
+  static async fill<T>(
+    fileSystem: FileSystem,
+    path: string,
+    fill: (target: CopyTarget) => Promise<T>,
+  ): Promise<T> {
+    const directory = absolutePath(fileSystem, path);
+    const isMissing = (await fileSystem.stat(directory)) === undefined;
+    await createDirectory(fileSystem, directory, true);
+    const target = new CopyTarget(fileSystem, directory, isMissing);
+    const found = (await fileSystem.list(directory)).find((name) => !isSystemName(name));
+    if (found !== undefined) {
+      const message = `${directory} is not empty (${found}); the target must be a new or empty directory`;
+      throw new BitcaskError({ code: "BITCASK_TARGET_NOT_EMPTY", message, file: directory });
+    }
+    try {
+      await createSyncedFile(fileSystem, target.claim(INCOMPLETE_NAME), new Uint8Array(0));
+      await syncNames(fileSystem, directory);
+      await syncAncestors({ fileSystem, directory });
+      return await fill(target);
+    } catch (error) {
+      await target.#abandon();
+      throw error;
+    }
+  }
+
+  /** The path of a file that is about to be made. */
+  claim(name: string): string {
+    this.#names.push(name);
+    return this.fileSystem.join(this.directory, name);
+  }
+
+  /** Writes the manifest and removes the mark. All files must have been written and synced. */
+  async complete(manifest: Manifest): Promise<void> {
+    const { fileSystem, directory } = this;
+    const path = this.claim(MANIFEST_NAME);
+    const aside = this.claim(`${MANIFEST_NAME}.tmp`);
+    await createSyncedFile(fileSystem, aside, encodeManifest(manifest));
+    await syncNames(fileSystem, directory);
+    await fileSystem.rename(aside, path);
+    await syncNames(fileSystem, directory);
+    await fileSystem.unlink(fileSystem.join(directory, INCOMPLETE_NAME));
+    await syncNames(fileSystem, directory);
+  }
+
+  /** Removes what was made; what cannot be removed stays marked. */
+  async #abandon(): Promise<void> {
+    const { fileSystem, directory } = this;
+    // The mark goes last, and only when nothing that it warns of is left.
+    let isClean = true;
+    for (const name of [...this.#names].reverse()) {
+      if (name === INCOMPLETE_NAME && !isClean) return;
+      const path = fileSystem.join(directory, name);
+      await fileSystem.unlink(path).catch((error: unknown) => {
+        if (posixCode(error) !== "ENOENT") isClean = false;
+      });
+    }
+    if (this.#hasMadeDirectory) await fileSystem.removeDirectory(directory).catch(() => undefined);
+  }
+}

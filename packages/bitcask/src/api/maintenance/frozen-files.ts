@@ -1,0 +1,96 @@
+/**
+ * The files that make up a store at one moment, for copying: they stay on disk until released, and
+ * the bytes within the sizes given never change.
+ */
+import { turnOfEventLoop } from "@titan/platform";
+import type { Store } from "../../engine/store.js";
+import type { DataFile } from "../../files/data-file.js";
+import type { FileSet } from "../../files/file-set.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import type { Manifest } from "../../files/format/manifest.js";
+import { withProgress, withTime } from "../../files/manifest-store.js";
+
+export interface FrozenFile {
+  readonly file: DataFile;
+  /** The size when it was frozen; the active file goes on growing behind it. */
+  readonly bytes: number;
+  readonly isSealed: boolean;
+}
+
+export interface FrozenFiles {
+  /** The manifest of an exact copy. */
+  readonly manifest: Manifest;
+  readonly files: readonly FrozenFile[];
+  /** The names of the runs that the manifest lists. */
+  readonly runs: readonly string[];
+  /** Lets merges remove the files. Idempotent. */
+  release(): void;
+}
+
+/**
+ * Freezes the store between two groups of writes.
+ * @param maxTailBytes an active file with more records than this is sealed first
+ * @param keepsRuns whether the copy includes a disk index, rather than rebuilding it
+ */
+export function freezeFiles(
+  store: Store,
+  maxTailBytes: number,
+  keepsRuns = false,
+): Promise<FrozenFiles> {
+  const { files, manifest, log, time, diskIndex } = store.parts;
+  if (store.isReadOnly) {
+    const { current } = manifest;
+    // Without a record of time, the copy corrects its expiries as this store did.
+    const known = current.time === undefined ? current : withTime(current, time);
+    const nextSequence = log.upcomingSequence;
+    return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
+  }
+  return store.queue.exclusively(async () => {
+    if (log.file.size - DATA_HEADER_BYTES > maxTailBytes) await log.rotate();
+    // Reading the time notices a wall clock that was set, which may queue a new manifest.
+    time.now();
+    await manifest.settled();
+    // The manifest lists new data files and runs some microtasks before they are in use.
+    const isInUse = () =>
+      manifest.current.files.every(({ id }) => files.has(id)) &&
+      diskIndex?.matches(manifest.current) !== false;
+    while (!isInUse()) await turnOfEventLoop();
+    const listed = manifest.current.files.map(({ id }) => files.get(id));
+    const runs = keepsRuns ? diskIndex?.pinRuns() : undefined;
+    return freeze(files, listed, withProgress(manifest.current, time, log), runs);
+  });
+}
+
+/** Releases the files of backups that were abandoned without `return()`. */
+const forgotten = new FinalizationRegistry<() => void>((release) => release());
+
+function freeze(
+  set: FileSet,
+  listed: readonly DataFile[],
+  manifest: Manifest,
+  runs?: { readonly names: readonly string[]; release(): void },
+): FrozenFiles {
+  for (const file of listed) set.pin(file);
+  let isReleased = false;
+  const release = (): void => {
+    if (isReleased) return;
+    isReleased = true;
+    for (const file of listed) set.unpin(file);
+    runs?.release();
+  };
+  const frozen: FrozenFiles = {
+    manifest: {
+      ...manifest,
+      files: listed.map(({ id, size, isSealed, keptTombstoneBytes }) => {
+        return { id, durableBytes: size, isSealed, keptTombstoneBytes };
+      }),
+      obsoleteFileIds: [],
+      indexState: runs && manifest.indexState,
+    },
+    runs: runs?.names ?? [],
+    files: listed.map((file) => ({ file, bytes: file.size, isSealed: file.isSealed })),
+    release,
+  };
+  forgotten.register(frozen, release);
+  return frozen;
+}

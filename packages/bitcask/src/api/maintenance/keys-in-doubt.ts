@@ -1,0 +1,160 @@
+/**
+ * Works out which keys a repair may have set back: those whose newest surviving value is older than
+ * a lost record that was, or could have been, theirs.
+ */
+import type { FileHandle, FileSystem } from "@titan/platform";
+import { openStore } from "../../engine/open/open-store.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import { CONTROL, createRecordHeader, keyOf, TOMBSTONE } from "../../files/format/record-format.js";
+import { FileWindow, type RecordVisitor, scanRecords } from "../../files/record-scanner.js";
+import { withoutBadBlocks } from "../../files/unreadable-blocks.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { Damage, LostRecord } from "./damage.js";
+import type { ExaminedFile, StoreExamination } from "./store-examination.js";
+
+export interface KeyInDoubt {
+  readonly key: Uint8Array;
+  /**
+   * - `"older-value"`: a newer value was lost.
+   * - `"undeleted"`: its deletion was lost.
+   * - `"unknown"`: a newer record was lost whose key is unknown, and may have been this one.
+   */
+  readonly reason: "older-value" | "undeleted" | "unknown";
+}
+
+export interface Doubts {
+  /** The keys whose value may be outdated, those with a known reason first. */
+  readonly keysInDoubt: readonly KeyInDoubt[];
+  /** Keys in doubt beyond the 10,000 that are listed. */
+  readonly moreKeysInDoubt: number;
+}
+
+const MAX_LISTED = 10_000;
+/** Further lost records count as unknown. */
+const MAX_KNOWN = 100_000;
+
+type Loss = Pick<LostRecord, "sequence" | "isDeletion">;
+
+export class Losses {
+  /** The newest lost record of each key, by its Latin-1 text. */
+  readonly #known = new Map<string, Loss>();
+  /** All lost records with an unknown key have a lower sequence number. */
+  #unknownBefore = 0;
+  /** The same for records of which only the length of the key can be trusted. */
+  readonly #unknownByLength = new Map<number, number>();
+
+  /** Reads the damaged files, so it comes before they are moved. */
+  static async of(fileSystem: FileSystem, examination: StoreExamination): Promise<Losses> {
+    const { survey, files, damages } = examination;
+    const losses = new Losses();
+    if (damages.omitted > 0) losses.#addUnknown(Infinity);
+    for (const { id, durableBytes } of survey.missing) {
+      if (durableBytes > DATA_HEADER_BYTES) losses.#addUnknown(sequenceAfter(id, files));
+    }
+    for (const file of files.filter(({ mustBeSalvaged }) => mustBeSalvaged)) {
+      const { id, path, listed } = file.member;
+      const end = listed?.isSealed ? listed.durableBytes : Infinity;
+      const hitsRecords = ({ kind, file, offset, bytes }: Damage): boolean =>
+        kind === "data" && file === path && offset + bytes > DATA_HEADER_BYTES && offset < end;
+      const handle = withoutBadBlocks(await fileSystem.open(path, "read"));
+      try {
+        for (const damage of damages.items.filter(hitsRecords)) {
+          await losses.#addDamage(damage, file, handle, sequenceAfter(id, files));
+        }
+      } finally {
+        await handle.close();
+      }
+    }
+    return losses;
+  }
+
+  get isEmpty(): boolean {
+    return this.#known.size + this.#unknownByLength.size + this.#unknownBefore === 0;
+  }
+
+  /** Compares the keys of the repaired store with the losses. */
+  async findDoubts(directory: string, options: ResolvedOptions): Promise<Doubts> {
+    const known: KeyInDoubt[] = [];
+    const unknown: KeyInDoubt[] = [];
+    let count = 0;
+    const store = await openStore(directory, { ...options, readOnly: true, ordered: true });
+    try {
+      for await (const { key, sequence } of store.scans.records({}, false)) {
+        const reason = this.#reasonFor(key, sequence);
+        if (reason === undefined) continue;
+        const list = reason === "unknown" ? unknown : known;
+        if (list.length < MAX_LISTED) list.push({ key, reason });
+        count += 1;
+      }
+    } finally {
+      await store.close();
+    }
+    const keysInDoubt = [...known, ...unknown].slice(0, MAX_LISTED);
+    return { keysInDoubt, moreKeysInDoubt: count - keysInDoubt.length };
+  }
+
+  #reasonFor(key: Uint8Array, sequence: number): KeyInDoubt["reason"] | undefined {
+    const loss = this.#known.get(textOf(key));
+    if (loss !== undefined && sequence < loss.sequence)
+      return loss.isDeletion ? "undeleted" : "older-value";
+    const before = Math.max(this.#unknownBefore, this.#unknownByLength.get(key.length) ?? 0);
+    // Sequence numbers are consecutive, so the newest lost record is at most `before - 1`.
+    return sequence < before - 1 ? "unknown" : undefined;
+  }
+
+  /** @param fileBound all records of the file have a lower sequence number */
+  async #addDamage(
+    { offset, bytes, lost: [lost] }: Damage,
+    file: ExaminedFile,
+    handle: FileHandle,
+    fileBound: number,
+  ): Promise<void> {
+    if (lost?.source === "hint") return this.#addKnown(lost.key, lost);
+    const { salt, cipher, member, range } = file;
+    const end = offset + bytes;
+    if (salt === undefined || end > range.to) return this.#addUnknown(fileBound);
+    const source = { handle, salt, cipher, path: member.path };
+    // The parts of a broken batch are intact.
+    const visit: RecordVisitor = (header, buffer, at) => {
+      const loss = { sequence: header.sequence, isDeletion: (header.flags & TOMBSTONE) !== 0 };
+      if (!(header.flags & CONTROL)) this.#addKnown(keyOf(header, buffer, at), loss);
+    };
+    if ((await scanRecords(source, offset, end, visit)).fault === undefined) return;
+    // Only a merge writes records out of order.
+    const next = createRecordHeader();
+    const hasNext =
+      member.header?.isMerged === false &&
+      typeof (await new FileWindow(source, range.to).showRecord(end, next, salt)) === "number";
+    const before = hasNext ? next.sequence : fileBound;
+    if (lost === undefined) return this.#addUnknown(before);
+    // The damage may have hit the key or the sequence number.
+    const { key, isDeletion } = lost;
+    this.#addKnown(key, { sequence: hasNext ? before - 1 : lost.sequence, isDeletion });
+    const { length } = key;
+    this.#unknownByLength.set(length, Math.max(before, this.#unknownByLength.get(length) ?? 0));
+  }
+
+  #addKnown(key: Uint8Array, { sequence, isDeletion }: Loss): void {
+    const text = textOf(key);
+    if (this.#known.size === MAX_KNOWN) this.#addUnknown(sequence + 1);
+    else if (sequence > (this.#known.get(text)?.sequence ?? 0))
+      this.#known.set(text, { sequence, isDeletion });
+  }
+
+  #addUnknown(before: number): void {
+    this.#unknownBefore = Math.max(this.#unknownBefore, before);
+  }
+}
+
+/** A sequence number above all in file `id`: the first in a file that took writes after it. */
+function sequenceAfter(id: number, files: readonly ExaminedFile[]): number {
+  const later = files.filter(({ member }) => member.id > id && member.header?.isMerged === false);
+  return later.reduce(
+    (least, { examination }) => Math.min(least, examination.firstSequence),
+    Infinity,
+  );
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key).toString("latin1");
+}

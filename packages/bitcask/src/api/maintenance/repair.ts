@@ -1,0 +1,404 @@
+/**
+ * Makes a consistent store of everything that is intact.
+ *
+ * Sound files stay as they are. Of a damaged one, the sound records and whole batches go to a new
+ * file; deletions stay deletions. Which record of a key is the newest is decided by sequence
+ * numbers, as on every opening. The order of steps lets a crash at any point leave the store as
+ * before or as after: new files are synced, everything replaced gets a hard link in `damaged-<n>`,
+ * the manifest is replaced, and only then the original names are removed.
+ */
+
+import { type FileSystem, syncNames } from "@titan/platform";
+import { MergeOutput } from "../../engine/merge/merge-output.js";
+import { absolutePath, type DirectoryContext, dataFileId } from "../../engine/open/directory.js";
+import { lockStore } from "../../engine/open/lock-file.js";
+import { type DataFile, hintFileName } from "../../files/data-file.js";
+import { KeyRing } from "../../files/encryption/key-ring.js";
+import { IMAGE_NAME } from "../../files/format/image-format.js";
+import { MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
+import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../../files/format/record-format.js";
+import { ManifestStore, withFiles } from "../../files/manifest-store.js";
+import {
+  type ByteRange,
+  everyMegabyte,
+  type RecordVisitor,
+  scanRecords,
+} from "../../files/record-scanner.js";
+import { withoutBadBlocks } from "../../files/unreadable-blocks.js";
+import { BitcaskError, isBitcaskError } from "../../model/errors.js";
+import { Health } from "../../model/health.js";
+import { type ResolvedOptions, resolveOptions } from "../../model/options.js";
+import { linkOrCopy } from "../../model/system/file-system-limits.js";
+import { readFailure } from "../../model/system/io-errors.js";
+import { buildIndex } from "./build-index.js";
+import { type Doubts, Losses } from "./keys-in-doubt.js";
+import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
+import { surveyStore } from "./store-survey.js";
+import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
+
+export interface RepairOptions extends VerifyOptions {
+  /** Memory for rebuilding a disk index, as for opening a store. */
+  readonly indexMemoryBytes?: number | undefined;
+}
+
+/** `keysInDoubt` is present if records were lost. If it could not be made, a warning says why. */
+export interface RepairReport extends Partial<Doubts> {
+  /** False: nothing was damaged, and nothing was done. */
+  readonly isChanged: boolean;
+  /** Present if a disk index had to be rebuilt. If that failed, a warning says why. */
+  readonly isIndexRebuilt?: boolean;
+  /** What was found before. Its `damages` say what is lost. */
+  readonly found: VerifyReport;
+  /** Records copied out of damaged files. */
+  readonly recordsSalvaged: number;
+  /** The folder with the replaced files, unchanged; `undefined` when there are none. */
+  readonly asideDirectory: string | undefined;
+  readonly movedAside: readonly string[];
+  /** Losses that may have happened but cannot be determined. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
+ * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
+ * is lost has its next older one again, if there is one; `keysInDoubt` names every key for which
+ * that is possible. A disk index is not kept but rebuilt.
+ *
+ * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
+ * a deleted key may then come back. The report warns of it.
+ * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
+ *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
+ *   `BITCASK_READ_FAILED`, …
+ */
+export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
+  const { onProgress, ...ofStore } = options;
+  const resolved = resolveOptions(ofStore);
+  const directory = absolutePath(resolved.fileSystem, path);
+  try {
+    // This comes before the lock, so that a directory without a store is left untouched.
+    await surveyStore({ fileSystem: resolved.fileSystem, directory });
+    const keys = await KeyRing.open(options.encryption, resolved.random);
+    const lock = await lockStore(resolved, directory);
+    let report: RepairReport;
+    let losses: Losses;
+    try {
+      const { clock, random } = resolved;
+      const context = { fileSystem: lock.fileSystem, directory, clock, random };
+      const examination = await examineStore(context, keys, onProgress);
+      losses = await Losses.of(context.fileSystem, examination);
+      report = await mend(context, resolved, examination, keys);
+    } finally {
+      await lock.release();
+    }
+    report = await withIndex(report, directory, resolved);
+    return losses.isEmpty
+      ? report
+      : await withDoubts(report, losses.findDoubts(directory, resolved));
+  } catch (error) {
+    throw readFailure(error, "repair the store in", directory);
+  }
+}
+
+async function withIndex(
+  report: RepairReport,
+  directory: string,
+  options: ResolvedOptions,
+): Promise<RepairReport> {
+  const { index } = report.found;
+  if (index === undefined || (index !== "missing" && !report.isChanged)) return report;
+  const failures = await buildIndex(directory, options);
+  const isIndexRebuilt = failures.length === 0;
+  const isChanged = report.isChanged || isIndexRebuilt;
+  return { ...report, isChanged, isIndexRebuilt, warnings: [...report.warnings, ...failures] };
+}
+
+/** The repair is complete by now, so a failure is only a warning. */
+async function withDoubts(report: RepairReport, doubts: Promise<Doubts>): Promise<RepairReport> {
+  try {
+    return { ...report, ...(await doubts) };
+  } catch (error) {
+    if (!isBitcaskError(error)) throw error;
+    const warning = `any key may have an older or deleted value again; they could not be listed: ${error.message}`;
+    return { ...report, warnings: [...report.warnings, warning] };
+  }
+}
+
+async function mend(
+  context: DirectoryContext,
+  options: ResolvedOptions,
+  examination: StoreExamination,
+  keys: KeyRing,
+): Promise<RepairReport> {
+  const { survey, damages } = examination;
+  const found = toReport(examination, damages.items);
+  const warnings = warningsOf(examination);
+  if (found.ok) {
+    const untouched = { isChanged: false, found, recordsSalvaged: 0, movedAside: [] };
+    return { ...untouched, asideDirectory: undefined, warnings };
+  }
+  const { fileSystem, directory } = context;
+  const salvaged: SalvagedFile[] = [];
+  let quarantine: Quarantine | undefined;
+  const health = new Health();
+  try {
+    let fileId = lowestFreeId(examination);
+    for (const examined of examination.files.filter((file) => file.mustBeSalvaged)) {
+      const id = fileId++;
+      const { storeId } = survey;
+      const salt = options.random.nextInt(2 ** 32);
+      const cipher = keys.cipherOfNew({ fileId: id, salt, storeId });
+      const createdAtMs = Math.floor(options.clock.wallMs());
+      const identity = { id, salt, storeId, createdAtMs, cipher };
+      // A hint is built in memory, and a disk index needs none.
+      const hasHint = examination.index === undefined;
+      const output = new MergeOutput(fileSystem, directory, identity, undefined, hasHint);
+      salvaged.push(await salvageFile(fileSystem, examined, output));
+    }
+    quarantine = await Quarantine.create(fileSystem, directory);
+    await quarantine.keep(replacedNames(examination));
+    const next = nextManifest(examination, salvaged, fileId);
+    const base = survey.manifest ?? { ...next, generation: 0 };
+    await new ManifestStore(fileSystem, directory, health, base).replace(() => next);
+  } catch (error) {
+    // Once the manifest may have been replaced, both old and new files are needed.
+    if (!health.isPoisoned) {
+      for (const file of salvaged) await file.abandon();
+      await quarantine?.abandon();
+    }
+    throw error;
+  }
+  await quarantine.removeOriginals();
+  const isUnused = quarantine.paths.length === 0 && examination.index === "damaged";
+  if (isUnused) await quarantine.abandon();
+  return {
+    isChanged: true,
+    found,
+    recordsSalvaged: salvaged.reduce((sum, { recordsKept }) => sum + recordsKept, 0),
+    asideDirectory: isUnused ? undefined : quarantine.directory,
+    movedAside: quarantine.paths,
+    warnings,
+  };
+}
+
+function warningsOf({ survey, damages }: StoreExamination): string[] {
+  const warnings: string[] = [];
+  if (survey.manifest === undefined) {
+    warnings.push(
+      "the manifest was lost: a key whose deletion was removed by a merge may reappear",
+    );
+    if (survey.salvagedTime === undefined) {
+      warnings.push(
+        "the store's time was lost: expiries are off by the sum of all past clock adjustments",
+      );
+    }
+  }
+  const hidesUnknown = damages.items.some(
+    ({ kind, bytes, lost }) =>
+      (kind === "data" || kind === "name") && bytes > 0 && lost.length === 0,
+  );
+  if (hidesUnknown) {
+    warnings.push(
+      "not all lost records are known: keys that they deleted or replaced may reappear",
+    );
+  }
+  return warnings;
+}
+
+/** An id that no file has or had, whatever its name says. */
+function lowestFreeId({ survey }: StoreExamination): number {
+  const named = survey.names.map((name) => Number(/^(\d{10})\./.exec(name)?.[1] ?? 0));
+  const ids = survey.members.map(({ id }) => id);
+  return Math.max(survey.manifest?.nextFileId ?? 1, ...[...named, ...ids].map((id) => id + 1));
+}
+
+/** Names that do not stay in the store. */
+function replacedNames({ survey, files, damages }: StoreExamination): string[] {
+  const names = new Set<string>(survey.intruders);
+  for (const { member, mustBeSalvaged, hint } of files) {
+    if (mustBeSalvaged) names.add(member.name);
+    if (mustBeSalvaged || hint === "damaged") names.add(hintFileName(member.id));
+  }
+  const kept = new Set(
+    files.filter((file) => !file.mustBeSalvaged).map(({ member }) => member.path),
+  );
+  for (const name of survey.names) {
+    const isRefused = damages.items.some(
+      ({ kind, file }) => kind === "name" && file.endsWith(name) && !kept.has(file),
+    );
+    if (isRefused) names.add(name);
+  }
+  if (survey.manifest === undefined) names.add(MANIFEST_NAME);
+  // The image describes the files as they were before the repair.
+  if (survey.names.includes(IMAGE_NAME)) names.add(IMAGE_NAME);
+  return [...names];
+}
+
+function nextManifest(
+  examination: StoreExamination,
+  salvaged: readonly SalvagedFile[],
+  nextFileId: number,
+): Manifest {
+  const { survey, files } = examination;
+  const { manifest, storeId } = survey;
+  const kept = files.filter(({ mustBeSalvaged }) => !mustBeSalvaged);
+  const created = salvaged.flatMap(({ created }) => (created === undefined ? [] : [created]));
+  const listed = kept.map(({ member: { id, size, listed } }) => {
+    return listed ?? { id, durableBytes: size, isSealed: true, keptTombstoneBytes: 0 };
+  });
+  const highest = Math.max(0, ...files.map(({ examination }) => examination.highestSequence));
+  const floor = Math.max(0, ...files.map(({ examination }) => examination.timeFloorMs));
+  const replaced = replacedNames(examination).flatMap((name) => dataFileId(name) ?? []);
+  return {
+    // This keeps the store's time, by which expiries are counted.
+    ...(manifest ?? survey.salvagedTime),
+    // If a crash leaves the image behind, opening must not mistake the repair for a merge.
+    imageCrc: undefined,
+    nextImageCrc: undefined,
+    index: examination.index && "disk",
+    indexState: undefined,
+    storeId,
+    generation: manifest?.generation ?? 0,
+    nextFileId,
+    nextSequence: Math.max(manifest?.nextSequence ?? 1, highest + 1),
+    timeFloorMs: Math.max(manifest?.timeFloorMs ?? 0, floor),
+    files: withFiles(listed, created),
+    obsoleteFileIds: [
+      ...new Set([...(manifest?.obsoleteFileIds ?? []), ...replaced.filter((id) => id > 0)]),
+    ],
+  };
+}
+
+interface SalvagedFile {
+  /** The new file; `undefined` if there was nothing to keep. */
+  readonly created: DataFile | undefined;
+  readonly recordsKept: number;
+  /** Takes back what was written. */
+  abandon(): Promise<void>;
+}
+
+/**
+ * Copies what is intact in a damaged file to a new one, sequence numbers and deletions included.
+ * The new file has its final name and is synced; the name is durable after a sync of the directory.
+ * Batches lose their marks: only whole ones are copied, and the new file counts as a whole or not
+ * at all.
+ */
+async function salvageFile(
+  fileSystem: FileSystem,
+  examined: ExaminedFile,
+  output: MergeOutput,
+): Promise<SalvagedFile> {
+  const { member, examination, range } = examined;
+  let recordsKept = 0;
+  const visit: RecordVisitor = (header, buffer, at) => {
+    if (header.flags & CONTROL) return; // Time floors go to the manifest.
+    const key = keyOf(header, buffer, at);
+    const value = header.flags & TOMBSTONE ? undefined : storedValueOf(header, buffer, at);
+    output.add({ key, value, expiresAt: header.expiresAt }, header.sequence, header.flags);
+    recordsKept += 1;
+  };
+  try {
+    if (examined.salt !== undefined) {
+      const handle = withoutBadBlocks(await fileSystem.open(member.path, "read"));
+      try {
+        const { salt, cipher } = examined;
+        const source = { handle, salt, cipher, path: member.path };
+        for (const { from, to } of goodRanges(range, examination.badRanges)) {
+          const flushing = everyMegabyte(() => output.flushIfLarge());
+          const stop = await scanRecords(source, from, to, visit, flushing);
+          if (stop.fault !== undefined) throw changed(member.path, stop.offset);
+        }
+      } finally {
+        await handle.close();
+      }
+      for (const { key, sequence } of examination.knownDeletions) {
+        output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
+      }
+    }
+    const created = await output.finish();
+    return { created, recordsKept, abandon: () => output.abandon() };
+  } catch (error) {
+    await output.abandon();
+    throw error;
+  }
+}
+
+/** What is left of `range` without the bad ones. */
+function goodRanges(range: ByteRange, badRanges: readonly ByteRange[]): ByteRange[] {
+  const good: ByteRange[] = [];
+  let { from } = range;
+  for (const bad of [...badRanges].sort((a, b) => a.from - b.from)) {
+    if (bad.from > from) good.push({ from, to: bad.from });
+    from = Math.max(from, bad.to);
+  }
+  if (from < range.to) good.push({ from, to: range.to });
+  return good;
+}
+
+function changed(file: string, offset: number): BitcaskError {
+  return new BitcaskError({
+    code: "BITCASK_READ_FAILED",
+    message: `${file} returned different data at offset ${offset} on a second read; the disk may be failing`,
+    file,
+    offset,
+  });
+}
+
+/**
+ * The folder where repair keeps what it takes out of a store. Files are linked there before their
+ * original names are removed, so that no crash loses one.
+ */
+class Quarantine {
+  readonly directory: string;
+  readonly #fileSystem: FileSystem;
+  readonly #source: string;
+  readonly #names: string[] = [];
+
+  private constructor(fileSystem: FileSystem, source: string, directory: string) {
+    this.#fileSystem = fileSystem;
+    this.#source = source;
+    this.directory = directory;
+  }
+
+  /** Makes `damaged-<n>` in `source`, the first that is free. */
+  static async create(fileSystem: FileSystem, source: string): Promise<Quarantine> {
+    for (let number = 1; ; number += 1) {
+      const directory = fileSystem.join(source, `damaged-${number}`);
+      if ((await fileSystem.stat(directory)) !== undefined) continue;
+      await fileSystem.makeDirectory(directory);
+      return new Quarantine(fileSystem, source, directory);
+    }
+  }
+
+  /** Links the store's files with these names here, durably. Missing ones are skipped. */
+  async keep(names: readonly string[]): Promise<void> {
+    const { directory } = this;
+    const fileSystem = this.#fileSystem;
+    for (const name of names) {
+      const path = fileSystem.join(this.#source, name);
+      if ((await fileSystem.stat(path)) === undefined) continue;
+      this.#names.push(name);
+      await linkOrCopy(fileSystem, path, fileSystem.join(directory, name));
+    }
+    await syncNames(fileSystem, directory);
+    await syncNames(fileSystem, this.#source);
+  }
+
+  get paths(): string[] {
+    return this.#names.map((name) => this.#fileSystem.join(this.directory, name));
+  }
+
+  /** Removes the original names, which the store no longer needs. */
+  async removeOriginals(): Promise<void> {
+    // The manifest has been replaced, so its name stands for the new one.
+    for (const name of this.#names.filter((name) => name !== MANIFEST_NAME)) {
+      await this.#fileSystem.unlink(this.#fileSystem.join(this.#source, name));
+    }
+    await syncNames(this.#fileSystem, this.#source);
+  }
+
+  /** Removes the folder if it is empty, or if the repair failed before it changed anything. */
+  async abandon(): Promise<void> {
+    for (const path of this.paths) await this.#fileSystem.unlink(path).catch(() => undefined);
+    await this.#fileSystem.removeDirectory(this.directory).catch(() => undefined);
+  }
+}

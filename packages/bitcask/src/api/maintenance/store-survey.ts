@@ -1,0 +1,168 @@
+/**
+ * Finds the data files of a store by their headers, whatever their names, and lists what else the
+ * directory holds. It reads only headers and changes nothing.
+ */
+import { readSmallFile } from "@titan/platform";
+import {
+  assertComplete,
+  type DirectoryContext,
+  dataFileId,
+  noStore,
+} from "../../engine/open/directory.js";
+import {
+  DATA_HEADER_BYTES,
+  type DataFileHeader,
+  decodeDataFileHeader,
+  isDataFile,
+} from "../../files/format/data-file-header.js";
+import {
+  decodeManifest,
+  MANIFEST_NAME,
+  type Manifest,
+  type ManifestFile,
+  type ManifestTime,
+  salvageTime,
+} from "../../files/format/manifest.js";
+import { readHead } from "../../files/unreadable-blocks.js";
+import { isBitcaskError } from "../../model/errors.js";
+import { isSystemName } from "../../model/system/file-system-limits.js";
+
+/** A data file that belongs to the store. */
+export interface MemberFile {
+  readonly id: number;
+  readonly name: string;
+  readonly path: string;
+  readonly size: number;
+  /** `undefined` if the header is damaged. */
+  readonly header: DataFileHeader | undefined;
+  /** `undefined`: the manifest does not list it, or cannot be read. */
+  readonly listed: ManifestFile | undefined;
+}
+
+export interface StoreSurvey {
+  readonly storeId: string;
+  readonly manifest: Manifest | undefined;
+  /** In words, why there is no manifest. */
+  readonly manifestFault: string | undefined;
+  /** What could still be read of a damaged manifest. */
+  readonly salvagedTime: ManifestTime | undefined;
+  readonly names: readonly string[];
+  /** The store's data files, by ascending id. */
+  readonly members: readonly MemberFile[];
+  /** Listed by the manifest, and nowhere to be found. */
+  readonly missing: readonly ManifestFile[];
+  /** Names in the place of a listed file that hold something else. */
+  readonly intruders: readonly string[];
+}
+
+interface SeenFile extends Omit<MemberFile, "id" | "listed"> {
+  /** The id in the name; `undefined` if the name is not that of a data file. */
+  readonly nameId: number | undefined;
+}
+
+/** @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT` */
+export async function surveyStore(context: DirectoryContext): Promise<StoreSurvey> {
+  const { fileSystem, directory } = context;
+  const stat = await fileSystem.stat(directory);
+  if (stat === undefined) throw noStore(directory);
+  const names = [...(await fileSystem.list(directory))].sort();
+  assertComplete(directory, names);
+  const { manifest, fault: manifestFault, salvagedTime } = await readManifest(context);
+  const seen: SeenFile[] = [];
+  for (const name of names) {
+    // An NFS client keeps removed files under such names: their records are gone.
+    if (isSystemName(name)) continue;
+    const file = await readCandidate(context, name);
+    if (file !== undefined) seen.push(file);
+  }
+  const storeId = manifest?.storeId ?? mostCommonStore(seen);
+  if (storeId === undefined) throw noStore(directory);
+  const { members, missing, intruders } = assign(seen, storeId, manifest);
+  return { storeId, manifest, manifestFault, salvagedTime, names, members, missing, intruders };
+}
+
+export async function readManifest(
+  context: DirectoryContext,
+): Promise<{ manifest?: Manifest; fault?: string; salvagedTime?: ManifestTime | undefined }> {
+  const path = context.fileSystem.join(context.directory, MANIFEST_NAME);
+  const bytes = await readSmallFile(context.fileSystem, path);
+  if (bytes === undefined) return { fault: "it is missing" };
+  try {
+    return { manifest: decodeManifest(bytes, path) };
+  } catch (error) {
+    if (isBitcaskError(error) && error.code === "BITCASK_CORRUPT") {
+      return { fault: error.message, salvagedTime: salvageTime(bytes) };
+    }
+    throw error;
+  }
+}
+
+/** @returns `undefined` for what is no data file, or has gone meanwhile */
+async function readCandidate(
+  context: DirectoryContext,
+  name: string,
+): Promise<SeenFile | undefined> {
+  const { fileSystem, directory } = context;
+  const path = fileSystem.join(directory, name);
+  const nameId = dataFileId(name);
+  const stat = await fileSystem.stat(path);
+  if (stat?.kind !== "file") return undefined;
+  const bytes = await readHead(fileSystem, path, Math.min(DATA_HEADER_BYTES, stat.size));
+  if (bytes === undefined || (nameId === undefined && !isDataFile(bytes))) return undefined;
+  return { name, path, nameId, size: stat.size, header: decodeHeader(bytes, path) };
+}
+
+function decodeHeader(bytes: Buffer, path: string): DataFileHeader | undefined {
+  try {
+    return decodeDataFileHeader(bytes, path);
+  } catch (error) {
+    if (isBitcaskError(error) && error.code === "BITCASK_CORRUPT") return undefined;
+    throw error;
+  }
+}
+
+function mostCommonStore(seen: readonly SeenFile[]): string | undefined {
+  const counts = new Map<string, number>();
+  for (const { header } of seen) {
+    if (header !== undefined) counts.set(header.storeId, (counts.get(header.storeId) ?? 0) + 1);
+  }
+  return [...counts].sort((a, b) => b[1] - a[1])[0]?.[0];
+}
+
+/** Decides for each file id of the store which file on disk holds it. */
+function assign(
+  seen: readonly SeenFile[],
+  storeId: string,
+  manifest: Manifest | undefined,
+): Pick<StoreSurvey, "members" | "missing" | "intruders"> {
+  const listed = new Map(manifest?.files.map((file) => [file.id, file]));
+  const isObsolete = (id: number) => manifest?.obsoleteFileIds.includes(id) === true;
+  const found = new Map<number, SeenFile>();
+  // Well-named files first: a copy under another name does not count beside the original.
+  const isWellNamed = ({ nameId, header }: SeenFile) => nameId === (header?.fileId ?? nameId);
+  const inOrder = [...seen].sort((a, b) => Number(isWellNamed(b)) - Number(isWellNamed(a)));
+  for (const file of inOrder) {
+    const { header, nameId } = file;
+    if (header !== undefined && header.storeId !== storeId) continue;
+    const id = header?.fileId ?? nameId;
+    if (id === undefined || found.has(id) || isObsolete(id)) continue;
+    const isExpected =
+      manifest === undefined || listed.has(id) || isNewerThanManifest(file, manifest);
+    if (isExpected) found.set(id, file);
+  }
+  const members = [...found].map(([id, file]) => ({ ...file, id, listed: listed.get(id) }));
+  const isMember = (name: string) => members.some((member) => member.name === name);
+  return {
+    members: members.sort((a, b) => a.id - b.id),
+    missing: [...listed.values()].filter(({ id }) => !found.has(id)),
+    intruders: seen
+      .filter(({ nameId, name }) => nameId !== undefined && listed.has(nameId) && !isMember(name))
+      .map(({ name }) => name),
+  };
+}
+
+/** Whether the file was begun and took writes after the manifest was written. */
+function isNewerThanManifest({ header, size, nameId }: SeenFile, manifest: Manifest): boolean {
+  if (header === undefined || header.isMerged || size <= DATA_HEADER_BYTES) return false;
+  return nameId !== undefined && header.fileId >= manifest.nextFileId;
+}

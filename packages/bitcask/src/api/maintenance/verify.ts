@@ -1,0 +1,124 @@
+/** Reads all files of a store and reports damage. It changes nothing. */
+import { checkOptions, readSmallFile } from "@titan/platform";
+import { absolutePath, type DirectoryContext } from "../../engine/open/directory.js";
+import { type EncryptionOptions, KeyRing } from "../../files/encryption/key-ring.js";
+import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../../files/format/manifest.js";
+import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../../model/options.js";
+import type { TornTail } from "../../model/stats.js";
+import { readFailure } from "../../model/system/io-errors.js";
+import type { Damage } from "./damage.js";
+import {
+  type CareProgress,
+  examineStore,
+  type IndexVerdict,
+  type StoreExamination,
+} from "./store-examination.js";
+
+export interface VerifyOptions {
+  /** The keys of an encrypted store, as for opening it. */
+  readonly encryption?: EncryptionOptions | undefined;
+  /** @default the real ones */
+  readonly ports?: OptionalPorts | undefined;
+  /** Called about once per megabyte read. */
+  readonly onProgress?: ((progress: CareProgress) => void) | undefined;
+}
+
+/** Programs pass the options that they open the store with; most are ignored here. */
+const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: true };
+
+export interface VerifiedFile {
+  readonly file: string;
+  readonly bytes: number;
+  /** Sound records, deletions included. */
+  readonly records: number;
+  readonly deletions: number;
+  readonly hint: "sound" | "missing" | "damaged";
+}
+
+export interface VerifyReport {
+  /** Nothing is damaged. Torn tails and missing hints are no damage. */
+  readonly ok: boolean;
+  readonly storeId: string;
+  readonly files: readonly VerifiedFile[];
+  /** Sound records in all files. */
+  readonly records: number;
+  /** Sound hint files. */
+  readonly hints: number;
+  /** Present if the store has a disk index. */
+  readonly index?: IndexVerdict;
+  /** The first 10,000 damages. */
+  readonly damages: readonly Damage[];
+  /** How many damages there are beyond those. */
+  readonly moreDamages: number;
+  /** An unfinished write that was never acknowledged as durable. The next opening cuts it off. */
+  readonly tornTail: TornTail | undefined;
+}
+
+/**
+ * Reads the whole store: every checksum, batches, hints and the disk index against data, the
+ * manifest against the directory. Takes no lock, changes no byte and uses bounded memory.
+ *
+ * Beside a live writer the report covers the files that made up the store at the beginning; what
+ * the writer appends meanwhile is not looked at.
+ * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`,
+ *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
+ */
+export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
+  // A port may be named beside `ports` too, but only there does it take effect.
+  checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
+  const { ports, encryption } = options;
+  const { fileSystem, clock, random } = resolveOptions({ ports, encryption });
+  const directory = absolutePath(fileSystem, path);
+  const context = { fileSystem, directory, clock, random };
+  try {
+    const keys = await KeyRing.open(encryption, random);
+    const examination = await examineStore(context, keys, options.onProgress);
+    return toReport(examination, await stillThere(context, examination));
+  } catch (error) {
+    throw readFailure(error, "verify", directory);
+  }
+}
+
+export function toReport(
+  { survey, files, damages, index }: StoreExamination,
+  counted: readonly Damage[],
+): VerifyReport {
+  const verified = files.map(({ member, examination, hint }) => ({
+    file: member.path,
+    bytes: member.size,
+    records: examination.records,
+    deletions: examination.tombstones,
+    hint,
+  }));
+  return {
+    ok: counted.length === 0 && damages.omitted === 0,
+    storeId: survey.storeId,
+    files: verified,
+    records: verified.reduce((sum, { records }) => sum + records, 0),
+    hints: verified.filter(({ hint }) => hint === "sound").length,
+    ...(index && { index }),
+    damages: counted,
+    moreDamages: damages.omitted,
+    tornTail: files.find(({ examination }) => examination.tornTail)?.examination.tornTail,
+  };
+}
+
+/** Leaves out damages of files that a writer's rotation or merge has added or removed meanwhile. */
+async function stillThere(
+  { fileSystem, directory }: DirectoryContext,
+  { survey, damages }: StoreExamination,
+): Promise<readonly Damage[]> {
+  if (damages.items.length === 0 || survey.manifest === undefined) return damages.items;
+  const path = fileSystem.join(directory, MANIFEST_NAME);
+  const bytes = await readSmallFile(fileSystem, path);
+  if (bytes === undefined) return damages.items;
+  const now = decodeManifest(bytes, path);
+  if (now.generation === survey.manifest.generation) return damages.items;
+  const { files, nextFileId } = survey.manifest;
+  const isListed = (list: readonly ManifestFile[], id: number) =>
+    list.some((file) => file.id === id);
+  return damages.items.filter(({ file }) => {
+    const id = Number(/(\d{10})\.(?:data|hint)$/.exec(file)?.[1] ?? 0);
+    return id < nextFileId && isListed(files, id) === isListed(now.files, id);
+  });
+}

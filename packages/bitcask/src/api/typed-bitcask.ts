@@ -1,0 +1,339 @@
+import {
+  checkOptions,
+  type OptionNames,
+  type RawEntry,
+  SKIPPED,
+  skippingErrors,
+} from "@titan/platform";
+import type { MergeResult } from "../engine/merge/merge.js";
+import type { Snapshot } from "../engine/read/snapshot.js";
+import { toBytes } from "../model/bytes.js";
+import { type Coding, createCoding, type ViewOptions } from "../model/coding.js";
+import type { Entry, Key, KeyedEntry, StoredEntry } from "../model/entries.js";
+import { rejection } from "../model/errors.js";
+import type {
+  MergeOptions,
+  PutOptions,
+  ReadOptions,
+  ScanOptions,
+  WriteOptions,
+} from "../model/options.js";
+import type { BitcaskStats } from "../model/stats.js";
+import type { StoreTime } from "../model/time/store-time.js";
+import { AtomicCalls, type Changes } from "./atomic/atomic-calls.js";
+import type { DecodeOptions, WriteOperation } from "./atomic/requests.js";
+import type { Bitcask } from "./bitcask.js";
+import type { CheckpointOptions, CheckpointReport } from "./maintenance/checkpoint.js";
+import type { CreateView } from "./signatures.js";
+
+const NO_VALUE = new Uint8Array(0);
+const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };
+
+/**
+ * A store that reads values as `V` and keys as `K`, and writes values of `W`. It is made by
+ * `Bitcask.open(directory, { values })` or by `view`. Order, durability and errors are those of
+ * {@link Bitcask}. In addition, writing a value that does not fit is a `TypeError`, and reading one
+ * fails with `BITCASK_DECODE_FAILED`.
+ */
+export class TypedBitcask<V = string, K extends Key = string, W = V> extends AtomicCalls<V, K, W> {
+  /** The store of bytes underneath, for the Keyv adapter, say. Closing it closes the store. */
+  readonly raw: Bitcask;
+  /** The directory, as given to `Bitcask.open`. */
+  readonly directory: string;
+  /** The same store with other types. Options that are left out stay as they are here. */
+  readonly view: CreateView<V, K, W>;
+  readonly #changes: Changes;
+  readonly #coding: Coding<V, K, W>;
+  readonly #reads: TypedReads<V, K>;
+  readonly #isView: boolean;
+
+  constructor(raw: Bitcask, changes: Changes, coding: Coding<V, K, W>, role: "owner" | "view") {
+    super(changes, coding);
+    this.raw = raw;
+    this.directory = raw.directory;
+    this.view = viewsOf(raw, changes, coding.options);
+    this.#changes = changes;
+    this.#coding = coding;
+    this.#reads = new TypedReads(raw, coding, changes.store.time);
+    this.#isView = role === "view";
+  }
+
+  /** The value of `key`, or `undefined`. */
+  get(key: Key): Promise<V | undefined> {
+    return this.#reads.get(key);
+  }
+
+  /** As `get`, blocking for one read of the disk. */
+  getSync(key: Key): V | undefined {
+    return this.#reads.getSync(key);
+  }
+
+  /** The values of `keys` in their order, all as of the call. */
+  getMany(keys: readonly Key[], options?: ReadOptions & DecodeOptions): Promise<(V | undefined)[]> {
+    return this.#reads.getMany(keys, options);
+  }
+
+  /** As `get`, with the key and its time to live. */
+  async getEntry(key: Key): Promise<StoredEntry<V, K> | undefined> {
+    return this.#toEntry(key, await this.raw.getEntry(key));
+  }
+
+  /** As `getEntry`, blocking for one read of the disk. */
+  getEntrySync(key: Key): StoredEntry<V, K> | undefined {
+    return this.#toEntry(key, this.raw.getEntrySync(key));
+  }
+
+  /** Whether `key` exists. Reads no value; the answer is a promise, as in `@titan/client`. */
+  has(key: Key): Promise<boolean> {
+    return this.#reads.has(key);
+  }
+
+  /** As `has`, without a promise. */
+  hasSync(key: Key): boolean {
+    return this.#reads.hasSync(key);
+  }
+
+  /** The entries of a range in byte order of their keys, as of the first `next()`. */
+  entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
+    return this.#reads.entries(options);
+  }
+
+  /** As `entries`, keys only. Reads no disk. */
+  keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
+    return this.#reads.keys(options);
+  }
+
+  /** As `entries`, values only. */
+  values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
+    return this.#reads.values(options);
+  }
+
+  /** As `entries`, blocking for each read of the disk. */
+  entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
+    return this.#reads.entriesSync(options);
+  }
+
+  /** As `keys`, without promises. */
+  keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
+    return this.#reads.keysSync(options);
+  }
+
+  /** The store as it is now, for reads that must fit together. It has to be released. */
+  snapshot(): TypedSnapshot<V, K> {
+    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.time);
+  }
+
+  /** Stores `value` under `key`; see {@link Bitcask.put}. */
+  put(key: Key, value: W, options?: PutOptions): Promise<void> {
+    try {
+      return this.raw.put(key, this.#coding.encode(value), options);
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** Removes `key`. @returns whether it existed */
+  delete(key: Key, options?: WriteOptions): Promise<boolean> {
+    return this.raw.delete(key, options);
+  }
+
+  /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
+  async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
+    const encoded = operations.map((one) =>
+      one.type === "put" ? { ...one, value: this.#coding.encode(one.value) } : one,
+    );
+    await this.raw.batch(encoded, options);
+  }
+
+  /** As {@link Bitcask.sync}. */
+  sync(): Promise<void> {
+    return this.raw.sync();
+  }
+
+  /** As {@link Bitcask.merge}. */
+  merge(options?: MergeOptions): Promise<MergeResult> {
+    return this.raw.merge(options);
+  }
+
+  /** As {@link Bitcask.checkpoint}. */
+  checkpoint(directory: string, options?: CheckpointOptions): Promise<CheckpointReport> {
+    return this.raw.checkpoint(directory, options);
+  }
+
+  /** As {@link Bitcask.backup}. */
+  backup(): AsyncIterableIterator<Uint8Array> {
+    return this.raw.backup();
+  }
+
+  /** As {@link Bitcask.stats}. */
+  stats(): BitcaskStats {
+    return this.raw.stats();
+  }
+
+  /** As {@link Bitcask.close}. On a view it does nothing. */
+  close(): Promise<void> {
+    return this.#isView ? Promise.resolve() : this.raw.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #toEntry(key: Key, found: Entry | undefined): StoredEntry<V, K> | undefined {
+    if (found === undefined) return undefined;
+    const entry = { ...found, key: new Uint8Array(toBytes(key, "key")) };
+    return toStoredEntry(entry, this.#coding, this.#changes.store.time);
+  }
+}
+
+/** The function `view` of a store whose own options are `inherited`. */
+export function viewsOf<V, K extends Key, W>(
+  raw: Bitcask,
+  changes: Changes,
+  inherited: ViewOptions,
+): CreateView<V, K, W> {
+  return (options?: ViewOptions) => {
+    checkOptions(options, VIEW_OPTIONS, "view()");
+    const { values = inherited.values, keys = inherited.keys } = options ?? {};
+    // The overloads of `CreateView` work out the types.
+    return new TypedBitcask(raw, changes, createCoding({ values, keys }), "view") as never;
+  };
+}
+
+/** The reads that a typed store and its snapshots share. `TypedBitcask` documents them. */
+class TypedReads<V, K extends Key> {
+  readonly #source: Bitcask | Snapshot;
+  readonly #coding: Coding<V, K, never>;
+  readonly #time: StoreTime;
+  readonly #toEntry = (row: KeyedEntry) => toStoredEntry(row, this.#coding, this.#time);
+  readonly #toValue = ({ key, value }: RawEntry) => this.#coding.value(value, key);
+
+  constructor(source: Bitcask | Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
+    this.#source = source;
+    this.#coding = coding;
+    this.#time = time;
+  }
+
+  async get(key: Key): Promise<V | undefined> {
+    const bytes = await this.#source.get(key);
+    return bytes && this.#coding.value(bytes, key);
+  }
+
+  getSync(key: Key): V | undefined {
+    const bytes = this.#source.getSync(key);
+    return bytes && this.#coding.value(bytes, key);
+  }
+
+  async getMany(
+    keys: readonly Key[],
+    options?: ReadOptions & DecodeOptions,
+  ): Promise<(V | undefined)[]> {
+    const decode = skippingErrors(this.#toValue, options?.onError);
+    const values = await this.#source.getMany(keys, rawOptions(options));
+    return values.map((value, index) => {
+      if (value === undefined) return undefined;
+      const key = keys[index] as Key;
+      if (options?.onError === undefined) return this.#coding.value(value, key);
+      const decoded = decode({ key: toBytes(key, "key"), value });
+      return decoded === SKIPPED ? undefined : decoded;
+    });
+  }
+
+  async has(key: Key): Promise<boolean> {
+    return this.#source.has(key);
+  }
+
+  hasSync(key: Key): boolean {
+    return this.#source.has(key);
+  }
+
+  entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
+    const rows = this.#source.entries(rawOptions(options));
+    return mapScan(rows, skippingErrors(this.#toEntry, options?.onError));
+  }
+
+  entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
+    const rows = this.#source.entriesSync(rawOptions(options));
+    return mapScanSync(rows, skippingErrors(this.#toEntry, options?.onError));
+  }
+
+  keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
+    return mapScan(this.#source.keys(rawOptions(options)), this.#keyDecoder(options));
+  }
+
+  keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
+    return mapScanSync(this.#source.keysSync(rawOptions(options)), this.#keyDecoder(options));
+  }
+
+  values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
+    return mapScan(
+      this.#source.entries(rawOptions(options)),
+      skippingErrors(this.#toValue, options?.onError),
+    );
+  }
+
+  #keyDecoder(options: DecodeOptions | undefined) {
+    const decode = skippingErrors(({ key }: RawEntry) => this.#coding.key(key), options?.onError);
+    return (key: Uint8Array) => decode({ key, value: NO_VALUE });
+  }
+}
+
+/** A {@link Snapshot} with the types of the store that made it. It has to be released. */
+export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
+  readonly #snapshot: Snapshot;
+
+  constructor(snapshot: Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
+    super(snapshot, coding, time);
+    this.#snapshot = snapshot;
+  }
+
+  /** False once released or given up. */
+  get isOpen(): boolean {
+    return this.#snapshot.isOpen;
+  }
+
+  /** As {@link Snapshot.release}. */
+  release(): void {
+    this.#snapshot.release();
+  }
+
+  [Symbol.dispose](): void {
+    this.release();
+  }
+}
+
+function toStoredEntry<V, K extends Key>(
+  { key, value, expiresAtMs }: KeyedEntry,
+  coding: Coding<V, K, never>,
+  time: StoreTime,
+): StoredEntry<V, K> {
+  const entry = { key: coding.key(key), value: coding.value(value, key) };
+  if (expiresAtMs === undefined) return entry;
+  return { ...entry, ttlMs: Math.max(1, time.fromWall(expiresAtMs) - time.now()) };
+}
+
+/** The store of bytes decodes nothing, and has no `onError`. */
+function rawOptions<Options extends DecodeOptions>(options?: Options): Options | undefined {
+  return options?.onError === undefined ? options : { ...options, onError: undefined };
+}
+
+/** Converts the rows of a scan. A conversion that throws ends the scan and releases its view. */
+async function* mapScan<T, U>(
+  rows: AsyncIterable<T>,
+  convert: (row: T) => U | typeof SKIPPED,
+): AsyncIterableIterator<U> {
+  for await (const row of rows) {
+    const converted = convert(row);
+    if (converted !== SKIPPED) yield converted;
+  }
+}
+
+function* mapScanSync<T, U>(
+  rows: Iterable<T>,
+  convert: (row: T) => U | typeof SKIPPED,
+): IterableIterator<U> {
+  for (const row of rows) {
+    const converted = convert(row);
+    if (converted !== SKIPPED) yield converted;
+  }
+}

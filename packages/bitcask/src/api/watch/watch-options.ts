@@ -1,0 +1,76 @@
+/** Checks the options of `watch()`. */
+import { checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
+import { checkDuration, checkSignal, toList } from "../../engine/call-arguments.js";
+import type { Interest } from "../../engine/change-feed.js";
+import { keyBytes } from "../../model/bytes.js";
+import { BitcaskError } from "../../model/errors.js";
+import { toKeyText } from "../atomic/latest-state.js";
+import { toTextRange } from "../atomic/range-walk.js";
+import type { WatchOptions } from "./api.js";
+
+const OPTIONS: OptionNames<WatchOptions> = {
+  key: true,
+  prefix: true,
+  gt: true,
+  gte: true,
+  lt: true,
+  lte: true,
+  start: true,
+  end: true,
+  initial: true,
+  keysOnly: true,
+  progressIntervalMs: true,
+  maxBufferedBytes: true,
+  from: true,
+  giveUpAfterMs: true,
+  signal: true,
+  onError: true,
+};
+const DEFAULT_BUFFER_BYTES = 64 * 1024 * 1024;
+const DEFAULT_PROGRESS_MS = 5000;
+const MIN_PROGRESS_MS = 100;
+
+export interface WatchSettings extends Interest, Pick<WatchOptions, "signal" | "onError"> {
+  readonly initial: boolean;
+  readonly progressIntervalMs: number;
+}
+
+export function checkWatchOptionNames(options: WatchOptions | undefined): void {
+  checkOptions(options, OPTIONS, "watch()");
+}
+
+export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): WatchSettings {
+  const { initial = false, keysOnly = false, signal, onError } = options;
+  const { progressIntervalMs = DEFAULT_PROGRESS_MS, maxBufferedBytes = DEFAULT_BUFFER_BYTES } =
+    options;
+  if (typeof initial !== "boolean") throw new TypeError("initial must be true or false");
+  if (typeof keysOnly !== "boolean") throw new TypeError("keysOnly must be true or false");
+  if (onError !== undefined && typeof onError !== "function")
+    throw new TypeError("onError must be a function");
+  checkSignal(signal);
+  checkDuration(maxBufferedBytes, "maxBufferedBytes");
+  checkDuration(progressIntervalMs, "progressIntervalMs");
+  if (progressIntervalMs < MIN_PROGRESS_MS) {
+    throw new RangeError(`progressIntervalMs must be at least ${MIN_PROGRESS_MS}`);
+  }
+  const { from, to } = spanOf(options, maxKeyBytes);
+  if (toList(options.from, "from").length > 0) {
+    const message = "the store keeps no history to resume from; use { initial: true } without from";
+    throw new BitcaskError({ code: "BITCASK_COMPACTED", message });
+  }
+  return { from, to, initial, keysOnly, progressIntervalMs, maxBufferedBytes, signal, onError };
+}
+
+function spanOf(options: WatchOptions, maxKeyBytes: number): TextSpan {
+  const { key, prefix, gt, gte, lt, lte, start, end } = options;
+  if (key === undefined) {
+    const a = toTextRange({ prefix, gt, gte, lt, lte });
+    const b = toTextRange({ gte: start, lt: end?.length === 0 ? undefined : end });
+    return { from: a.from > b.from ? a.from : b.from, to: a.to < b.to ? a.to : b.to };
+  }
+  if ([prefix, gt, gte, lt, lte, start, end].some((bound) => bound !== undefined)) {
+    throw new TypeError("key cannot be combined with prefix, start, end, gt, gte, lt or lte");
+  }
+  const from = toKeyText(keyBytes(key, maxKeyBytes));
+  return { from, to: `${from}\0` };
+}

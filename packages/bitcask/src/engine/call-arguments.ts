@@ -1,0 +1,141 @@
+/** Checks the options and operations that calls of a store take. Unknown names are refused. */
+import { checkOptions, type OptionNames } from "@titan/platform";
+import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
+import { checkKey, checkValue } from "../model/bytes.js";
+import { notApplied } from "../model/errors.js";
+import {
+  type BatchOperation,
+  checkOnDamage,
+  checkSyncMode,
+  type MergeOptions,
+  type PutOptions,
+  type ReadOptions,
+  type ScanOptions,
+  type SyncMode,
+  type WriteOptions,
+} from "../model/options.js";
+import type { StoreTime } from "../model/time/store-time.js";
+import type { StoreParts } from "./store-parts.js";
+import { mostBytes, plainBytes } from "./write/record-buffer.js";
+import type { QueuedRecord } from "./write/write-backlog.js";
+
+export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true };
+export const PUT_OPTIONS: OptionNames<PutOptions> = { ttlMs: true, expiresAtMs: true, sync: true };
+export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true };
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
+  prefix: true,
+  gte: true,
+  gt: true,
+  lt: true,
+  lte: true,
+  reverse: true,
+  limit: true,
+  onDamage: true,
+};
+const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true, consistent: true };
+/** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
+const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
+  type: true,
+  key: true,
+  value: true,
+  ttlMs: true,
+  expiresAtMs: true,
+};
+
+/** @throws TypeError for other options of `getMany`, or a wrong type */
+export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
+  checkOptions(options, READ_OPTIONS, "getMany");
+  if (typeof (options.consistent ?? false) !== "boolean")
+    throw new TypeError("consistent must be true or false");
+  return checkOnDamage(options);
+}
+
+/** The durability that a write asks for. @throws TypeError */
+export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMode): SyncMode {
+  const mode = options?.sync;
+  if (mode === undefined) return otherwise;
+  checkSyncMode(mode);
+  return mode;
+}
+
+/** The expiry of a write in the store's time, or 0 for never. @throws TypeError, RangeError */
+export function toExpiry(
+  { ttlMs, expiresAtMs }: Pick<PutOptions, "ttlMs" | "expiresAtMs">,
+  time: StoreTime,
+): number {
+  if (ttlMs === undefined && expiresAtMs === undefined) return 0;
+  if (ttlMs !== undefined && expiresAtMs !== undefined) {
+    throw new TypeError("specify ttlMs or expiresAtMs, not both");
+  }
+  if (ttlMs !== undefined && !(Number.isSafeInteger(ttlMs) && ttlMs > 0)) {
+    throw new RangeError(`ttlMs must be a positive integer: ${ttlMs}`);
+  }
+  const given = expiresAtMs ?? time.now() + (ttlMs ?? 0);
+  if (!Number.isSafeInteger(given) || given < 1) {
+    throw new RangeError(`expiry must be an integer of at least 1 ms: ${given}`);
+  }
+  if (expiresAtMs === undefined) return given;
+  return Math.min(Math.max(1, time.fromWall(given)), Number.MAX_SAFE_INTEGER);
+}
+
+/** Checks the operations of a batch against the store's limits and turns them into records. */
+export function batchRecords(
+  { time, options }: Pick<StoreParts, "time" | "options">,
+  operations: readonly BatchOperation[],
+): QueuedRecord[] {
+  const { maxKeyBytes, maxValueBytes, maxBatchBytes } = options;
+  const records: QueuedRecord[] = [];
+  let bytes = 0;
+  for (const operation of operations) {
+    if (hasRareFields(operation))
+      checkOptions(operation, OPERATION_FIELDS, "an operation of batch()");
+    const { key } = operation;
+    checkKey(key, maxKeyBytes);
+    let record: QueuedRecord;
+    if (operation.type === "put") {
+      const { value } = operation;
+      checkValue(value, maxValueBytes);
+      record = { key, value, expiresAt: toExpiry(operation, time) };
+    } else if (operation.type === "delete") {
+      record = { key, value: undefined, expiresAt: 0 };
+    } else {
+      throw new TypeError(`a batch operation must be a "put" or a "delete"`);
+    }
+    records.push(record);
+    bytes += mostBytes(record.key) + mostBytes(record.value);
+  }
+  // The estimate allows three bytes per UTF-16 unit. Bytes are counted exactly only near the limit.
+  const overhead = records.length * (RECORD_HEADER_BYTES + EXPIRY_BYTES);
+  if (bytes + overhead > maxBatchBytes && plainBytes(records) > maxBatchBytes) {
+    const message = `the batch exceeds maxBatchBytes (${maxBatchBytes}); split it or raise the option`;
+    throw notApplied("BITCASK_BATCH_TOO_LARGE", message);
+  }
+  return records;
+}
+
+/** Comparing with constants spares bulk loads the lookups of `checkOptions`. */
+function hasRareFields(operation: BatchOperation): boolean {
+  for (const name in operation) {
+    if (name !== "type" && name !== "key" && name !== "value") return true;
+  }
+  return false;
+}
+
+/** @throws RangeError unless `ms` is left out or a positive integer */
+export function checkDuration(ms: number | undefined, name: string): void {
+  if (ms === undefined || (Number.isSafeInteger(ms) && ms > 0)) return;
+  throw new RangeError(`${name} must be a positive integer: ${ms}`);
+}
+
+/** @throws TypeError unless `list` is left out or an array */
+export function toList<T>(list: readonly T[] | undefined, name: string): readonly T[] {
+  if (list === undefined) return [];
+  if (Array.isArray(list)) return list;
+  throw new TypeError(`${name} must be an array`);
+}
+
+/** @throws TypeError unless `signal` is left out or an AbortSignal */
+export function checkSignal(signal: AbortSignal | undefined): void {
+  if (signal === undefined || typeof signal?.addEventListener === "function") return;
+  throw new TypeError("signal must be an AbortSignal");
+}

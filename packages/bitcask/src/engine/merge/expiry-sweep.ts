@@ -1,0 +1,145 @@
+/**
+ * Removes expired keys from the keydir in the background. Their memory is freed, and their records
+ * count as dead, so that merges collect them. It does nothing while no key has an expiry.
+ */
+
+import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { textOfWords } from "../../index/memory/tables/key-words.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import type { MergeParts } from "./merge-step.js";
+
+/** The minimum pause between two sweeps, since each one visits every expiry. */
+const MIN_PAUSE_MS = 1000;
+/** The pause after a sweep is at least this multiple of its duration. */
+const PAUSE_FACTOR = 200;
+/**
+ * Sweeps of a disk index must keep up with writes, so this much time for each removed key causes no
+ * pause. The rest was spent on keys that are not due.
+ */
+const DISK_MS_PER_KEY = 0.1;
+/** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */
+const HURRY_FACTOR = 50;
+/** Pauses are shorter by this factor while watches wait for `expire` events. */
+const WATCHED_FACTOR = 10;
+/**
+ * The time is read this often, to notice sleep and to record a wall clock that was set. After a
+ * crash, the next opening would take an unrecorded jump for time that passed.
+ */
+const CLOCK_POLL_MS = 5000;
+
+export class ExpirySweep {
+  readonly #parts: MergeParts;
+  readonly #clock: Clock;
+  /** Called after a sweep that removed keys. */
+  readonly #onSwept: () => void;
+  /** No key expires before that, as far as is known. */
+  #earliest = Number.POSITIVE_INFINITY;
+  #sweptAtMs = 0;
+  #pauseMs = 0;
+  #hurriesUntilMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: (() => void) | undefined;
+  #running: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(parts: MergeParts, onSwept: () => void) {
+    this.#parts = parts;
+    this.#clock = parts.options.clock;
+    this.#onSwept = onSwept;
+  }
+
+  /** Notes the expiry of a record that was written. */
+  expect(expiresAt: number): void {
+    if (expiresAt >= this.#earliest) return;
+    this.#earliest = expiresAt;
+    this.#schedule();
+  }
+
+  /** Sweeps sooner, because writes need the memory of expired keys. */
+  hurry(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const wasHurrying = nowMs < this.#hurriesUntilMs;
+    this.#hurriesUntilMs = nowMs + MIN_PAUSE_MS;
+    if (!wasHurrying && this.#running === undefined) this.#schedule();
+  }
+
+  /** Resolves when all keys that had expired at the time of the call are removed. */
+  async run(): Promise<void> {
+    await this.#running;
+    this.#running ??= this.#sweep().finally(() => {
+      this.#running = undefined;
+      this.#schedule();
+    });
+    return this.#running;
+  }
+
+  /** Resolves when the sweep in flight has ended. Never rejects. */
+  async settled(): Promise<void> {
+    await this.#running?.catch(() => undefined);
+  }
+
+  /** Stops sweeping; the keydir is not touched afterwards. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+  }
+
+  async #sweep(): Promise<void> {
+    const startedAt = this.#clock.monotonicMs();
+    let count = 0;
+    // Writes from here on report their expiries through `expect`.
+    this.#earliest = Number.POSITIVE_INFINITY;
+    const { keydir, diskIndex, files, time, feed } = this.#parts;
+    const steps = keydir.expiries.forget(time.certainNow(), (from, key = keydir.probe) => {
+      count += 1;
+      files.get(from.fileId).liveBytes -= from.size;
+      // Reads now find the key absent, and it must stay so after a crash.
+      time.judge(from.expiresAt);
+      if (!feed.isWatched) return;
+      feed.publish({ type: "expire", keyText: textOfWords(key), revision: keydir.highestSequence });
+    });
+    // After a failure, the keys are still due.
+    let earliest = 0;
+    try {
+      earliest = await this.#runSteps(steps);
+    } finally {
+      steps.return(0);
+      this.#earliest = Math.min(this.#earliest, earliest);
+      this.#sweptAtMs = this.#clock.monotonicMs();
+      const usefulMs = diskIndex === undefined ? 0 : count * DISK_MS_PER_KEY;
+      const factor = usefulMs > 0 ? PAUSE_FACTOR / 10 : PAUSE_FACTOR;
+      this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt - usefulMs) * factor);
+      if (count > 0 && !this.#isStopped) this.#onSwept();
+    }
+  }
+
+  async #runSteps(steps: Generator<void, number>): Promise<number> {
+    const { flusher, health } = this.#parts;
+    const slices = new WorkSlices(this.#clock);
+    while (!this.#isStopped && !health.isPoisoned) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      if (flusher === undefined) await turnOfEventLoop();
+      else await (flusher.isFull() ? flusher.flush() : slices.pause());
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #schedule(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
+    const untilExpiry = this.#earliest - this.#parts.time.certainNow();
+    const nowMs = this.#clock.monotonicMs();
+    const usualFactor = this.#parts.feed.isWatched ? WATCHED_FACTOR : 1;
+    const pauseMs = this.#pauseMs / (nowMs < this.#hurriesUntilMs ? HURRY_FACTOR : usualFactor);
+    const untilResume = this.#sweptAtMs + pauseMs - nowMs;
+    const untilSweep = Math.max(1, untilExpiry, untilResume);
+    const isPoll = untilSweep > CLOCK_POLL_MS;
+    this.#cancelTimer = this.#clock.schedule(Math.ceil(isPoll ? CLOCK_POLL_MS : untilSweep), () => {
+      this.#cancelTimer = undefined;
+      if (isPoll) return this.#schedule();
+      // A failure to read the index is reported by the calls that need it.
+      this.run().catch(() => undefined);
+    });
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Paces a merge. It works in slices and lets the event loop turn after each. While there is little
+ * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
+ * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
+ */
+import { type Clock, turnOfEventLoop } from "@titan/platform";
+import type { ScanPauses } from "../../files/record-scanner.js";
+
+/** 16 KiB are about a hundred small records, a tenth of a millisecond. */
+const LEAST_SLICE_BYTES = 16 * 1024;
+const MOST_SLICE_BYTES = 1024 * 1024;
+/** Bytes that may be read at once after a pause: the size of the token bucket. */
+const BURST_BYTES = 1024 * 1024;
+/** The shares of the rate and of a slice that are left while the store is written to. */
+const BUSY_RATE_SHARE = 0.25;
+const BUSY_SLICE_SHARE = 0.5;
+
+export interface MergeLoad {
+  /** Garbage relative to its allowance. From 1 on the rate is not limited. */
+  pressure(): number;
+  /** Grows with every write that the store answers. */
+  foregroundWrites(): number;
+  waitingWrites(): number;
+  /** Bytes to be merged before writers that are held back may go on. */
+  owedBytes(): number;
+}
+
+export class MergePace implements ScanPauses {
+  readonly #clock: Clock;
+  readonly #bytesPerSecond: number;
+  readonly #load: MergeLoad;
+  #tokens = BURST_BYTES;
+  #refilledAtMs: number;
+  #lastWrites = 0;
+  #wasBusy = false;
+  #wake: (() => void) | undefined;
+  #isHurrying = false;
+  #isRateLimited = true;
+
+  constructor(clock: Clock, bytesPerSecond: number, load: MergeLoad) {
+    this.#clock = clock;
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#load = load;
+    this.#refilledAtMs = clock.monotonicMs();
+  }
+
+  /** Bytes to process before the next {@link MergePace.pause}. */
+  get sliceBytes(): number {
+    const pressure = this.#isHurrying ? 2 : this.#load.pressure();
+    const whole = Math.min(LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure), MOST_SLICE_BYTES);
+    if (!this.#wasBusy || this.#isHurrying) return Math.floor(whole);
+    // A slice is what a put may wait for. Held writers wait for all owed bytes anyway.
+    return Math.floor(Math.min(whole, Math.max(BUSY_SLICE_SHARE * whole, this.#load.owedBytes())));
+  }
+
+  /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */
+  async pause(bytes: number): Promise<void> {
+    await turnOfEventLoop();
+    this.#wasBusy = this.#isBusy();
+    if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
+    const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_RATE_SHARE : 1);
+    const now = this.#clock.monotonicMs();
+    const earned = ((now - this.#refilledAtMs) / 1000) * rate;
+    this.#refilledAtMs = now;
+    this.#tokens = Math.min(this.#tokens + earned, BURST_BYTES) - bytes;
+    if (this.#tokens < 0) await this.#sleep(Math.ceil((-this.#tokens / rate) * 1000));
+  }
+
+  /** Limits the rate from now on, for a merge in the background. */
+  limitRate(): void {
+    this.#isRateLimited = true;
+  }
+
+  /** Ends a sleep and lifts the limit, because a caller waits for the merge. */
+  liftRateLimit(): void {
+    this.#isRateLimited = false;
+    this.#wake?.();
+  }
+
+  /** Ends a sleep, because writers wait for the merge. */
+  wakeUp(): void {
+    this.#wake?.();
+  }
+
+  /** Ends a sleep and allows no other, because the store is closing. */
+  hurry(): void {
+    this.#isHurrying = true;
+    this.#wake?.();
+  }
+
+  #isBusy(): boolean {
+    const writes = this.#load.foregroundWrites();
+    const isBusy = writes > this.#lastWrites || this.#load.waitingWrites() > 0;
+    this.#lastWrites = writes;
+    return isBusy;
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.schedule(ms, () => this.#wake?.());
+      this.#wake = () => {
+        cancel();
+        this.#wake = undefined;
+        resolve();
+      };
+    });
+  }
+}

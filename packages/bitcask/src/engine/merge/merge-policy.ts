@@ -1,0 +1,127 @@
+/**
+ * Chooses the sealed files to merge. A file is due when enough of it is dead, as a share or in
+ * bytes, and files with half as much are merged along. Many small files are due too: each costs a
+ * descriptor and slows opening.
+ */
+import type { DataFile } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import { isDamage, isOutOfSpace } from "../../model/system/io-errors.js";
+
+type MergeThresholds = Pick<
+  ResolvedOptions,
+  "mergeDeadFraction" | "mergeDeadBytes" | "mergeSmallFileBytes" | "dataFileMaxBytes"
+>;
+
+/** A file is merged along with a due one if it has this share of the threshold. */
+const ALONG = 0.5;
+/** So few live bytes are copied in a moment, however little that reclaims. */
+const CHEAP_BYTES = 8 * 1024 * 1024;
+/** So many small files are merged into one; fewer would be rewritten too often. */
+const SMALL_FILES = 8;
+
+/** Less garbage in the active file is not worth a merge, however small the store is. */
+const MIN_GARBAGE_LIMIT = 8 * 1024 * 1024;
+/** The active file may hold this multiple of all live data as garbage. */
+const GARBAGE_PER_LIVE = 4;
+
+/**
+ * Dead bytes at which the active file is sealed although it is not full, so that a small store that
+ * is overwritten again and again stays small.
+ */
+export function activeGarbageLimit(liveBytes: number, dataFileMaxBytes: number): number {
+  return Math.min(dataFileMaxBytes, Math.max(MIN_GARBAGE_LIMIT, GARBAGE_PER_LIVE * liveBytes));
+}
+
+/** Files to merge now, none when nothing is due. Those in which damage was found are left alone. */
+export function filesToMerge(files: readonly DataFile[], thresholds: MergeThresholds): DataFile[] {
+  const candidates = files.filter((file) => file.isSealed && !file.isUnmergeable);
+  const isDue = (file: DataFile, part: number) => isDeadEnough(file, thresholds, part);
+  const small = smallFiles(candidates, thresholds);
+  const due = candidates.some((file) => isDue(file, 1))
+    ? candidates.filter((file) => isDue(file, ALONG))
+    : [];
+  return small.length < SMALL_FILES ? due : [...new Set([...due, ...small])];
+}
+
+/** Bytes that a merge of the file could reclaim, as far as it is known. */
+export function reclaimableBytes({ deadBytes, keptTombstoneBytes }: DataFile): number {
+  return Math.max(0, deadBytes - keptTombstoneBytes);
+}
+
+/** Whether a merge of the file pays on a full disk, where every byte counts. */
+export function isWorthMerging(file: DataFile): boolean {
+  const dead = reclaimableBytes(file);
+  return dead > 0 && !file.isUnmergeable && file.liveBytes <= Math.max(CHEAP_BYTES, 8 * dead);
+}
+
+/** The space that a step needs: its live bytes, and some blocks for each file. */
+export function roomFor(inputs: readonly DataFile[] = []): number {
+  return inputs.reduce((sum, { liveBytes }) => sum + liveBytes + 16_384, 0);
+}
+
+/** One step per file, the fewest live bytes first: if one finds no room, no later one would. */
+export function oneByOne(files: readonly DataFile[]): DataFile[][] {
+  return [...files]
+    .sort((a, b) => a.liveBytes - b.liveBytes || a.minSequence - b.minSequence)
+    .map((file) => [file]);
+}
+
+/** Groups files, oldest first, into steps whose live bytes fit one data file. */
+export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: number): DataFile[][] {
+  const oldestFirst = [...candidates].sort((a, b) => a.minSequence - b.minSequence);
+  const steps: DataFile[][] = [];
+  let liveBytes = Number.POSITIVE_INFINITY;
+  for (const file of oldestFirst) {
+    if (liveBytes + file.liveBytes > fileBytes) {
+      steps.push([]);
+      liveBytes = 0;
+    }
+    steps.at(-1)?.push(file);
+    liveBytes += file.liveBytes;
+  }
+  return steps;
+}
+
+/**
+ * The steps to try after one has failed; `undefined` if the merge has to give up.
+ * @param putOff the files already moved to the end of this merge, which happens once to each
+ */
+export function stepsAfter(
+  inputs: readonly DataFile[],
+  steps: readonly DataFile[][],
+  error: unknown,
+  putOff: Set<DataFile>,
+): DataFile[][] | undefined {
+  const damaged = inputs.find(({ path }) => isDamage(error) && error.file === path);
+  if (damaged !== undefined) {
+    damaged.isUnmergeable = true;
+    const others = inputs.filter((file) => file !== damaged);
+    return others.length === 0 ? [...steps] : [others, ...steps];
+  }
+  if (!isOutOfSpace(error)) return undefined;
+  // There is no room for the whole step. Merged one by one, files make room for each other.
+  const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
+  if (!isSingle) return oneByOne([...inputs, ...steps.flat()]);
+  // Its dead bytes may be tombstones, which must be copied until the files they cover are merged.
+  const file = inputs[0] as DataFile;
+  if (steps.length === 0 || file.deadBytes <= file.liveBytes || putOff.has(file)) return undefined;
+  putOff.add(file);
+  return [...steps, [file]];
+}
+
+function isDeadEnough(file: DataFile, thresholds: MergeThresholds, part: number): boolean {
+  const { mergeDeadFraction, mergeDeadBytes } = thresholds;
+  const dead = reclaimableBytes(file);
+  const share = (file.size - DATA_HEADER_BYTES) * mergeDeadFraction;
+  return dead > 0 && dead >= Math.min(share, mergeDeadBytes) * part;
+}
+
+function smallFiles(
+  files: readonly DataFile[],
+  { mergeSmallFileBytes, dataFileMaxBytes }: MergeThresholds,
+): DataFile[] {
+  // With tiny data files every file is small, and merging would not make larger ones.
+  const limit = Math.min(mergeSmallFileBytes, dataFileMaxBytes / SMALL_FILES);
+  return files.filter(({ size }) => size < limit);
+}

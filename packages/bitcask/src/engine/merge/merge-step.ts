@@ -1,0 +1,379 @@
+/**
+ * One step of a merge: reads some sealed files, writes what is still needed of them to one new
+ * file, and swaps them in the manifest. Interrupted at any point, the store is as before or as
+ * after.
+ *
+ * What is needed:
+ * - a value that the keydir points to here, unless it has expired;
+ * - a tombstone, or in place of an expired value a tombstone, while a file outside of the step may
+ *   hold an older record of that key. Without it that record would come back at the next open.
+ *
+ * Before the swap the log is synced: a record that was dropped because a newer one exists must not
+ * go before that newer one is durable.
+ *
+ * A disk index outlives a crash, so it must never point to a file that the manifest lacks. The output
+ * is listed first, then keys are moved and flushed, and only then are the inputs removed. After a
+ * crash in between, the surplus copies count as dead.
+ */
+
+import { turnOfEventLoop } from "@titan/platform";
+import type { DataFile } from "../../files/data-file.js";
+import {
+  createHintEntry,
+  hintedRecordSize,
+  readHintEntry,
+} from "../../files/format/hint-format.js";
+import {
+  CONTROL,
+  keyOf,
+  type RecordHeader,
+  storedValueOf,
+  TOMBSTONE,
+} from "../../files/format/record-format.js";
+import { withFiles, withProgress } from "../../files/manifest-store.js";
+import type { RecordVisitor, ScanPauses } from "../../files/record-scanner.js";
+import type { IndexFlusher } from "../../index/disk/index-flusher.js";
+import { indexedFileOf, withIndexState } from "../../index/disk/index-state.js";
+import { createLocation } from "../../index/key-index.js";
+import { KeySlice } from "../../index/memory/tables/key-probe.js";
+import { corruption, storeClosed } from "../../model/errors.js";
+import { notify } from "../../model/events.js";
+import { isOutOfSpace } from "../../model/system/io-errors.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import type { ChangeFeed } from "../change-feed.js";
+import type { StoreParts } from "../store-parts.js";
+import type { WriteQueue } from "../write/write-queue.js";
+import type { WriteThrottle } from "../write/write-throttle.js";
+import { MergeOutput } from "./merge-output.js";
+import type { MergePace } from "./merge-pace.js";
+
+export interface MergeParts extends StoreParts {
+  readonly queue: WriteQueue;
+  readonly feed: ChangeFeed;
+  readonly flusher: IndexFlusher | undefined;
+}
+
+/** Entries between two turns of the event loop while the keydir is moved over. */
+const MOVE_SLICE = 256;
+/** With a disk index any lookup may block, so the time is checked after this many bytes. */
+const LOOKUP_BYTES = 2048;
+/** Bytes between two reports of progress. */
+const PROGRESS_BYTES = 1024 * 1024;
+
+export class MergeStep implements ScanPauses {
+  readonly #parts: MergeParts;
+  readonly #inputs: readonly DataFile[];
+  readonly #inputIds: ReadonlySet<number>;
+  readonly #output: MergeOutput;
+  readonly #pace: MergePace;
+  readonly #throttle: WriteThrottle;
+  readonly #space: MergeSpace;
+  #reportedBytes = 0;
+  /** No file outside of the step holds a record older than this. */
+  readonly #oldestElsewhere: number;
+  readonly #found = createLocation();
+  readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
+  /** Where the copies of each input end in the output. */
+  readonly #outputEnds: number[] = [];
+  doneBytes = 0;
+  readonly totalBytes: number;
+  /**
+   * The size of the new file once the store has it, less the inputs retired since. Each copied
+   * record counts as dead, there or in its input, until that input is retired.
+   */
+  doubledBytes = 0;
+  /** With a disk index, the step fails once this is true, as safely as in a crash. */
+  isAborted: () => boolean = () => false;
+
+  constructor(
+    parts: MergeParts,
+    inputs: readonly DataFile[],
+    pace: MergePace,
+    throttle: WriteThrottle,
+  ) {
+    this.#parts = parts;
+    this.#throttle = throttle;
+    this.#space = new MergeSpace(parts, throttle);
+    this.#pace = pace;
+    this.#inputs = inputs;
+    this.#inputIds = new Set(inputs.map(({ id }) => id));
+    this.totalBytes = inputs.reduce((sum, { size }) => sum + size, 0);
+    const others = parts.files.list().filter(({ id }) => !this.#inputIds.has(id));
+    const oldest = others.map(({ minSequence }) => minSequence);
+    this.#oldestElsewhere = Math.min(parts.log.upcomingSequence, ...oldest);
+    const fileId = parts.log.takeFileId();
+    const salt = parts.options.random.nextInt(2 ** 32);
+    const { storeId } = parts.manifest.current;
+    const cipher = parts.keys.cipherOfNew({ fileId, salt, storeId });
+    const createdAtMs = parts.time.now();
+    const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
+    // Several files are merged one by one when there is no room for all.
+    const spare = inputs.length === 1 ? this.#space : undefined;
+    const hasHint = parts.diskIndex === undefined;
+    const { fileSystem } = parts.options;
+    this.#output = new MergeOutput(fileSystem, parts.directory, identity, spare, hasHint);
+  }
+
+  /** @returns the new file; `undefined` when nothing of the inputs was needed any more */
+  async run(): Promise<DataFile | undefined> {
+    const { flusher } = this.#parts;
+    let created: DataFile | undefined;
+    try {
+      for (const input of this.#inputs) await this.#readInput(input);
+      this.#throttle.enter("finishing");
+      created = await this.#output.finish();
+      this.#throttle.enter("waiting");
+      await this.#parts.queue.settle();
+      this.#throttle.enter("finishing");
+      if (flusher === undefined) await this.#swap(created, this.#inputIds);
+      else if (created !== undefined) await this.#swap(created, new Set());
+    } catch (error) {
+      // The manifest on disk of a poisoned store may name the file, so it stays.
+      if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
+      else await this.#space.giveBack(() => this.#output.abandon());
+      throw error;
+    }
+    if (flusher !== undefined) {
+      if (created !== undefined) await this.#moveRecords(created);
+      await this.#throttle.whileWaiting(() => flusher.flush());
+      await this.#swap(undefined, this.#inputIds);
+      return created;
+    }
+    if (created !== undefined) await this.#moveKeys(created);
+    await this.#forgetExpired();
+    return created;
+  }
+
+  /** Takes a merged input out of the store. @returns whether it may be unlinked */
+  retire(input: DataFile): boolean {
+    this.doubledBytes = Math.max(0, this.doubledBytes - input.size);
+    return this.#parts.files.retire(input);
+  }
+
+  async #readInput(input: DataFile): Promise<void> {
+    const visit: RecordVisitor = (header, buffer, at, position) => {
+      this.#consider(input, header, buffer, at, position);
+      this.doneBytes += header.recordSize;
+    };
+    await this.#scan(input, visit, this);
+    this.#outputEnds.push(this.#output.size);
+  }
+
+  async #scan(input: DataFile, visit: RecordVisitor, pace?: ScanPauses): Promise<void> {
+    const { files, flusher } = this.#parts;
+    const pauses = flusher === undefined ? pace : this.#withIndexPauses(flusher, pace);
+    const { offset, fault } = await files.scan(input, visit, pauses);
+    if (fault === undefined) return;
+    const message = `${input.path} is damaged at offset ${offset}: ${fault}`;
+    throw corruption(`${message}; it was not merged, nothing was changed`, input.path, offset);
+  }
+
+  /** Adds pauses for a disk index: when its lookups have taken long, and when it needs a flush. */
+  #withIndexPauses(flusher: IndexFlusher, pace: ScanPauses | undefined): ScanPauses {
+    const slices = new WorkSlices(this.#parts.options.clock);
+    let unpaced = 0;
+    let limit = pace?.sliceBytes ?? 0;
+    const pause = async (bytes: number): Promise<void> => {
+      if (this.isAborted()) throw storeClosed();
+      if (flusher.isFull()) await this.#throttle.whileWaiting(() => flusher.flush());
+      unpaced += bytes;
+      if (pace === undefined || unpaced < limit) return slices.pause();
+      await pace.pause(unpaced);
+      unpaced = 0;
+      limit = pace.sliceBytes;
+    };
+    return { sliceBytes: LOOKUP_BYTES, pause };
+  }
+
+  get sliceBytes(): number {
+    return this.#pace.sliceBytes;
+  }
+
+  async pause(bytes: number): Promise<void> {
+    this.#throttle.merged(bytes);
+    await this.#output.flushIfLarge();
+    const { doneBytes, totalBytes } = this;
+    if (doneBytes - this.#reportedBytes >= PROGRESS_BYTES) {
+      this.#reportedBytes = doneBytes;
+      notify(this.#parts.options.onEvent, { type: "merge-progress", doneBytes, totalBytes });
+    }
+    await this.#pace.pause(bytes);
+  }
+
+  #consider(
+    input: DataFile,
+    header: Readonly<RecordHeader>,
+    buffer: Buffer,
+    at: number,
+    position: number,
+  ): void {
+    if (header.flags & CONTROL) return; // The swap records the time floor anew.
+    const { sequence, expiresAt } = header;
+    const key = keyOf(header, buffer, at);
+    const { keydir, time } = this.#parts;
+    if (!keydir.get(key, this.#found)) {
+      // The key is deleted, or expired and forgotten. Only the keydir has corrected expiries.
+      if (header.flags & TOMBSTONE || expiresAt !== 0) this.#keepTombstone(key, sequence);
+      return;
+    }
+    const isLive = this.#found.fileId === input.id && this.#found.position === position;
+    if (header.flags & TOMBSTONE || !isLive) return;
+    // Only certain time counts: a key that a wrong clock calls expired may come back.
+    const expiry = this.#found.expiresAt;
+    if (expiry !== 0 && expiry <= time.certainNow()) {
+      time.judge(expiry);
+      if (this.#parts.diskIndex !== undefined) this.#forget(key, sequence);
+      else this.#expired.push({ key: Uint8Array.from(key), sequence });
+      this.#keepTombstone(key, sequence);
+      return;
+    }
+    const value = storedValueOf(header, buffer, at);
+    this.#output.add({ key, value, expiresAt }, sequence, header.flags);
+  }
+
+  #keepTombstone(key: Uint8Array, sequence: number): void {
+    if (this.#oldestElsewhere > sequence) return;
+    this.#output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
+  }
+
+  async #swap(created: DataFile | undefined, removedIds: ReadonlySet<number>): Promise<void> {
+    const { files, manifest, log, time } = this.#parts;
+    const added = created === undefined ? [] : [created];
+    await manifest.replace((current) => {
+      const staying = current.files.filter(({ id }) => !removedIds.has(id));
+      const next = {
+        ...withProgress(current, time, log),
+        nextSequence: Math.max(log.upcomingSequence, current.nextSequence),
+        files: withFiles(staying, added),
+        obsoleteFileIds: [...current.obsoleteFileIds, ...removedIds],
+      };
+      return withIndexState(next, { files: added.map(indexedFileOf) });
+    });
+    if (created === undefined) return;
+    files.add(created);
+    this.doubledBytes = created.size;
+  }
+
+  /** Points the keydir to the new file, where it still points to an input. */
+  async #moveKeys(created: DataFile): Promise<void> {
+    const entry = createHintEntry();
+    const key = new KeySlice();
+    let count = 0;
+    for (const chunk of this.#output.hint?.chunks() ?? []) {
+      for (let at = 0; at < chunk.length; at = entry.end) {
+        readHintEntry(chunk, at, entry);
+        if (!(entry.flags & TOMBSTONE)) {
+          key.bytes = chunk;
+          key.start = entry.keyStart;
+          key.length = entry.keySize;
+          this.#moveKey(key, created, entry.sequence, entry.position, hintedRecordSize(entry));
+        }
+        if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
+      }
+    }
+  }
+
+  /** As `#moveKeys`, but reads the new file back instead of holding its keys in memory. */
+  #moveRecords(created: DataFile): Promise<void> {
+    const key = new KeySlice();
+    const to = createLocation();
+    to.fileId = created.id;
+    let inputIndex = 0;
+    return this.#scan(created, (header, buffer, at, position) => {
+      if (header.flags & TOMBSTONE) return;
+      key.bytes = buffer;
+      key.start = at + header.keyStart;
+      key.length = header.keySize;
+      to.position = position;
+      to.size = header.recordSize;
+      to.sequence = header.sequence;
+      to.expiresAt = header.expiresAt;
+      while (position >= (this.#outputEnds[inputIndex] as number)) inputIndex += 1;
+      const input = this.#inputs[inputIndex] as DataFile;
+      const hasSameSize = (input.cipher === undefined) === (created.cipher === undefined);
+      if (hasSameSize && this.#parts.diskIndex?.relocateUnchanged(key, to)) {
+        input.liveBytes -= to.size;
+        created.liveBytes += to.size;
+      } else this.#moveKey(key, created, to.sequence, position, to.size);
+    });
+  }
+
+  /** Old versions that only snapshots see stay where they are, in files that the snapshots pin. */
+  #moveKey(
+    key: KeySlice,
+    created: DataFile,
+    sequence: number,
+    position: number,
+    size: number,
+  ): void {
+    const { keydir, files } = this.#parts;
+    const found = this.#found;
+    if (!keydir.get(key, found) || found.sequence !== sequence) return;
+    // The size changes if only one of the two files is encrypted.
+    if (!keydir.relocate(key, found, { fileId: created.id, position, size })) return;
+    files.get(found.fileId).liveBytes -= found.size;
+    created.liveBytes += size;
+  }
+
+  #forget(key: Uint8Array, sequence: number): void {
+    const { keydir, files, feed } = this.#parts;
+    const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
+    if (isSame && keydir.forget(key, this.#found, this.#found)) {
+      files.get(this.#found.fileId).liveBytes -= this.#found.size;
+      if (!feed.isWatched) return;
+      const keyText = Buffer.from(key).toString("latin1");
+      feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
+    }
+  }
+
+  async #forgetExpired(): Promise<void> {
+    let count = 0;
+    for (const { key, sequence } of this.#expired) {
+      this.#forget(key, sequence);
+      if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
+    }
+  }
+}
+
+/**
+ * Lends merges the spare space. Writes are paused while that space is free on the disk, because
+ * what they took would be missing for every later merge.
+ */
+export class MergeSpace {
+  readonly #parts: MergeParts;
+  readonly #throttle: WriteThrottle;
+
+  constructor(parts: MergeParts, throttle: WriteThrottle) {
+    this.#parts = parts;
+    this.#throttle = throttle;
+  }
+
+  /** Runs `write`, and again with the spare space if the disk is full. */
+  async spend(write: () => Promise<void>): Promise<void> {
+    try {
+      await write();
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      const { spare } = this.#parts.manifest;
+      await this.#withWritesPaused(() => spare.spend(write, spare.keptFromMerges));
+    }
+  }
+
+  /** Runs `remove`. What it frees refills the spare space first. */
+  giveBack(remove: () => Promise<void>): Promise<void> {
+    return this.#parts.manifest.spare.isShort ? this.#withWritesPaused(remove) : remove();
+  }
+
+  #withWritesPaused(work: () => Promise<void>): Promise<void> {
+    const { queue, log } = this.#parts;
+    return this.#throttle.whileWaiting(() =>
+      queue.exclusively(async () => {
+        try {
+          await work();
+        } finally {
+          await log.disk.refresh();
+        }
+      }),
+    );
+  }
+}

@@ -1,0 +1,439 @@
+/**
+ * Chooses what to merge and runs it in the background, one step at a time. Files are taken oldest
+ * first, so that tombstones meet what they cover; a step takes as many as fit one new file.
+ *
+ * Hint files of files that were sealed by rotation are written here too: one background job at a
+ * time.
+ */
+
+import { posixCode } from "@titan/platform";
+import { type DataFile, hintFileName } from "../../files/data-file.js";
+import { writeHintOf } from "../../files/hint-file.js";
+import type { ScanPauses } from "../../files/record-scanner.js";
+import { ChangedKeys } from "../../index/disk/changed-keys.js";
+import type { IndexFlusher } from "../../index/disk/index-flusher.js";
+import { type BitcaskError, isBitcaskError } from "../../model/errors.js";
+import { notify } from "../../model/events.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { MergeStats } from "../../model/stats.js";
+import { isDamage, isOutOfSpace, isShortage, writeFailure } from "../../model/system/io-errors.js";
+import { BOUND_PRESSURE, WriteThrottle } from "../write/write-throttle.js";
+import { ExpirySweep } from "./expiry-sweep.js";
+import { MergePace } from "./merge-pace.js";
+import {
+  activeGarbageLimit,
+  filesToMerge,
+  groupIntoSteps,
+  isWorthMerging,
+  oneByOne,
+  roomFor,
+  stepsAfter,
+} from "./merge-policy.js";
+import { type MergeParts, MergeSpace, MergeStep } from "./merge-step.js";
+import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
+
+/** Fewer bytes are scanned so fast that a hint is not worth writing. */
+const MIN_HINTED_BYTES = 4 * 1024 * 1024;
+
+/** How long to wait before retrying a merge that lacked space or descriptors. */
+const RETRY_MS = 10_000;
+/** Closing merges due files up to this size, which takes some hundredths of a second. */
+const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
+/** With a disk index a step may take minutes, so closing waits only this long for it. */
+const CLOSING_MS = 2000;
+const PASSING: ReadonlySet<string> = new Set(["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES"]);
+
+export interface MergeResult {
+  readonly filesMerged: number;
+  readonly filesCreated: number;
+  /** Bytes of the merged files less those of the new ones. */
+  readonly bytesReclaimed: number;
+}
+
+interface AskedMerge {
+  readonly isForced: boolean;
+  readonly result: Promise<MergeResult>;
+}
+
+/** Ends the work on a hint, to let a merge go first. */
+class HintPutOff extends Error {}
+
+export class Merger {
+  readonly #parts: MergeParts;
+  readonly #options: ResolvedOptions;
+  /** The latest background job; jobs run one after the other. Never rejects. */
+  #jobs: Promise<unknown> = Promise.resolve();
+  /** The latest merge that a caller waits for. While there is one, the rate is not limited. */
+  #asked: AskedMerge | undefined;
+  #isStopping = false;
+  #abortAtMs: number | undefined;
+  #isAutoQueued = false;
+  #step: MergeStep | undefined;
+  readonly #pace: MergePace;
+  readonly #throttle = new WriteThrottle(
+    () => this.#pressure(),
+    () => this.#pace.wakeUp(),
+  );
+  readonly #space: MergeSpace;
+  readonly sweep: ExpirySweep;
+  /** The cached result of `activeGarbageLimit`, which is too slow to compute for every write. */
+  #garbageLimit = 0;
+  #cancelRetry: (() => void) | undefined;
+  readonly #fullDisk: FullDiskWatch;
+  /** The store notifies it of deletes and overwrites. */
+  readonly garbage: GarbageWatch;
+  /** Called after each step, with its output. */
+  onMerged: ((created: DataFile | undefined) => void) | undefined;
+  readonly #total = { completedSteps: 0, failedSteps: 0, filesRemoved: 0, bytesReclaimed: 0 };
+
+  constructor(parts: MergeParts) {
+    const { options, queue } = parts;
+    this.#parts = parts;
+    this.#options = options;
+    this.#pace = new MergePace(options.clock, options.mergeBytesPerSecond, {
+      pressure: () => this.#pressure(),
+      foregroundWrites: () => queue.written.groupCount,
+      waitingWrites: () => queue.queuedWrites,
+      owedBytes: () => this.#throttle.owedBytes,
+    });
+    parts.files.onUnpinned = (file) => void this.#enqueue(() => this.#unlink(file));
+    parts.log.onSealed = (file) => this.#sealed(file);
+    this.#fullDisk = new FullDiskWatch(options.clock, parts.files, () =>
+      this.#enqueue(() => this.#mergeGarbage()).catch(() => undefined),
+    );
+    if (options.autoMerge) parts.log.onFull = () => this.#fullDisk.begin();
+    if (options.autoMerge) parts.log.hasMuchGarbage = () => this.#hasMuchGarbage();
+    this.garbage = new GarbageWatch(options.clock, () => this.#collect());
+    this.#space = new MergeSpace(parts, this.#throttle);
+    queue.throttle = this.#throttle;
+    this.sweep = new ExpirySweep(parts, () => this.#collect());
+  }
+
+  /** Checks a store that has just been opened for garbage and expired keys. */
+  begin(): void {
+    this.sweep.expect(0);
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts === undefined) this.#collect();
+    else void this.#enqueue(() => counts.start().then(() => this.#collect()));
+  }
+
+  /**
+   * Merges every file with dead bytes, the active one included. Joins a merge that is under way,
+   * unless it rewrites less than is wanted: then it runs after it. So at most two are waited for.
+   */
+  mergeAll(isForced: boolean): Promise<MergeResult> {
+    // The limit is lifted at once, because the jobs queued earlier have to end first.
+    this.#pace.liftRateLimit();
+    if (this.#asked !== undefined && (this.#asked.isForced || !isForced)) return this.#asked.result;
+    const result = this.#enqueue(() => this.#runAll(isForced)).finally(() => {
+      if (this.#asked !== asked) return;
+      this.#asked = undefined;
+      this.#pace.limitRate();
+    });
+    const asked: AskedMerge = { isForced, result };
+    this.#asked = asked;
+    return result;
+  }
+
+  /** Merges due files in the background, and seals the active file if it has much garbage. */
+  #collect(): void {
+    if (this.#parts.health.isPoisoned) return;
+    // The limit was computed from live data that may have gone since.
+    this.#garbageLimit = 0;
+    this.#mergeIfDue();
+    if (!this.#options.autoMerge || !this.#hasMuchGarbage()) return;
+    const { queue, log } = this.#parts;
+    // Once it is sealed, the file is due.
+    void this.#enqueue(() =>
+      queue.exclusively(async () => {
+        if (!this.#isStopping && this.#hasMuchGarbage()) await log.rotate();
+      }),
+    ).catch((error: unknown) => this.#tryLater(error));
+  }
+
+  #mergeIfDue(): void {
+    if (!this.#options.autoMerge || this.#isAutoQueued || this.#isStopping) return;
+    if (this.#dueFiles().length === 0) return;
+    this.#isAutoQueued = true;
+    void this.#enqueue(async () => {
+      this.#isAutoQueued = false;
+      await this.#runSteps(this.#dueFiles());
+    }).catch((error: unknown) => this.#tryLater(error));
+  }
+
+  /** Merges on a full disk every file that is worth it, due or not. */
+  async #mergeGarbage(): Promise<void> {
+    const { files, log, health } = this.#parts;
+    if (health.isPoisoned || this.#isStopping) return;
+    if (isWorthMerging(log.file)) await this.#sealActive();
+    const sealed = files.list().filter(({ isSealed }) => isSealed);
+    await this.#runSteps(sealed.filter(isWorthMerging), true);
+  }
+
+  /** A full disk takes no writes that would trigger a merge, but other programs may free space. */
+  #tryLater(error: unknown): void {
+    const isWorthwhile = isBitcaskError(error) && PASSING.has(error.code);
+    if (!isWorthwhile || this.#isStopping) return;
+    this.#cancelRetry ??= this.#options.clock.schedule(RETRY_MS, () => {
+      this.#cancelRetry = undefined;
+      this.#collect();
+    });
+  }
+
+  /**
+   * Writes a hint of the active file before the store is closed, once a good part of it has none:
+   * so the next open need not read it. Costs about half of what it saves. Never rejects.
+   */
+  async hintActive(): Promise<void> {
+    const { log, health, diskIndex } = this.#parts;
+    if (diskIndex !== undefined) return;
+    const unhinted = log.file.size - log.file.hintedBytes;
+    const worthwhile = Math.min(MIN_HINTED_BYTES, this.#options.dataFileMaxBytes / 4);
+    if (unhinted < worthwhile || unhinted * 4 < log.file.size || health.isPoisoned) return;
+    await writeHintOf(this.#parts, log.file).catch(() => undefined);
+  }
+
+  /** Lets the step under way finish, merges due files if they are small, and then stops. */
+  async stop(): Promise<void> {
+    this.sweep.stop();
+    this.garbage.stop();
+    this.#pace.hurry();
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts !== undefined && this.#parts.flusher !== undefined) await counts.start();
+    // Programs that run only briefly must still keep the garbage within its bound.
+    if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
+      this.#abortAtMs = this.#options.clock.monotonicMs() + CLOSING_MS;
+    }
+    const due = this.#options.autoMerge ? this.#dueFiles() : [];
+    const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
+    const isLittle = due.length > 0 && dueBytes <= MERGED_ON_CLOSING_BYTES;
+    // A merge that fails changes nothing, or has stopped the store, which closing reports.
+    if (isLittle)
+      await this.#enqueue(() => this.#runSteps(this.#dueFiles())).catch(() => undefined);
+    this.#isStopping = true;
+    // What is unpinned from here on stays an orphan for the next open: nobody waits for its unlink.
+    this.#parts.files.onUnpinned = undefined;
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+    this.#fullDisk.stop();
+    await this.#jobs;
+    if (this.#parts.flusher !== undefined) await this.sweep.settled();
+  }
+
+  stats(): MergeStats {
+    return {
+      isRunning: this.#step !== undefined,
+      ...this.#total,
+      currentBytes: this.#step?.doneBytes ?? 0,
+      currentTotalBytes: this.#step?.totalBytes ?? 0,
+    };
+  }
+
+  #enqueue<T>(job: () => Promise<T>): Promise<T> {
+    const turn = this.#jobs.then(job);
+    this.#jobs = turn.catch(() => undefined);
+    return turn;
+  }
+
+  #sealed(file: DataFile): void {
+    if (this.#isStopping) return;
+    // Opening a disk index reads no hints.
+    if (this.#parts.diskIndex !== undefined) return this.#mergeIfDue();
+    void this.#enqueue(async () => {
+      if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
+        return;
+      // A file that is about to be merged needs no hint.
+      if (this.#options.autoMerge && this.#dueFiles().includes(file)) return;
+      this.#throttle.enter("finishing");
+      try {
+        await writeHintOf(this.#parts, file, this.#pausesOfHint(file));
+      } catch (error) {
+        if (!(error instanceof HintPutOff)) throw this.#failure(error);
+        // The file still needs its hint if that merge fails.
+        this.#sealed(file);
+      } finally {
+        this.#throttle.enter("idle");
+      }
+    }).catch(() => undefined);
+    this.#mergeIfDue();
+  }
+
+  /** Ends the reading of `file` once a caller waits for a merge that will take it. */
+  #pausesOfHint(file: DataFile): ScanPauses {
+    const pace = this.#pace;
+    return {
+      get sliceBytes() {
+        return pace.sliceBytes;
+      },
+      pause: async (bytes) => {
+        await pace.pause(bytes);
+        if (this.#asked && this.#isTaken(file, this.#asked.isForced)) throw new HintPutOff();
+      },
+    };
+  }
+
+  /** Whether a merge that a caller asks for takes this file. */
+  #isTaken({ isSealed, deadBytes, keyId }: DataFile, isForced: boolean): boolean {
+    return isSealed && (isForced || deadBytes > 0 || keyId !== this.#parts.keys.currentKeyId);
+  }
+
+  async #runAll(isForced: boolean): Promise<MergeResult> {
+    const { log, files } = this.#parts;
+    await this.sweep.run();
+    if (isForced || log.file.deadBytes > 0) await this.#sealActive();
+    const taken = files.list().filter((file) => this.#isTaken(file, isForced));
+    const result = await this.#runSteps(taken);
+    if (!this.#isStopping) await this.#parts.flusher?.rewriteRuns(isForced);
+    return result;
+  }
+
+  async #sealActive(): Promise<void> {
+    const { log, queue } = this.#parts;
+    await queue.exclusively(async () => {
+      if (log.hasRecords) await log.rotate();
+    });
+  }
+
+  #dueFiles(): DataFile[] {
+    const { files, log } = this.#parts;
+    // On a crowded disk files are small on purpose.
+    const mergeSmallFileBytes = log.disk.isCrowded ? 0 : this.#options.mergeSmallFileBytes;
+    const dataFileMaxBytes = log.disk.fileBytes;
+    return filesToMerge(files.list(), { ...this.#options, mergeSmallFileBytes, dataFileMaxBytes });
+  }
+
+  /**
+   * Garbage relative to its bound, which is the live data plus two files. The bound is reached at
+   * {@link BOUND_PRESSURE}, so there is room left when merges speed up at 1. A step's new file is
+   * left out: the bound of disk space has a file's room for it.
+   */
+  #pressure(): number {
+    const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
+    const fileBytes = activeGarbageLimit(liveBytes, this.#options.dataFileMaxBytes);
+    const garbage = sealedDeadBytes - (this.#step?.doubledBytes ?? 0);
+    return (BOUND_PRESSURE * garbage) / (liveBytes + 2 * fileBytes);
+  }
+
+  /** Whether the active file holds so much garbage that it should be sealed and merged. */
+  #hasMuchGarbage(): boolean {
+    const { log, files } = this.#parts;
+    if (log.file.deadBytes < this.#garbageLimit) return false;
+    this.#garbageLimit = activeGarbageLimit(
+      files.totals().liveBytes,
+      this.#options.dataFileMaxBytes,
+    );
+    return log.file.deadBytes >= this.#garbageLimit;
+  }
+
+  /**
+   * Merges the candidates, step by step. A file in which damage is found is left as it is, and its
+   * step is repeated without it.
+   * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
+   */
+  async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
+    const counts = this.#parts.diskIndex?.replayCounts;
+    if (counts !== undefined) await counts.finish();
+    const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
+    const { fileBytes } = this.#parts.log.disk;
+    const { flusher } = this.#parts;
+    const putOff = new Set<DataFile>();
+    let steps = isDiskFull ? oneByOne(candidates) : groupIntoSteps(candidates, fileBytes);
+    let damage: BitcaskError | undefined;
+    for (let inputs = steps.shift(); inputs !== undefined; inputs = steps.shift()) {
+      if (this.#isStopping) break;
+      this.#parts.health.assertSound();
+      if (isDiskFull) this.#parts.manifest.spare.needed = roomFor(steps[0]);
+      try {
+        const created = await (flusher
+          ? this.#runStepWithRoom(inputs, flusher)
+          : this.#runStep(inputs));
+        const before = inputs.reduce((sum, { size }) => sum + size, 0);
+        result.filesMerged += inputs.length;
+        result.filesCreated += created === undefined ? 0 : 1;
+        result.bytesReclaimed += before - (created?.size ?? 0);
+      } catch (error) {
+        const others = stepsAfter(inputs, steps, error, putOff);
+        if (others === undefined) throw error;
+        if (isDamage(error)) damage ??= error;
+        steps = others;
+      }
+    }
+    if (flusher !== undefined && !this.#isStopping) await flusher.reclaim();
+    if (damage !== undefined) throw damage;
+    return result;
+  }
+
+  /** Moved keys enlarge a disk index, so on a full disk earlier steps may have used up the room. */
+  #runStepWithRoom(
+    inputs: readonly DataFile[],
+    flusher: IndexFlusher,
+  ): Promise<DataFile | undefined> {
+    return this.#runStep(inputs).catch(async (error: unknown) => {
+      const mayRetry = isOutOfSpace(error) && inputs.length === 1 && !this.#isStopping;
+      if (mayRetry && (await flusher.reclaim())) return this.#runStep(inputs);
+      throw error;
+    });
+  }
+
+  async #runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
+    const observer = this.#options.onEvent;
+    const step = new MergeStep(this.#parts, inputs, this.#pace, this.#throttle);
+    this.#step = step;
+    step.isAborted = () =>
+      this.#abortAtMs !== undefined && this.#options.clock.monotonicMs() > this.#abortAtMs;
+    const fileIds = inputs.map(({ id }) => id);
+    const { totalBytes } = step;
+    const { diskIndex } = this.#parts;
+    if (diskIndex !== undefined) diskIndex.changedKeys = new ChangedKeys(totalBytes);
+    notify(observer, { type: "merge-begun", fileIds, totalBytes });
+    this.#throttle.enter("reading");
+    try {
+      const created = await step.run();
+      this.#total.completedSteps += 1;
+      this.#total.filesRemoved += inputs.length;
+      const bytesReclaimed = totalBytes - (created?.size ?? 0);
+      this.#total.bytesReclaimed += bytesReclaimed;
+      notify(observer, {
+        type: "merge-ended",
+        fileIds,
+        createdFileId: created?.id,
+        bytesReclaimed,
+      });
+      for (const file of inputs) {
+        if (step.retire(file)) await this.#unlink(file);
+      }
+      this.onMerged?.(created);
+      return created;
+    } catch (error) {
+      this.#total.failedSteps += 1;
+      const failure = this.#failure(error);
+      notify(observer, { type: "merge-failed", fileIds, error: failure });
+      throw failure;
+    } finally {
+      this.#throttle.enter("idle");
+      this.#step = undefined;
+      if (diskIndex !== undefined) diskIndex.changedKeys = undefined;
+      await this.#parts.log.disk.refresh();
+    }
+  }
+
+  /** A file that cannot be unlinked now is listed as obsolete and goes at the next open. */
+  async #unlink(file: DataFile): Promise<void> {
+    const { directory, files, manifest } = this.#parts;
+    const hint = this.#options.fileSystem.join(directory, hintFileName(file.id));
+    try {
+      await this.#space.giveBack(() => files.unlinkRetired(file, [hint]));
+      manifest.noteUnlinked(file.id);
+    } catch {
+      // The manifest goes on calling it obsolete.
+    }
+  }
+
+  #failure(error: unknown): unknown {
+    const { health, directory } = this.#parts;
+    // The store's own errors need no translation; one without a code is a broken assertion.
+    if (health.isPoisoned || isBitcaskError(error) || posixCode(error) === undefined) return error;
+    const failure = writeFailure(error, "merge", directory);
+    return isShortage(error) ? failure : health.poison(failure);
+  }
+}

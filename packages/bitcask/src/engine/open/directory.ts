@@ -1,0 +1,262 @@
+/**
+ * What lies in a store's directory: creating it, finding the manifest or making the first one,
+ * telling the store's own files from strangers, removing leftovers.
+ */
+
+import {
+  createSyncedFile,
+  DirectoryLock,
+  type FileSystem,
+  isHeldOpen,
+  type Random,
+  readSmallFile,
+  syncNames,
+  unlinkIfPresent,
+} from "@titan/platform";
+import {
+  DATA_HEADER_BYTES,
+  decodeDataFileHeader,
+  isDataFile,
+} from "../../files/format/data-file-header.js";
+import { IMAGE_NAME } from "../../files/format/image-format.js";
+import {
+  decodeManifest,
+  encodeManifest,
+  MANIFEST_NAME,
+  type Manifest,
+} from "../../files/format/manifest.js";
+import type { ManifestStore } from "../../files/manifest-store.js";
+import { SPARE_NAME } from "../../files/spare-space.js";
+import { runIdOf } from "../../index/disk/runs/run-format.js";
+import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
+import { writeFailure } from "../../model/system/io-errors.js";
+import type { StoreLock } from "./lock-file.js";
+
+export interface DirectoryContext {
+  readonly fileSystem: FileSystem;
+  readonly directory: string;
+}
+
+/** Marks a checkpoint or restore until it is complete, so that half a copy never opens. */
+export const INCOMPLETE_NAME = "copy.incomplete";
+const DATA_NAME = /^(\d{10})\.data$/;
+const HINT_NAME = /^(\d{10})\.hint$/;
+/** More levels than a path can have in practice. */
+const MAX_ANCESTORS = 128;
+/** Temporary files that were never renamed, and so hold nothing of value. */
+const ASIDE_NAME = /^(manifest|keydir\.image|\d{10}\.(data|hint))\.tmp$/;
+
+/** The id in the name of a data file; `undefined` for any other name. */
+export function dataFileId(name: string): number | undefined {
+  const match = DATA_NAME.exec(name);
+  return match === null ? undefined : Number(match[1]);
+}
+
+/** Resolves `path` now, because the working directory may change while it is used. */
+export function absolutePath(fileSystem: FileSystem, path: string): string {
+  return fileSystem.resolve?.(path) ?? path;
+}
+
+/** Makes sure that the directory is there. @throws BitcaskError `BITCASK_NOT_FOUND` */
+export async function createDirectory(
+  fileSystem: FileSystem,
+  directory: string,
+  createIfMissing: boolean,
+): Promise<void> {
+  const stat = await fileSystem.stat(directory);
+  if (stat !== undefined && stat.kind !== "directory") {
+    throw Object.assign(new Error(`${directory} is not a directory`), { code: "ENOTDIR" });
+  }
+  if (stat !== undefined) return;
+  if (!createIfMissing) throw noStore(directory, " and createIfMissing is off");
+  await fileSystem.makeDirectory(directory);
+}
+
+/**
+ * Makes the names of a new store's directory, and of all above it, durable. Which of them are new
+ * is not known: an opening that failed half-way may have made them.
+ */
+export async function syncAncestors({ fileSystem, directory }: DirectoryContext): Promise<void> {
+  let here = directory;
+  let inode = (await fileSystem.stat(here))?.inode;
+  for (let level = 0; level < MAX_ANCESTORS; level++) {
+    const above = fileSystem.join(here, "..");
+    const stat = await fileSystem.stat(above);
+    if (stat === undefined || stat.inode === inode) return;
+    // A directory that cannot be synced is not ours: it is read-only, or we may not read it.
+    await syncNames(fileSystem, above);
+    here = above;
+    inode = stat.inode;
+  }
+}
+
+/**
+ * Reads the manifest; in a directory without a store, makes the first one.
+ * @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`, `BITCASK_NOT_FOUND`
+ */
+export async function prepareDirectory(
+  { fileSystem, directory }: DirectoryContext,
+  lock: StoreLock,
+  options: { readonly random: Random; readonly createIfMissing: boolean },
+): Promise<{ manifest: Manifest; names: readonly string[] }> {
+  const names = await fileSystem.list(directory);
+  assertComplete(directory, names);
+  await lock.directoryLock.removeLeftovers(names);
+  const path = fileSystem.join(directory, MANIFEST_NAME);
+  const bytes = await readSmallFile(fileSystem, path);
+  if (bytes !== undefined) return { manifest: decodeManifest(bytes, path), names };
+  const orphan = names.find((name) => DATA_NAME.test(name));
+  if (orphan !== undefined) {
+    const message =
+      `${path} is missing although there are data files (${orphan}); it lists the files of the ` +
+      `store. ${RESTORE_OR_REPAIR}`;
+    throw corruption(message, path);
+  }
+  if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
+  const manifest: Manifest = {
+    storeId: newStoreId(options.random),
+    generation: 0,
+    nextFileId: 1,
+    nextSequence: 1,
+    timeFloorMs: 0,
+    files: [],
+    obsoleteFileIds: [],
+  };
+  const aside = `${path}.tmp`;
+  try {
+    await syncAncestors({ fileSystem, directory });
+    await unlinkIfPresent(fileSystem, aside);
+    await createSyncedFile(fileSystem, aside, encodeManifest(manifest));
+    await fileSystem.rename(aside, path);
+    await syncNames(fileSystem, directory);
+  } catch (error) {
+    throw writeFailure(error, "create a store in", directory);
+  }
+  return { manifest, names };
+}
+
+/** What lies in the directory beside the store's own files. */
+export interface StrayFiles {
+  /** The store's files that no longer count. */
+  readonly removed: readonly string[];
+  readonly foreign: readonly string[];
+  /** The highest id in the name of any data file. New files get higher ones. */
+  readonly highestId: number;
+}
+
+/**
+ * Finds leftovers and foreign files. It changes nothing.
+ * @throws BitcaskError `BITCASK_CORRUPT` for a data file with records that the manifest should know
+ */
+export async function findLeftovers(
+  context: DirectoryContext,
+  manifest: Manifest,
+  names: readonly string[],
+): Promise<StrayFiles> {
+  const listed = new Set(manifest.files.map(({ id }) => id));
+  const removed: string[] = [];
+  const foreign: string[] = [];
+  let highestId = 0;
+  for (const name of [...names].sort()) {
+    const verdict = await judge(context, manifest, listed, name);
+    if (verdict === "foreign") foreign.push(name);
+    if (verdict === "leftover") removed.push(name);
+    highestId = Math.max(highestId, dataFileId(name) ?? 0);
+  }
+  return { removed, foreign, highestId };
+}
+
+/**
+ * Removes leftovers. The manifest must be durable, and must call the replaced files obsolete. One
+ * that a reader keeps open cannot be removed everywhere (Windows, network shares): the next opening
+ * tries again.
+ */
+export async function removeLeftovers(
+  { fileSystem, directory }: DirectoryContext,
+  manifest: ManifestStore,
+  names: readonly string[],
+): Promise<void> {
+  for (const name of names) {
+    try {
+      await unlinkIfPresent(fileSystem, fileSystem.join(directory, name));
+    } catch (error) {
+      if (!isHeldOpen(error)) throw error;
+      continue;
+    }
+    const id = dataFileId(name);
+    if (id !== undefined) manifest.noteUnlinked(id);
+  }
+}
+
+async function judge(
+  context: DirectoryContext,
+  manifest: Manifest,
+  listed: ReadonlySet<number>,
+  name: string,
+): Promise<"ours" | "leftover" | "foreign"> {
+  const isOurs = name === MANIFEST_NAME || name === IMAGE_NAME || name === SPARE_NAME;
+  if (isOurs || DirectoryLock.owns(name)) return "ours";
+  if (ASIDE_NAME.test(name)) return "leftover";
+  // A disk index removes its own leftovers.
+  if (runIdOf(name) !== undefined) return manifest.index === "disk" ? "ours" : "leftover";
+  const hint = HINT_NAME.exec(name);
+  if (hint !== null) return listed.has(Number(hint[1])) ? "ours" : "leftover";
+  const id = dataFileId(name);
+  if (id === undefined) return "foreign";
+  if (listed.has(id)) return "ours";
+  return (await isLeftoverData(context, manifest, id, name)) ? "leftover" : "foreign";
+}
+
+/**
+ * An unlisted data file is a leftover when a merge replaced it, or when a rotation or a merge wrote
+ * it without getting to the manifest. A rotation's has no records, a merge's is marked in its
+ * header.
+ */
+async function isLeftoverData(
+  { fileSystem, directory }: DirectoryContext,
+  manifest: Manifest,
+  id: number,
+  name: string,
+): Promise<boolean> {
+  if (manifest.obsoleteFileIds.includes(id)) return true;
+  const path = fileSystem.join(directory, name);
+  const size = (await fileSystem.stat(path))?.size ?? 0;
+  if (size <= DATA_HEADER_BYTES) return true;
+  const handle = await fileSystem.open(path, "read");
+  try {
+    const bytes = Buffer.alloc(DATA_HEADER_BYTES);
+    await handle.read(bytes, 0);
+    if (!isDataFile(bytes)) return false;
+    const header = decodeDataFileHeader(bytes, path);
+    if (header.storeId !== manifest.storeId) return false;
+    if (header.isMerged) return true;
+  } finally {
+    await handle.close();
+  }
+  const message =
+    `${path} belongs to the store and holds records, but the manifest does not list it: the ` +
+    `manifest is older than the data. ${RESTORE_OR_REPAIR}`;
+  throw corruption(message, path);
+}
+
+function newStoreId(random: Random): string {
+  const words = Array.from({ length: 4 }, () => random.nextInt(2 ** 32));
+  return words.map((word) => word.toString(16).padStart(8, "0")).join("");
+}
+
+export function noStore(directory: string, remark = ""): BitcaskError {
+  const message = `there is no store in ${directory}${remark}`;
+  return new BitcaskError({ code: "BITCASK_NOT_FOUND", message, file: directory });
+}
+
+/** @throws BitcaskError `BITCASK_INCOMPLETE_COPY` */
+export function assertComplete(directory: string, names: readonly string[]): void {
+  if (!names.includes(INCOMPLETE_NAME)) return;
+  throw new BitcaskError({
+    code: "BITCASK_INCOMPLETE_COPY",
+    message:
+      `${directory} holds a checkpoint or restore that was interrupted (${INCOMPLETE_NAME} exists in ` +
+      "it); remove the directory and make the copy again",
+    file: directory,
+  });
+}

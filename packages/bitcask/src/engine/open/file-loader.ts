@@ -1,0 +1,244 @@
+/**
+ * Reads what one data file holds into the index: by its hint where there is a sound one, by its
+ * records otherwise. Decides what damage means.
+ *
+ * Damage is a *torn tail* only in the active file, behind everything known to have been synced,
+ * with no later record proving that those bytes had been synced too. Everything else is corruption
+ * and refused, with file, offset and what is lost (Alagappan et al., FAST 2018: cutting at the
+ * first bad checksum can cut acknowledged data).
+ */
+
+import type { FileHandle } from "@titan/platform";
+import type { DataFile } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import {
+  createHintEntry,
+  type HintEntry,
+  hintedRecordSize,
+  readHintEntry,
+} from "../../files/format/hint-format.js";
+import {
+  CONTROL,
+  CONTROL_TIME_FLOOR,
+  expiryOrFloor,
+  type RecordHeader,
+  syncedBefore,
+  TIME_FLOOR_BYTES,
+} from "../../files/format/record-format.js";
+import type { LoadedHint } from "../../files/hint-file.js";
+import {
+  type ByteRange,
+  findWitness,
+  isZeroed,
+  type RecordVisitor,
+  type ScanEnd,
+  type ScanPauses,
+  type ScanSource,
+  scanRecords,
+} from "../../files/record-scanner.js";
+import { KeySlice } from "../../index/memory/tables/key-probe.js";
+import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
+import type { WorkSlices } from "../../model/work-slices.js";
+import { BatchAssembler } from "./batch-assembler.js";
+import type { RecordSink } from "./index-loader.js";
+
+export interface FileScan {
+  /** End of the last whole record or batch; what lies behind is to be cut. */
+  readonly end: number;
+  /** Why scanning stopped before the end of the file. */
+  readonly fault: string | undefined;
+  /** Bytes that later records prove to have been synced. */
+  readonly provenDurable: number;
+  readonly recordCount: number;
+}
+
+/** Entries loaded in one step, which takes some tenths of a millisecond. */
+const ENTRIES_PER_STEP = 512;
+/** Bytes scanned between two checks whether the event loop needs a turn. */
+const SCANNED_PER_STEP = 16 * 1024;
+
+/** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
+export function* loadHint(
+  loader: RecordSink,
+  file: DataFile,
+  hint: LoadedHint,
+): Generator<void, string | undefined> {
+  const fault = yield* checkEntries(hint, file);
+  if (fault !== undefined) return fault;
+  const entry = createHintEntry();
+  const key = new KeySlice();
+  let count = 0;
+  if (loader.keys !== undefined) yield* loader.keys.expecting(hint.entryCount);
+  for (const entries of hint.chunks) {
+    key.bytes = entries;
+    for (let at = 0; at < entries.length; at = entry.end) {
+      readHintEntry(entries, at, entry);
+      const { flags, sequence, expiresAt, position } = entry;
+      const recordSize = hintedRecordSize(entry);
+      key.start = entry.keyStart;
+      key.length = entry.keySize;
+      loader.load(file, { flags, sequence, expiresAt, position, recordSize }, key);
+      if (++count % ENTRIES_PER_STEP === 0) yield;
+    }
+    loader.flush();
+    if (loader.applying !== undefined) yield* loader.applying();
+  }
+  return undefined;
+}
+
+/** A hint is used whole or not at all, so it is looked through before the first entry counts. */
+function* checkEntries(
+  { chunks, entryCount, coveredBytes }: LoadedHint,
+  file: DataFile,
+): Generator<void, string | undefined> {
+  const entry = createHintEntry();
+  let count = 0;
+  for (const entries of chunks) {
+    for (let at = 0; at < entries.length; at = entry.end) {
+      if (!readHintEntry(entries, at, entry)) return "an entry is truncated";
+      const fault = hintEntryFault(entry, coveredBytes, file);
+      if (fault !== undefined) return fault;
+      if (++count % ENTRIES_PER_STEP === 0) yield;
+    }
+  }
+  return count === entryCount ? undefined : "wrong number of entries";
+}
+
+/** Why an entry cannot describe a record of `file`; `undefined` if it can. */
+export function hintEntryFault(
+  entry: HintEntry,
+  coveredBytes: number,
+  file: DataFile,
+): string | undefined {
+  const end = entry.position + hintedRecordSize(entry);
+  const isControl = (entry.flags & CONTROL) !== 0;
+  if (entry.position < DATA_HEADER_BYTES || (end > coveredBytes && !isControl)) {
+    return `an entry points outside of ${file.path}`;
+  }
+  return entry.keySize === 0 && !isControl ? "an entry has no key" : undefined;
+}
+
+/** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
+export async function loadRecords(
+  loader: Pick<RecordSink, "loadCopy" | "applying" | "drain">,
+  file: DataFile,
+  handle: FileHandle,
+  range: ByteRange,
+  slices: WorkSlices,
+): Promise<FileScan> {
+  const { from, to } = range;
+  let recordCount = 0;
+  let provenDurable = 0;
+  let lastSequence = 0;
+  let whole = from;
+  let refusal: BitcaskError | undefined;
+  let brokenAt: number | undefined;
+  const batches = new BatchAssembler((record, key) => loader.loadCopy(file, record, key));
+  const source = { handle, salt: file.salt, cipher: file.cipher, path: file.path };
+  const slice = new KeySlice();
+  const visit: RecordVisitor = (header, buffer, at, position) => {
+    if (brokenAt !== undefined || refusal !== undefined) return;
+    refusal = unsupported(file, header, buffer, at, position);
+    if (refusal !== undefined) return;
+    const { flags, sequence, recordSize } = header;
+    const expiresAt = expiryOrFloor(header, buffer, at);
+    const record = { flags, sequence, recordSize, position, expiresAt };
+    slice.bytes = buffer;
+    slice.start = at + header.keyStart;
+    slice.length = header.keySize;
+    if (!batches.add(record, slice, position)) {
+      brokenAt = position;
+      return;
+    }
+    recordCount += 1;
+    lastSequence = header.sequence;
+    provenDurable = Math.max(provenDurable, syncedBefore(header, position));
+    if (batches.openSince === undefined) whole = position + header.recordSize;
+  };
+  const stop = await scanToReserve(file, source, range, visit, {
+    sliceBytes: SCANNED_PER_STEP,
+    pause: async () => {
+      await deliver(batches, loader, slices);
+      if (loader.applying !== undefined) await slices.run(loader.applying());
+      await slices.pause();
+    },
+  });
+  await deliver(batches, loader, slices);
+  if (refusal !== undefined) throw refusal;
+  if (brokenAt !== undefined) {
+    throw corrupt(file, brokenAt, to, batches.fault ?? "broken batch");
+  }
+  const fault = stop.fault ?? (batches.openSince === undefined ? undefined : "an incomplete batch");
+  if (fault === undefined) return { end: stop.offset, fault, provenDurable, recordCount };
+  const isSynced = file.isSealed || stop.offset < file.durableSize || whole < file.durableSize;
+  if (isSynced || stop.offset < provenDurable) throw corrupt(file, stop.offset, to, fault);
+  if (stop.fault !== undefined) {
+    const witness = await findWitness(source, stop.offset, to, lastSequence);
+    const proof = `${fault}, but the record at ${witness} shows that it was synced`;
+    if (witness !== undefined) throw corrupt(file, stop.offset, to, proof);
+  }
+  return { end: whole, fault, provenDurable: Math.min(provenDurable, whole), recordCount };
+}
+
+async function deliver(
+  batches: BatchAssembler,
+  loader: Pick<RecordSink, "drain">,
+  slices: WorkSlices,
+): Promise<void> {
+  if (loader.drain === undefined) return slices.run(batches.delivering());
+  for (const _ of batches.delivering()) {
+    await loader.drain();
+    await slices.pause();
+  }
+  await loader.drain();
+}
+
+/** Scans the records. The preallocated zeros at the end of an active file are no fault. */
+async function scanToReserve(
+  file: DataFile,
+  source: ScanSource,
+  { from, to }: ByteRange,
+  visit: RecordVisitor,
+  pauses: ScanPauses,
+): Promise<ScanEnd> {
+  let stop = await scanRecords(source, from, to, visit, pauses);
+  while (stop.fault !== undefined) {
+    const { offset } = stop;
+    const mayBeReserve = !file.isSealed && offset >= file.durableSize;
+    if (mayBeReserve && (await isZeroed(source, offset, to))) return { offset, fault: undefined };
+    // A writer in another process may have filled this place meanwhile, before the bytes behind it.
+    // So it is read once more, and only then called damage.
+    stop = await scanRecords(source, offset, to, visit, pauses);
+    if (stop.offset === offset) break;
+  }
+  return stop;
+}
+
+/** The error for a sound record of a kind that this release does not know, if it is one. */
+export function unsupported(
+  file: Pick<DataFile, "path">,
+  header: Readonly<RecordHeader>,
+  buffer: Buffer,
+  at: number,
+  position: number,
+): BitcaskError | undefined {
+  const valueStart = at + header.keyStart + header.keySize;
+  const isKnownControl =
+    buffer[valueStart] === CONTROL_TIME_FLOOR && header.valueSize === TIME_FLOOR_BYTES;
+  if (!(header.flags & CONTROL) || isKnownControl) return undefined;
+  return new BitcaskError({
+    code: "BITCASK_NEWER_FORMAT",
+    message:
+      `${file.path} has a record at ${position} of a type that this release does not support; ` +
+      "open the store with a newer release of @titan/bitcask",
+    file: file.path,
+    offset: position,
+  });
+}
+
+function corrupt(file: DataFile, offset: number, to: number, fault: string): BitcaskError {
+  const message =
+    `${file.path} is damaged at offset ${offset}: ${fault}. The ${to - offset} bytes from there ` +
+    `on had been stored durably and cannot be trusted; nothing was changed. ${RESTORE_OR_REPAIR}`;
+  return corruption(message, file.path, offset);
+}

@@ -1,0 +1,238 @@
+/**
+ * Saves the index while the store is in use, so that opening after a crash replays only a tail.
+ *
+ * 1. Between two groups of writes, the tables are frozen and a sync of the active file begins.
+ * 2. The frozen tables are written to a temporary file.
+ * 3. After the sync, a manifest names both the old and the new image.
+ * 4. The new image replaces the old one.
+ *
+ * So a crash at any point leaves a valid image, and no image refers to records that can be lost.
+ */
+
+import type { DataFile } from "../../files/data-file.js";
+import type { ImageHeader } from "../../files/format/image-format.js";
+import type { Manifest } from "../../files/format/manifest.js";
+import { withProgress } from "../../files/manifest-store.js";
+import type { ImagedIndex } from "../../index/key-index.js";
+import type { FrozenTables } from "../../index/memory/tables/frozen-tables.js";
+import { TableWriter } from "../../index/memory/tables/table-image.js";
+import type { OpenReport } from "../../model/stats.js";
+import type { StoreParts } from "../store-parts.js";
+import type { WriteQueue } from "../write/write-queue.js";
+import { type ImageSubject, subjectOf, writeImage } from "./image-writer.js";
+import type { IndexImageFile } from "./index-image-file.js";
+
+const MIB = 1024 * 1024;
+/** Scanning this many bytes takes about as long as replaying one record. */
+const BYTES_PER_RECORD = 2048;
+/** A busy store saves once the tail has one record for this many bytes of index: about four keys. */
+const INDEX_BYTES_PER_RECORD = 320;
+/** An idle store saves a tail that is shorter by this factor. */
+const IDLE_FACTOR = 8;
+/** A store is idle after this many checks without a write. */
+const IDLE_CHECKS = 2;
+/** Limits the average rate at which images are written. */
+const BYTES_PER_CHECK = 8 * MIB;
+/** Copies may take a quarter of the index's memory, or this much. Writes wait from half of it on. */
+const MIN_COPY_LIMIT_BYTES = 32 * MIB;
+/** A save needs free space for this many images, so that it does not cause a write to fail. */
+const FREE_IMAGES = 4;
+const MAX_BACKOFF_CHECKS = 64;
+
+interface SaverParts extends StoreParts {
+  readonly image: IndexImageFile;
+  readonly report: OpenReport;
+}
+
+interface Capture {
+  readonly subject: ImageSubject;
+  readonly tables: TableWriter;
+  readonly frozen: FrozenTables;
+  readonly maxCopiedBytes: number;
+  readonly tail: number;
+  readonly keys: number;
+  /** Never rejects: a failed sync poisons the store. */
+  readonly synced: Promise<void>;
+}
+
+export class ImageSaver {
+  readonly #parts: SaverParts;
+  readonly #queue: WriteQueue;
+  /** The work of opening after a crash now, in records. */
+  #tail = 0;
+  #imagedKeys: number;
+  #checks = 0;
+  #idleChecks = 0;
+  #backoffChecks = 0;
+  #cancelTimer: (() => void) | undefined;
+  #saving: Promise<void> | undefined;
+  #capture: Capture | undefined;
+  #hasCaptured = false;
+  #isStopped: boolean;
+
+  constructor(parts: SaverParts, queue: WriteQueue) {
+    this.#parts = parts;
+    this.#queue = queue;
+    this.#imagedKeys = parts.keydir.size;
+    this.#isStopped = !parts.options.indexImage || parts.options.readOnly || !parts.keydir.image;
+    const { recordsScanned, hintEntriesLoaded } = parts.report;
+    this.noteAppend(parts.image.replayedRecords ?? recordsScanned + hintEntriesLoaded, 0);
+  }
+
+  noteAppend(records: number, bytes: number): void {
+    this.#tail += records + bytes / BYTES_PER_RECORD;
+    this.#idleChecks = 0;
+    if (this.#cancelTimer === undefined) this.#schedule(records);
+  }
+
+  /** Counts the keys that a merge has moved or dropped, since opening has to do the same. */
+  noteMerge(created: DataFile | undefined): void {
+    const { keydir, files } = this.#parts;
+    const movedShare = (created?.liveBytes ?? 0) / Math.max(1, files.totals().liveBytes);
+    const dropped = Math.max(0, this.#imagedKeys - keydir.size);
+    this.#imagedKeys -= dropped;
+    this.noteAppend(keydir.size * movedShare + dropped, 0);
+  }
+
+  /**
+   * Discards the images saved since opening, because their expiry times were corrected.
+   * @returns the change to make in the manifest that records the correction
+   */
+  invalidate(): Partial<Manifest> {
+    if (!this.#hasCaptured) return {};
+    this.#release();
+    void this.#parts.image.remove();
+    this.noteAppend(this.#parts.keydir.size, 0);
+    return { imageCrc: undefined, nextImageCrc: undefined };
+  }
+
+  /** Cancels the save in flight. Never rejects. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    this.#release();
+    await this.#saving;
+  }
+
+  /** @param pendingKeys the number of keys that may be written but not yet indexed */
+  #schedule(pendingKeys = 0): void {
+    const { options, keydir, image, health } = this.#parts;
+    if (this.#tail * IDLE_FACTOR < options.imageTailRecords) return;
+    if (keydir.size + pendingKeys < options.minImagedKeys && image.crc === undefined) return;
+    if (this.#isStopped || this.#saving !== undefined || health.isPoisoned) return;
+    this.#cancelTimer = options.clock.schedule(options.imageCheckMs, () => {
+      this.#cancelTimer = undefined;
+      this.#check();
+    });
+  }
+
+  #check(): void {
+    const { options, keydir, image } = this.#parts;
+    if (keydir.image === undefined) return;
+    if (keydir.size < options.minImagedKeys) {
+      if (image.crc !== undefined) void image.remove();
+      return;
+    }
+    const bytes = keydir.image.savedBytes();
+    const dueTail = Math.max(options.imageTailRecords, bytes / INDEX_BYTES_PER_RECORD);
+    this.#checks += 1;
+    this.#idleChecks += 1;
+    // The next write starts the timer again.
+    if (this.#tail * IDLE_FACTOR < dueTail) return;
+    const isDue = this.#tail >= dueTail || this.#idleChecks > IDLE_CHECKS;
+    if (!isDue || this.#checks < bytes / BYTES_PER_CHECK + this.#backoffChecks) {
+      return this.#schedule();
+    }
+    this.#saving = this.#save(keydir.image)
+      .catch(() => {
+        // The old image stays valid. A failure that endangers data has poisoned the store.
+        this.#backoffChecks = Math.min(MAX_BACKOFF_CHECKS, 2 * this.#backoffChecks + 1);
+      })
+      .finally(() => {
+        this.#release();
+        this.#saving = undefined;
+        this.#schedule();
+      });
+  }
+
+  async #save(index: ImagedIndex): Promise<void> {
+    const { image, log, keydir } = this.#parts;
+    await log.disk.refresh();
+    if (log.disk.freeBytes < FREE_IMAGES * keydir.allocatedBytes) {
+      this.#checks = 0;
+      throw new Error("there is too little free space for an index image");
+    }
+    await image.readAll();
+    const capture = await this.#queue.exclusively(async () => this.#freeze(index));
+    if (capture === undefined) return;
+    this.#checks = 0;
+    try {
+      await image.replace(
+        (handle) => {
+          const steps = writeImage(handle, capture.subject, capture.tables, capture.frozen);
+          return this.#runSteps(steps, capture);
+        },
+        (header) => this.#register(header, capture),
+      );
+    } finally {
+      await capture.synced;
+    }
+    this.#tail -= capture.tail;
+    this.#imagedKeys = capture.keys;
+    this.#backoffChecks = 0;
+  }
+
+  #freeze(index: ImagedIndex): Capture | undefined {
+    const { health, keydir, log } = this.#parts;
+    if (this.#isStopped || health.isPoisoned) return undefined;
+    const subject = subjectOf(this.#parts);
+    const listed = new Set(subject.manifest.files.map(({ id }) => id));
+    // A merge is moving keys to its output. The image would cover that file without all its keys.
+    if (subject.files.some(({ id }) => !listed.has(id))) return undefined;
+    const tables = new TableWriter();
+    const maxCopiedBytes = Math.max(MIN_COPY_LIMIT_BYTES, keydir.allocatedBytes / 4);
+    const frozen = index.freeze(tables, maxCopiedBytes);
+    const synced = log.syncInBackground();
+    const counts = { maxCopiedBytes, tail: this.#tail, keys: keydir.size };
+    this.#hasCaptured = true;
+    this.#capture = { subject, tables, frozen, synced, ...counts };
+    return this.#capture;
+  }
+
+  async #runSteps(
+    steps: AsyncGenerator<void, ImageHeader>,
+    { frozen, maxCopiedBytes }: Capture,
+  ): Promise<ImageHeader> {
+    const isBehind = (): boolean => frozen.copiedBytes > maxCopiedBytes / 2;
+    const catchUp = async (): Promise<IteratorResult<void, ImageHeader>> => {
+      let step = await steps.next();
+      while (step.done !== true && isBehind()) step = await steps.next();
+      return step;
+    };
+    for (;;) {
+      const step = await (isBehind() ? this.#queue.exclusively(catchUp) : steps.next());
+      if (step.done === true) return step.value;
+    }
+  }
+
+  async #register({ contentsCrc }: ImageHeader, capture: Capture): Promise<void> {
+    const { manifest, time, log, image, keydir } = this.#parts;
+    keydir.image?.thaw();
+    await capture.synced;
+    if (this.#capture !== capture) throw new Error("the save was cancelled");
+    const sizes = new Map(capture.subject.files.map(({ id, size }) => [id, size]));
+    await manifest.replace((current) => ({
+      ...withProgress(current, time, log),
+      imageCrc: image.crc,
+      nextImageCrc: contentsCrc,
+      files: current.files.map((file) => {
+        return { ...file, durableBytes: Math.max(file.durableBytes, sizes.get(file.id) ?? 0) };
+      }),
+    }));
+  }
+
+  #release(): void {
+    this.#capture = undefined;
+    this.#parts.keydir.image?.thaw();
+  }
+}

@@ -1,0 +1,117 @@
+/** Checks the blocks of an index image against their checksums, without keeping them in memory. */
+
+import { crc32 } from "node:zlib";
+import type { ReadableFile } from "../../files/encryption/sealed-file.js";
+import { crc32Joiner } from "../../files/format/crc32.js";
+import { bytesOf } from "../../index/memory/tables/table-image.js";
+
+/** Small pieces are read together in runs of this size. */
+const RUN_BYTES = 1024 * 1024;
+/** Runs under way at once: the summing seldom waits, and one of the pool's four threads is free. */
+const BUFFERS = 3;
+/** Making a joiner costs as much as summing so many pieces. */
+const LEAST_JOINED_PIECES = 32;
+
+/** Pieces of an image, back to back. */
+interface ImagedPieces {
+  readonly handle: ReadableFile;
+  /** Where the first piece begins in the file. */
+  readonly position: number;
+  readonly sizes: Float64Array;
+  /** The CRC-32 of each piece. */
+  readonly sums: Float64Array;
+}
+
+/** Neighbouring pieces, `[piece, end)`, that were read by one call. */
+interface Run {
+  readonly piece: number;
+  readonly end: number;
+  readonly buffer: Uint8Array;
+  /** The part of the buffer that they fill; `undefined` if the file ends before they do. */
+  readonly bytes: Uint8Array | undefined;
+}
+
+/**
+ * Reads all pieces and checks them. The thread pool reads the next runs while this thread sums one.
+ * An encrypted image is read by this thread.
+ * @param onProgress called with the bytes checked so far
+ * @returns a string saying what is wrong
+ */
+export async function checkPieces(
+  { handle, position, sizes, sums }: ImagedPieces,
+  onProgress: (checkedBytes: number) => void,
+): Promise<string | undefined> {
+  const reads: Promise<Run>[] = [];
+  const next = { piece: 0, position };
+  const readNext = (idle?: Uint8Array): void => {
+    const { piece } = next;
+    if (piece === sizes.length) return;
+    const { end, bytes: size } = runFrom(sizes, piece);
+    const buffer = idle && idle.length >= size ? idle : new Uint8Array(Math.max(size, RUN_BYTES));
+    const bytes = buffer.subarray(0, size);
+    const read = handle
+      .read(bytes, next.position)
+      .then((count) => ({ piece, end, buffer, bytes: count === size ? bytes : undefined }));
+    // A failure is waited for below, in its turn.
+    read.catch(() => undefined);
+    reads.push(read);
+    next.piece = end;
+    next.position += size;
+  };
+  const isSound = runChecker();
+  let checkedBytes = 0;
+  try {
+    for (let count = 0; count < BUFFERS; count++) readNext();
+    while (reads.length > 0) {
+      const { piece, end, buffer, bytes } = await (reads.shift() as Promise<Run>);
+      if (bytes === undefined) return "it is truncated";
+      if (!isSound(bytes, sizes.subarray(piece, end), sums.subarray(piece, end)))
+        return "block checksum mismatch";
+      readNext(buffer);
+      checkedBytes += bytes.length;
+      onProgress(checkedBytes);
+    }
+    return undefined;
+  } finally {
+    // The caller closes the file next.
+    await Promise.allSettled(reads);
+  }
+}
+
+/** Checks many pieces of one size with one call, which is a third faster than one each. */
+function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Array) => boolean {
+  let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
+  return (bytes, sizes, sums) => {
+    const size = sizes[0] as number;
+    if (sizes.length >= LEAST_JOINED_PIECES && areEqual(sizes)) {
+      if (joiner?.size !== size) joiner = { size, join: crc32Joiner(size) };
+      return crc32(bytes) === joiner.join(sums);
+    }
+    let end = 0;
+    return sizes.every((length, piece) => {
+      end += length;
+      return crc32(bytes.subarray(end - length, end)) === sums[piece];
+    });
+  };
+}
+
+/** Compares natively, because this code runs once, before the compiler has optimised loops. */
+function areEqual(sizes: Float64Array): boolean {
+  return Buffer.compare(bytesOf(sizes, sizes.length - 1), bytesOf(sizes.subarray(1))) === 0;
+}
+
+/** As many pieces as fit {@link RUN_BYTES}, one at least. */
+function runFrom(
+  sizes: Float64Array,
+  from: number,
+): { readonly end: number; readonly bytes: number } {
+  let end = from + 1;
+  let bytes = sizes[from] as number;
+  const like = sizes.subarray(from, from + Math.floor(RUN_BYTES / bytes));
+  if (like.length > 1 && areEqual(like))
+    return { end: from + like.length, bytes: like.length * bytes };
+  while (end < sizes.length && bytes + (sizes[end] as number) <= RUN_BYTES) {
+    bytes += sizes[end++] as number;
+  }
+  return { end, bytes };
+}

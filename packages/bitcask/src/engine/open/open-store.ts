@@ -1,0 +1,199 @@
+/** Opens a store, for writing under its lock, or for reading beside a process that writes. */
+
+import { type Clock, type FileSystem, readSmallFile, turnOfEventLoop } from "@titan/platform";
+import { Descriptors } from "../../files/descriptors.js";
+import { KeyRing } from "../../files/encryption/key-ring.js";
+import { FileSet } from "../../files/file-set.js";
+import { decodeManifest, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
+import { ManifestStore, withFiles, withTime } from "../../files/manifest-store.js";
+import { SpareSpace } from "../../files/spare-space.js";
+import { reservedBytes } from "../../index/disk/index-space.js";
+import { BitcaskError, isBitcaskError } from "../../model/errors.js";
+import { notify } from "../../model/events.js";
+import { Health } from "../../model/health.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { OpenReport } from "../../model/stats.js";
+import { isOutOfSpace, readFailure, unlessFull } from "../../model/system/io-errors.js";
+import { StoreTime } from "../../model/time/store-time.js";
+import { correctionOfFrozen, withCorrection } from "../../model/time/time-record.js";
+import { type OpenedParts, Store } from "../store.js";
+import { ActiveLog } from "../write/active-log.js";
+import {
+  absolutePath,
+  assertComplete,
+  createDirectory,
+  findLeftovers,
+  noStore,
+  prepareDirectory,
+  removeLeftovers,
+} from "./directory.js";
+import { IndexImageFile } from "./index-image-file.js";
+import { lockStore, type StoreLock } from "./lock-file.js";
+import { type RecoveredState, Recovery, type RecoveryTarget } from "./recovery.js";
+
+/** How often a read-only opening starts over because a writer's merge removed a file under it. */
+const MAX_READ_ONLY_ATTEMPTS = 32;
+
+/** Opens the store in the directory at `path`. @throws BitcaskError */
+export async function openStore(path: string, options: ResolvedOptions): Promise<Store> {
+  const directory = absolutePath(options.fileSystem, path);
+  try {
+    if (options.readOnly) return await openReadOnly(directory, options);
+    await createDirectory(options.fileSystem, directory, options.createIfMissing);
+    const spare = new SpareSpace(options.fileSystem, directory);
+    const lock = await spare.spend(() => lockStore(options, directory)).catch(adviseIfFull);
+    const files = new FileSet(new Descriptors(lock.fileSystem, options.maxOpenFiles));
+    const { fileSystem } = files.descriptors;
+    try {
+      return await openLocked(directory, { ...options, fileSystem }, lock, files);
+    } catch (error) {
+      await files.closeAll().catch(() => undefined);
+      await lock.release().catch(() => undefined);
+      throw error;
+    }
+  } catch (error) {
+    throw readFailure(error, "open the store in", directory);
+  }
+}
+
+/** A store of an earlier release has no spare space, so a full disk has no room for its lock. */
+function adviseIfFull(error: unknown): never {
+  if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
+  const { code, file, cause } = error;
+  const advice = "64 KiB is enough to open the store; Bitcask.openReadOnly() needs no space";
+  throw new BitcaskError({ code, file, cause, message: `${error.message} (${advice})` });
+}
+
+async function openLocked(
+  directory: string,
+  options: ResolvedOptions,
+  lock: StoreLock,
+  files: FileSet,
+): Promise<Store> {
+  const context = { fileSystem: options.fileSystem, directory };
+  const keys = await KeyRing.open(options.encryption, options.random);
+  const { manifest: found, names } = await prepareDirectory(context, lock, options);
+  const target = { directory, options, files, keys };
+  const state = await new Recovery(target, found).run();
+  const { disk } = state;
+  const mode = { index: disk && ("disk" as const), indexState: disk?.state };
+  const leftovers = await findLeftovers(context, { ...found, ...mode }, names);
+  const { time, expiryCorrections, hasCorrected } = await recoverTime(options.clock, found, state);
+  const parts = createParts(target, found, state, time, leftovers.highestId + 1);
+  const { manifest, log, image } = parts;
+  const keptImage = options.indexImage && !hasCorrected ? state.image?.source : undefined;
+  // The manifest that was read may have been in the page cache only. It is written again even if
+  // nothing has changed, and only then may the files go that it calls obsolete.
+  const replaced = manifest.replace((current) => ({
+    ...withTime(current, time),
+    ...mode,
+    expiryCorrections,
+    imageCrc: keptImage?.header.contentsCrc,
+    nextImageCrc: undefined,
+    nextSequence: state.nextSequence,
+    files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
+  }));
+  const hasSameIndex = mode.index === found.index && mode.indexState === found.indexState;
+  await (hasSameIndex ? unlessFull(replaced, () => manifest.renew()) : replaced);
+  if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
+  await removeLeftovers(context, manifest, leftovers.removed);
+  await disk?.keydir.runFiles.removeUnnamed(disk.state.layout);
+  if (keptImage === undefined) await image.remove();
+  // A file has one encryption key, so another key needs a new file.
+  if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
+  if (disk !== undefined) manifest.spare.compactionBytes = () => reservedBytes(disk.keydir);
+  await log.disk.refresh();
+  const report: OpenReport = {
+    ...state.report,
+    removedFiles: leftovers.removed,
+    foreignFiles: leftovers.foreign,
+    staleLockTakenOver: lock.directoryLock.hasTakenOver,
+  };
+  const store = new Store({ ...parts, lock, report });
+  store.flusher?.begin();
+  store.merger.begin();
+  return store;
+}
+
+/**
+ * Takes no lock and changes no byte. The store shows one moment of the opening for as long as it is
+ * open: all data files stay open, so one that the writer's merge removes can still be read.
+ */
+async function openReadOnly(directory: string, options: ResolvedOptions): Promise<Store> {
+  let found = await readExistingManifest(options.fileSystem, directory);
+  for (let attempt = 1; ; attempt += 1) {
+    const files = new FileSet(new Descriptors(options.fileSystem, Number.POSITIVE_INFINITY), true);
+    try {
+      const keys = await KeyRing.open(options.encryption, options.random);
+      const target = { directory, options, files, keys };
+      const state = await new Recovery(target, found).run();
+      const { time } = await recoverTime(options.clock, found, state);
+      const parts = createParts(target, found, state, time);
+      const store = new Store({ ...parts, lock: undefined, report: state.report });
+      // Otherwise the queue would try to record the expiries that reads have seen.
+      store.queue.stop();
+      void state.disk?.keydir.replayCounts?.start();
+      return store;
+    } catch (error) {
+      await files.closeAll();
+      adviseIfOutOfDescriptors(readFailure(error, "open the store in", directory), found);
+      // A merge may have removed what the manifest named when it was read.
+      const current = await readExistingManifest(options.fileSystem, directory);
+      if (current.generation === found.generation || attempt === MAX_READ_ONLY_ATTEMPTS)
+        throw error;
+      found = current;
+    }
+  }
+}
+
+/** The usual advice, to lower `maxOpenFiles`, does not help a reader. */
+function adviseIfOutOfDescriptors({ code, file, cause }: BitcaskError, found: Manifest): void {
+  if (code !== "BITCASK_TOO_MANY_FILES") return;
+  const count = found.files.length + (found.indexState?.layout.flat(2).length ?? 0);
+  const message =
+    `out of file descriptors: a read-only store keeps all of its ${count} files open; ` +
+    "raise `ulimit -n`, or open the store for writing";
+  throw new BitcaskError({ code, file, cause, message });
+}
+
+async function readExistingManifest(fileSystem: FileSystem, directory: string): Promise<Manifest> {
+  if ((await fileSystem.stat(directory)) === undefined) throw noStore(directory);
+  assertComplete(directory, await fileSystem.list(directory));
+  const path = fileSystem.join(directory, MANIFEST_NAME);
+  const bytes = await readSmallFile(fileSystem, path);
+  if (bytes === undefined) throw noStore(directory);
+  return decodeManifest(bytes, path);
+}
+
+/** @param leastFileId new files get no lower id, so that they take no name of a stray file */
+function createParts(
+  target: RecoveryTarget,
+  found: Manifest,
+  state: RecoveredState,
+  time: StoreTime,
+  leastFileId = 0,
+): Omit<OpenedParts, "lock" | "report"> {
+  const { directory, options } = target;
+  const { keydir, active, nextSequence } = state;
+  const health = new Health();
+  state.image?.source.reportTo(health);
+  const manifest = new ManifestStore(options.fileSystem, directory, health, found);
+  const parts = { ...target, health, manifest, time, keydir, diskIndex: state.disk?.keydir };
+  const log = new ActiveLog(parts, active, nextSequence, Math.max(found.nextFileId, leastFileId));
+  const image = new IndexImageFile(options.fileSystem, directory, keydir, state.image);
+  return { ...parts, log, image };
+}
+
+/** Starts the store's time. `hasCorrected` says that expiries in the keydir had to be corrected. */
+async function recoverTime(clock: Clock, found: Manifest, state: RecoveredState) {
+  const { time: record, expiryCorrections = [] } = found;
+  const { keydir, timeFloorMs: floor, nextSequence: beforeSequence } = state;
+  const wallMs = Math.floor(clock.wallMs());
+  const correction =
+    record === undefined ? correctionOfFrozen(floor, wallMs, beforeSequence) : undefined;
+  const time = new StoreTime(clock, { floor, record, isEmpty: keydir.size === 0 });
+  if (correction === undefined) return { time, expiryCorrections, hasCorrected: false };
+  for (const _ of keydir.expiries.correct(correction, () => undefined)) await turnOfEventLoop();
+  const all = withCorrection(expiryCorrections, correction);
+  return { time, expiryCorrections: all, hasCorrected: true };
+}

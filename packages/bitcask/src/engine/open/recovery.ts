@@ -1,0 +1,373 @@
+/**
+ * Rebuilds the keydir from a store's files, and mends the end of the active file. Nothing is
+ * written before everything has been read and found sound.
+ * 1. The manifest names the files; one that is missing or too short is corruption.
+ * 2. The image of the index fills the keydir, or else hints do. Later records follow.
+ *    For a disk index, see `disk-index-loader.ts`.
+ * 3. A torn end of the active file is cut. What may have been in the page cache only is written
+ *    once more and synced: after a failed fsync the cache can hold bytes that the disk never got.
+ * 4. The caller removes the leftovers of an interrupted rotation or merge.
+ */
+
+import type { FileHandle, FileSystem } from "@titan/platform";
+import { DataFile, dataFileName, hintFileName } from "../../files/data-file.js";
+import type { KeyRing } from "../../files/encryption/key-ring.js";
+import type { FileSet } from "../../files/file-set.js";
+import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
+import { IMAGE_NAME } from "../../files/format/image-format.js";
+import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
+import { readHintFile } from "../../files/hint-file.js";
+import { endOfContent } from "../../files/record-scanner.js";
+import type { KeyIndex } from "../../index/key-index.js";
+import { createKeyIndex } from "../../index/memory/create-key-index.js";
+import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../../model/errors.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { IgnoredFile, OpenReport } from "../../model/stats.js";
+import { readFailure, writeFailure } from "../../model/system/io-errors.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import type { StoreParts } from "../store-parts.js";
+import { type LoadedDiskIndex, loadDiskIndex } from "./disk-index-loader.js";
+import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
+import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
+import { type IndexImage, openIndexImage } from "./index-image.js";
+import type { OpenedImage } from "./index-image-file.js";
+import { IndexLoader, type RecordSink } from "./index-loader.js";
+
+const REWRITE_CHUNK_BYTES = 1024 * 1024;
+/** A shorter tail is scanned even if its file has a hint. */
+const MIN_HINTED_TAIL_BYTES = 1024 * 1024;
+
+export interface RecoveredState {
+  readonly keydir: KeyIndex;
+  readonly disk: LoadedDiskIndex | undefined;
+  readonly nextSequence: number;
+  readonly timeFloorMs: number;
+  /** The file that takes writes; `undefined` in a store that has none yet. */
+  readonly active: DataFile | undefined;
+  readonly report: OpenReport;
+  /** The image that the keydir was filled from and still reads. It is closed with the files. */
+  readonly image: OpenedImage | undefined;
+}
+
+/** Where recovery reads, and the set of files that it fills. */
+export type RecoveryTarget = Pick<StoreParts, "directory" | "options" | "files" | "keys">;
+
+/** A filled index, and what was learnt on the way. */
+interface Loaded {
+  readonly keydir: KeyIndex;
+  /** The scan of the active file; `undefined` when an image covers all of it. */
+  readonly scan: FileScan | undefined;
+  readonly highestSequence: number;
+  readonly timeFloorMs: number;
+  readonly image?: OpenedImage;
+}
+
+/** With the option `readOnly` it mends nothing, writes nothing, and keeps every file open. */
+export class Recovery {
+  readonly #options: ResolvedOptions;
+  readonly #fileSystem: FileSystem;
+  readonly #directory: string;
+  readonly #manifest: Manifest;
+  readonly #files: FileSet;
+  readonly #keys: KeyRing;
+  readonly #slices: WorkSlices;
+  readonly #ignoredHints: IgnoredFile[] = [];
+  #recordsScanned = 0;
+  #hintEntriesLoaded = 0;
+
+  constructor({ directory, options, files, keys }: RecoveryTarget, manifest: Manifest) {
+    this.#options = options;
+    this.#fileSystem = options.fileSystem;
+    this.#directory = directory;
+    this.#manifest = manifest;
+    this.#files = files;
+    this.#keys = keys;
+    this.#slices = new WorkSlices(options.clock);
+  }
+
+  /** @throws BitcaskError as `Bitcask.open` does */
+  async run(): Promise<RecoveredState> {
+    const files: DataFile[] = [];
+    for (const listed of this.#manifest.files) {
+      const file = await this.#openFile(listed);
+      this.#files.add(file);
+      if (file.isSealed && !this.#options.readOnly) this.#files.closeIdle(file);
+      files.push(file);
+    }
+    const [active, second] = files.filter(({ isSealed }) => !isSealed);
+    if (second !== undefined) throw unusable(second.path, "the manifest names two active files");
+    const disk = await this.#loadDiskIndex();
+    const loaded: Loaded =
+      disk ?? (await this.#loadImage(files)) ?? (await this.#loadBounded(files));
+    const { scan } = loaded;
+    const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
+    return {
+      keydir: loaded.keydir,
+      disk,
+      nextSequence: Math.max(this.#manifest.nextSequence, loaded.highestSequence + 1),
+      timeFloorMs: Math.max(this.#manifest.timeFloorMs, loaded.timeFloorMs),
+      active,
+      image: loaded.image,
+      report: {
+        tornTail: mended?.tornTail,
+        cutZeros: mended?.cutZeros,
+        ignoredHints: this.#ignoredHints,
+        removedFiles: [],
+        foreignFiles: [],
+        recordsScanned: this.#recordsScanned,
+        hintEntriesLoaded: this.#hintEntriesLoaded,
+        staleLockTakenOver: false,
+        ...disk?.report,
+      },
+    };
+  }
+
+  /** A read-only store cannot write runs, so it uses a disk index only if there is one. */
+  #loadDiskIndex(): Promise<LoadedDiskIndex> | undefined {
+    const options = this.#options;
+    const { index, indexState } = this.#manifest;
+    const isOnDisk = options.readOnly
+      ? indexState !== undefined && options.index !== "memory"
+      : (options.index ?? index) === "disk";
+    const target = { directory: this.#directory, options, files: this.#files, keys: this.#keys };
+    return isOnDisk ? loadDiskIndex(target, this.#manifest) : undefined;
+  }
+
+  /** Opens a data file, and checks its size and header against the manifest. */
+  async #openFile(listed: ManifestFile): Promise<DataFile> {
+    const path = this.#fileSystem.join(this.#directory, dataFileName(listed.id));
+    const stat = await this.#fileSystem.stat(path);
+    if (stat === undefined) throw unusable(path, "it is missing, with all its records");
+    if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
+      const message =
+        `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored durably; ` +
+        `it was truncated or replaced. ${RESTORE_OR_REPAIR}`;
+      throw corruption(message, path, Math.min(stat.size, listed.durableBytes));
+    }
+    const mode = listed.isSealed || this.#options.readOnly ? "read" : "read-write";
+    const handle = await this.#fileSystem.open(path, mode);
+    try {
+      const bytes = Buffer.alloc(DATA_HEADER_BYTES);
+      const count = await handle.read(bytes, 0);
+      const header = decodeDataFileHeader(bytes.subarray(0, count), path);
+      if (header.fileId !== listed.id || header.storeId !== this.#manifest.storeId) {
+        throw unusable(path, "its header names another file: it was renamed, swapped or copied in");
+      }
+      const { salt, isMerged } = header;
+      const cipher = await this.#keys.cipherOf(header, path);
+      const file = new DataFile({ id: listed.id, path, salt, isMerged, cipher, size: stat.size });
+      file.durableSize = Math.max(listed.durableBytes, DATA_HEADER_BYTES);
+      file.isSealed = listed.isSealed;
+      file.keptTombstoneBytes = listed.keptTombstoneBytes;
+      file.handle = handle;
+      return file;
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+  }
+
+  /** @returns `undefined` when there is no image, or none that is of use */
+  async #loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
+    const path = this.#fileSystem.join(this.#directory, IMAGE_NAME);
+    const cipher = this.#keys.cipherOfStore(this.#manifest.storeId);
+    const image = await openIndexImage(this.#fileSystem, path, this.#manifest, cipher);
+    if (image === undefined) return undefined;
+    if (typeof image === "string") return this.#ignoreHint(path, image);
+    this.#files.closeWithFiles(image);
+    const loaded = await this.#loadTables(path, image, files);
+    if (loaded !== undefined) return loaded;
+    await image.close();
+    this.#recordsScanned = 0;
+    this.#hintEntriesLoaded = 0;
+    for (const file of files) {
+      file.liveBytes = 0;
+      file.minSequence = Number.POSITIVE_INFINITY;
+      file.hintedBytes = DATA_HEADER_BYTES;
+    }
+    return undefined;
+  }
+
+  async #loadTables(
+    path: string,
+    image: IndexImage,
+    files: readonly DataFile[],
+  ): Promise<Loaded | undefined> {
+    const isCurrent = image.header.generation === this.#manifest.generation;
+    if (isCurrent && !image.fits(files))
+      return this.#ignoreHint(path, "created for a different set of files");
+    // A crash may leave an outdated image behind, which is no damage.
+    if (!canReplay(image.files, files)) return undefined;
+    const keydir = createKeyIndex(this.#options);
+    const fault = await image.load(keydir, this.#options);
+    if (fault !== undefined) return this.#ignoreHint(path, fault);
+    const keys = keydir.size;
+    const limit = tailLimit(keys, this.#options.minImagedKeys);
+    const tail = new ImageTail(keydir, image.files, files, this.#manifest.expiryCorrections);
+    let scan: FileScan | undefined;
+    try {
+      if (image.cleanup !== undefined) await this.#slices.run(image.cleanup);
+      scan = await this.#replay(tail, files);
+    } catch (error) {
+      if (!isBitcaskError(error) || error.file !== path) throw error;
+      return this.#ignoreHint(path, "a block could not be read a second time");
+    }
+    if (tail.hasDropped && (await this.#mayPrecedeRepair(image))) return undefined;
+    const { highestSequence, timeFloorMs, recordCount: replayedRecords } = tail;
+    const bytes = limit.bytes - tailBytes(image.files, files);
+    const room = { records: limit.records - replayedRecords, bytes };
+    // Replaying does not enforce the memory limit, so a full load decides whether the keys fit.
+    if (room.records < 0 && keydir.allocatedBytes > this.#options.maxKeydirBytes) return undefined;
+    this.#hintEntriesLoaded += keys;
+    const opened = { source: image, replayedRecords, room, minKeys: keys - limit.records };
+    return { keydir, scan, highestSequence, timeFloorMs, image: opened };
+  }
+
+  /**
+   * The repair of earlier releases left the image valid until its last step. Files that it removed
+   * look merged, but their keys may have older records, which only a full load finds. Those releases
+   * saved images only on closing; a later image can meet their repair only beside its folder.
+   */
+  async #mayPrecedeRepair({ header }: IndexImage): Promise<boolean> {
+    if (!header.isOnline) return true;
+    const names = await this.#fileSystem.list(this.#directory);
+    return names.some((name) => name.startsWith("damaged-"));
+  }
+
+  /** @returns the scan of the active file, if it has grown since the image */
+  async #replay(tail: ImageTail, files: readonly DataFile[]): Promise<FileScan | undefined> {
+    let scan: FileScan | undefined;
+    for (const file of files) {
+      const range = { from: tail.begin(file), to: file.size };
+      if (range.from === range.to) continue;
+      const isLong = range.to - range.from > Math.max(MIN_HINTED_TAIL_BYTES, file.size / 4);
+      if (isLong || file.isMerged) {
+        range.from = Math.max(range.from, await this.#loadHintOf(tail, file));
+      }
+      const found = await this.#files.withHandle(file, (handle) =>
+        loadRecords(tail, file, handle, range, this.#slices),
+      );
+      await this.#slices.run(tail.applying());
+      this.#recordsScanned += found.recordCount;
+      if (!file.isSealed) scan = found;
+      else if (!this.#options.readOnly) this.#files.closeIdle(file);
+    }
+    await this.#slices.run(tail.finishing());
+    return scan;
+  }
+
+  /** A read-only store that lacks its disk index keeps to that index's budget. */
+  async #loadBounded(files: readonly DataFile[]): Promise<Loaded> {
+    const { index = this.#manifest.index, indexMemory, maxKeydirBytes } = this.#options;
+    if (index !== "disk") return this.#loadFiles(files, maxKeydirBytes);
+    return this.#loadFiles(files, indexMemory.maxBytes).catch((error: unknown) => {
+      if (!isBitcaskError(error) || error.code !== "BITCASK_INDEX_FULL") throw error;
+      const message =
+        `${this.#directory} has no usable disk index, and its keys exceed indexMemoryBytes; ` +
+        'open it for writing with index: "disk" once, or read it with index: "memory"';
+      throw new BitcaskError({ code: error.code, message, file: this.#directory });
+    });
+  }
+
+  async #loadFiles(files: readonly DataFile[], maxKeydirBytes: number): Promise<Loaded> {
+    const keydir = createKeyIndex({ ...this.#options, maxKeydirBytes });
+    const { expiryCorrections } = this.#manifest;
+    const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
+    const totalBytes = files.reduce((sum, { size }) => sum + size, 0);
+    let loadedBytes = 0;
+    let scan: FileScan | undefined;
+    for (const file of files) {
+      const range = { from: await this.#loadHintOf(loader, file), to: file.size };
+      const found = await this.#files.withHandle(file, (handle) =>
+        loadRecords(loader, file, handle, range, this.#slices),
+      );
+      this.#recordsScanned += found.recordCount;
+      if (!file.isSealed) scan = found;
+      else if (!this.#options.readOnly) this.#files.closeIdle(file);
+      loadedBytes += file.size;
+      this.#options.onOpenProgress({ loadedBytes, totalBytes });
+    }
+    await this.#slices.run(loader.keys.finishing());
+    const { highestSequence, timeFloorMs } = loader;
+    return { keydir, scan, highestSequence, timeFloorMs };
+  }
+
+  #ignoreHint(file: string, reason: string): undefined {
+    this.#ignoredHints.push({ file, reason });
+    return undefined;
+  }
+
+  /** @returns where the records begin that no hint covered */
+  async #loadHintOf(loader: RecordSink, file: DataFile): Promise<number> {
+    const path = this.#fileSystem.join(this.#directory, hintFileName(file.id));
+    const { storeId } = this.#manifest;
+    const hint = await readHintFile(this.#fileSystem, path, file, storeId, this.#slices);
+    if (hint === undefined) return DATA_HEADER_BYTES;
+    const fault =
+      typeof hint === "string" ? hint : await this.#slices.run(loadHint(loader, file, hint));
+    if (fault !== undefined || typeof hint === "string") {
+      this.#ignoreHint(path, fault ?? "unusable");
+      return DATA_HEADER_BYTES;
+    }
+    this.#hintEntriesLoaded += hint.entryCount;
+    file.hintedBytes = hint.coveredBytes;
+    return hint.coveredBytes;
+  }
+
+  async #mendTail(file: DataFile, scan: FileScan): Promise<Partial<OpenReport>> {
+    const handle = this.#files.handleOf(file);
+    const before = file.size;
+    if (this.#options.readOnly) {
+      // The bytes behind may be another process's write under way, so they are only ignored.
+      file.size = scan.end;
+      return {};
+    }
+    const source = { handle, path: file.path };
+    const bytes =
+      scan.fault === undefined ? 0 : (await endOfContent(source, scan.end, before)) - scan.end;
+    const durable = Math.max(file.durableSize, scan.provenDurable);
+    try {
+      if (durable < scan.end) await rewriteRange(file.path, handle, durable, scan.end);
+      if (scan.end < before || durable < scan.end) {
+        await handle.truncate(scan.end);
+        await handle.sync();
+      }
+    } catch (error) {
+      throw writeFailure(error, "repair the end of", file.path);
+    }
+    file.size = scan.end;
+    file.durableSize = scan.end;
+    const cut = { file: file.path, offset: scan.end };
+    if (scan.fault !== undefined) return { tornTail: { ...cut, bytes, reason: scan.fault } };
+    return scan.end < before ? { cutZeros: { ...cut, bytes: before - scan.end } } : {};
+  }
+}
+
+function unusable(path: string, what: string): BitcaskError {
+  const message = `${path} is part of the store but cannot be used: ${what}. ${RESTORE_OR_REPAIR}`;
+  return corruption(message, path);
+}
+
+/**
+ * Rewrites the bytes in `[from, to)`, which the page cache may hold as clean after a failed fsync
+ * although the disk never got them. Each is written over itself; one byte more makes the size
+ * change, too. At no instant is less on the disk than before; the byte too many is cut by the
+ * caller.
+ */
+async function rewriteRange(
+  path: string,
+  handle: FileHandle,
+  from: number,
+  to: number,
+): Promise<void> {
+  const buffer = Buffer.allocUnsafe(Math.min(REWRITE_CHUNK_BYTES, to - from));
+  for (let position = from; position < to; position += buffer.length) {
+    const chunk = buffer.subarray(0, Math.min(buffer.length, to - position));
+    const count = await handle.read(chunk, position).catch((error: unknown) => {
+      throw readFailure(error, "read", path);
+    });
+    await handle.write(chunk.subarray(0, count), position);
+  }
+  await handle.write(Uint8Array.of(0), to);
+  await handle.sync();
+}

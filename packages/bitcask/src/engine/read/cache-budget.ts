@@ -1,0 +1,195 @@
+/** The memory of one or more value caches, handed out in segments as they fill. */
+
+import { isMainThread } from "node:worker_threads";
+import { memoryLimit } from "@titan/platform";
+import { ByteView } from "../../files/format/byte-view.js";
+import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
+
+/** Evicting a segment of this size takes a millisecond when values are small. */
+const MAX_SEGMENT_BYTES = 1024 * 1024;
+/** Each store that has been read holds one segment, so shared ones are smaller. */
+const MAX_SHARED_SEGMENT_BYTES = 256 * 1024;
+const MIN_SEGMENT_BYTES = 64;
+/** Fewer segments would make the small queue too coarse. */
+const MIN_SEGMENTS = 16;
+/** With this many segments, free and half-full ones waste about a hundredth of the budget. */
+const WANTED_SEGMENTS = 128;
+const MAX_DEFAULT_BYTES = 1024 ** 3;
+/** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
+const SHARED = Symbol.for("@titan/bitcask.cacheBudget.1");
+
+/** A cache that holds segments. */
+export interface BudgetMember {
+  /** The budget's `tick` when the segment that it would evict next was taken. */
+  readonly nextEvictionTick: number;
+  /** @param keepsHot whether entries that were read stay */
+  evict(keepsHot: boolean, asker: BudgetMember): void;
+  clear(): void;
+}
+
+export class CacheBudget {
+  readonly segmentBytes: number;
+  /** Whether it is large enough to cache anything. */
+  readonly isUsable: boolean;
+  readonly ghosts: GhostTable;
+  readonly members = new Set<BudgetMember>();
+  /** Counts the segments that were taken. */
+  tick = 0;
+  readonly #initialSegments: number;
+  #maxSegments: number;
+  readonly #mayGrow: (() => boolean) | undefined;
+  readonly #vacant: ByteView[] = [];
+  #used = 0;
+
+  /** @param mayGrow makes it a shared budget, and is asked before more memory is allocated */
+  constructor(maxBytes: number, mayGrow?: () => boolean) {
+    const largest = mayGrow === undefined ? MAX_SEGMENT_BYTES : MAX_SHARED_SEGMENT_BYTES;
+    this.segmentBytes = Math.min(segmentBytesFor(maxBytes), largest);
+    this.#maxSegments = Math.floor(maxBytes / this.segmentBytes);
+    this.#initialSegments = this.#maxSegments;
+    this.isUsable = this.#maxSegments >= MIN_SEGMENTS;
+    this.ghosts = new GhostTable(maxBytes / 512);
+    this.#mayGrow = mayGrow;
+  }
+
+  get isShared(): boolean {
+    return this.#mayGrow !== undefined;
+  }
+
+  /** Whether a segment is free. The last one is kept for entries that survive an eviction. */
+  hasRoom(): boolean {
+    if (this.#used + 1 >= this.#maxSegments) return false;
+    return this.#used < MIN_SEGMENTS || this.#vacant.length > 1 || (this.#mayGrow?.() ?? true);
+  }
+
+  /** Empties whole caches, because evicting segment by segment would block the event loop. */
+  limit(maxBytes: number): void {
+    if (!this.isUsable) return;
+    const segments = Math.max(MIN_SEGMENTS, Math.floor(maxBytes / this.segmentBytes));
+    this.#maxSegments = Math.min(this.#initialSegments, segments);
+    this.#vacant.length = 0;
+    for (const member of this.members) if (this.#used >= this.#maxSegments) member.clear();
+  }
+
+  take(): ByteView {
+    if (this.#used === this.#maxSegments) throw new Error("assertion: no segment left");
+    const memory = this.#vacant.pop() ?? ByteView.allocate(this.segmentBytes);
+    this.#used += 1;
+    this.tick += 1;
+    return memory;
+  }
+
+  /** Takes back a segment for reuse. */
+  recycle(memory: ByteView): void {
+    this.#used -= 1;
+    this.#vacant.push(memory);
+  }
+
+  /** Forgets a member, whose segments are left to the garbage collector. */
+  leave(member: BudgetMember, segmentCount: number): void {
+    this.#used -= segmentCount;
+    this.members.delete(member);
+  }
+
+  /** Evicts the oldest segment of all members, so that memory moves from idle to busy stores. */
+  evictFor(asker: BudgetMember, keepsHot: boolean): void {
+    let oldest = asker;
+    for (const member of this.members) {
+      if (member.nextEvictionTick < oldest.nextEvictionTick) oldest = member;
+    }
+    oldest.evict(keepsHot, asker);
+  }
+}
+
+const groupBudgets = new WeakMap<object, CacheBudget>();
+
+/** A store's own budget, or that of its `cacheGroup`. */
+export function budgetOf(maxBytes: number, group: object | undefined): CacheBudget {
+  if (group === undefined) return new CacheBudget(maxBytes);
+  const budget = groupBudgets.get(group) ?? new CacheBudget(maxBytes, () => true);
+  groupBudgets.set(group, budget);
+  return budget;
+}
+
+/**
+ * Changes the size of the value cache that the stores of a `cacheGroup` share, up to their
+ * `valueCacheBytes`. Up to 4 MiB remain in use. It has no effect before the first store is opened.
+ * Cache groups are meant for the server, and are not a stable API.
+ */
+export function resizeCacheGroup(group: object, maxBytes: number): void {
+  if (!(maxBytes >= 0)) throw new RangeError(`maxBytes must be at least 0, not ${maxBytes}`);
+  groupBudgets.get(group)?.limit(maxBytes);
+}
+
+/** The budget of all stores that were given no `valueCacheBytes`. */
+export function sharedCacheBudget(): CacheBudget {
+  const holder = process as { [SHARED]?: CacheBudget };
+  holder[SHARED] ??= createDefaultBudget({
+    memoryBytes: memoryLimit(),
+    isMainThread,
+    residentBytes: () => process.memoryUsage.rss(),
+  });
+  return holder[SHARED];
+}
+
+/**
+ * The default budget is a sixteenth of the memory. Threads cannot evict each other's values, so a
+ * worker has a smaller budget of its own, and none grows once the process as a whole takes half of
+ * the memory.
+ */
+export function createDefaultBudget(machine: {
+  readonly memoryBytes: number;
+  readonly isMainThread: boolean;
+  readonly residentBytes: () => number;
+}): CacheBudget {
+  const bytes = Math.min(machine.memoryBytes / 16, MAX_DEFAULT_BYTES);
+  return new CacheBudget(machine.isMainThread ? bytes : bytes / 4, () => {
+    try {
+      return machine.residentBytes() < machine.memoryBytes / 2;
+    } catch {
+      // Linux needs a file descriptor to answer, and a read must not fail for lack of one.
+      return false;
+    }
+  });
+}
+
+/** The size of segments, a power of two. */
+function segmentBytesFor(maxBytes: number): number {
+  // Small caches have fewer segments, so that each holds a value of the largest size and its key.
+  const forLargest = Math.min(maxBytes / MIN_SEGMENTS, 2 * MAX_CACHED_VALUE_BYTES);
+  const wanted = Math.max(maxBytes / WANTED_SEGMENTS, forLargest, MIN_SEGMENT_BYTES);
+  return 1 << (31 - Math.clz32(wanted));
+}
+
+/**
+ * Remembers the hashes of recent keys that were evicted unread. A key is forgotten when another one
+ * falls on its slot, and a collision mistakes one key in billions for another.
+ */
+export class GhostTable {
+  readonly #count: number;
+  readonly #shift: number;
+  /** Allocated for the first key, so that opening a store touches no page of it. */
+  #slots: Int32Array | undefined;
+
+  /** @param count slots, rounded up to a power of two */
+  constructor(count: number) {
+    const bits = Math.max(4, Math.ceil(Math.log2(Math.max(1, count))));
+    this.#count = 1 << bits;
+    this.#shift = 32 - bits;
+  }
+
+  add(hash: number): void {
+    this.#slots ??= new Int32Array(this.#count);
+    this.#slots[hash >>> this.#shift] = hash;
+  }
+
+  /** @returns whether the key was remembered; it no longer is */
+  takeOut(hash: number): boolean {
+    const slots = this.#slots;
+    const slot = hash >>> this.#shift;
+    // An empty slot holds 0, so a key with that hash is never remembered.
+    if (slots === undefined || hash === 0 || slots[slot] !== hash) return false;
+    slots[slot] = 0;
+    return true;
+  }
+}

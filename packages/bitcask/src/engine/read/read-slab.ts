@@ -1,0 +1,112 @@
+import { markAsUntransferable } from "node:worker_threads";
+import { ByteView } from "../../files/format/byte-view.js";
+
+const SLAB_BYTES = 16 * 1024;
+/** A larger piece comes from a larger slab. */
+const MAX_SMALL_BYTES = 2048;
+const LARGE_SLAB_BYTES = 64 * 1024;
+/** V8 collects young buffers once they add up to 32 MiB. */
+const SLABS_PER_COLLECTION = (32 * 1024 * 1024) / LARGE_SLAB_BYTES;
+/** Larger records get memory of their own. */
+export const MAX_SLAB_RECORD_BYTES = 16 * 1024;
+
+/** Just below 32 MiB, the largest block to which glibc adapts its thresholds. */
+const PRIMING_BYTES = 31 * 1024 * 1024;
+
+/** Counts for all stores of this thread, since they share the allocator. */
+let largeSlabCount = 0;
+
+/**
+ * Memory for records and values that are handed out: making a piece of a slab costs a fraction of
+ * making an array. A value that is kept keeps its slab of 16 KiB, one beyond 2 KiB its slab of 64
+ * KiB. The values of a slab have different owners, so none of them may transfer it to another
+ * thread.
+ */
+export class ReadSlab {
+  #small = new Slab(SLAB_BYTES);
+  #large: Slab | undefined;
+  #current = this.#small;
+  readonly #keepFreedMemory: boolean;
+
+  constructor(options = { keepFreedMemory: false }) {
+    this.#keepFreedMemory = options.keepFreedMemory;
+  }
+
+  /** The memory that the last claim is in. */
+  get source(): ByteView {
+    return this.#current.source;
+  }
+
+  /** Reserves `bytes` bytes, at most {@link MAX_SLAB_RECORD_BYTES}. @returns their offset */
+  claim(bytes: number): number {
+    const slab = this.#slabFor(bytes);
+    if (slab !== this.#current) this.#current = slab;
+    const at = slab.next;
+    // Claims are whole words, because `copyOfWords` copies words.
+    slab.next = at + ((bytes + 3) & ~3);
+    return at;
+  }
+
+  /** A copy in a slab, or in memory of its own if it is too large for one. */
+  copyOf(bytes: Uint8Array): Uint8Array {
+    const size = bytes.length;
+    if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytes);
+    const at = this.claim(size);
+    const copy = new Uint8Array(this.#current.source.buffer, at, size);
+    copy.set(bytes);
+    return copy;
+  }
+
+  /**
+   * Copies from word `from` of `words` on. The last word is read as a whole.
+   * @param size in bytes, at most {@link MAX_SLAB_RECORD_BYTES}
+   */
+  copyOfWords(words: Int32Array, from: number, size: number): Uint8Array {
+    const at = this.claim(size);
+    const { source, words: target } = this.#current;
+    const count = (size + 3) >>> 2;
+    const to = at >>> 2;
+    for (let index = 0; index < count; index++) target[to + index] = words[from + index] as number;
+    return new Uint8Array(source.buffer, at, size);
+  }
+
+  #slabFor(bytes: number): Slab {
+    if (bytes <= MAX_SMALL_BYTES) {
+      if (this.#small.next + bytes > SLAB_BYTES) this.#small = new Slab(SLAB_BYTES);
+      return this.#small;
+    }
+    if (this.#large === undefined || this.#large.next + bytes > LARGE_SLAB_BYTES) {
+      this.#large = new Slab(LARGE_SLAB_BYTES);
+      if (this.#keepFreedMemory && ++largeSlabCount === SLABS_PER_COLLECTION) keepFreedMemory();
+    }
+    return this.#large;
+  }
+}
+
+/**
+ * A collection frees hundreds of slabs at once. glibc may return them to the kernel, and the next
+ * ones then fault in page by page, which halves the rate of reads. Once it has freed a large block,
+ * it keeps up to twice that size for the whole process (mallopt(3), `M_MMAP_THRESHOLD`). This block
+ * is never touched, and the next collection frees it.
+ */
+function keepFreedMemory(): void {
+  try {
+    Buffer.allocUnsafeSlow(PRIMING_BYTES);
+  } catch {
+    // Address space is short. Reads work without this optimization.
+  }
+}
+
+class Slab {
+  readonly source: ByteView;
+  readonly words: Int32Array;
+  next = 0;
+
+  constructor(bytes: number) {
+    this.source = ByteView.allocate(bytes);
+    const { buffer } = this.source;
+    // A transfer would empty every other value in it, and the room that is left.
+    markAsUntransferable(buffer);
+    this.words = new Int32Array(buffer, 0, bytes >>> 2);
+  }
+}

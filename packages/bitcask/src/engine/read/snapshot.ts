@@ -1,0 +1,123 @@
+import { checkKey } from "../../model/bytes.js";
+import type { KeyedEntry } from "../../model/entries.js";
+import { rejection } from "../../model/errors.js";
+import type { ReadOptions, ScanOptions } from "../../model/options.js";
+import { toOnDamage } from "../call-arguments.js";
+import type { Store } from "../store.js";
+import type { RecordReader } from "./record-reader.js";
+import { FrozenView, Scans } from "./scan.js";
+
+/**
+ * Marks a snapshot as serving one scan, so that it may be ended when too many are open. Adapters
+ * use it for iterators, which their users may abandon half-way.
+ */
+export let markAsScan: (snapshot: Snapshot) => Snapshot;
+
+/**
+ * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged
+ * since, every read and scan through it sees that moment, expiry included.
+ *
+ * It keeps about 50 bytes of each key that is overwritten or deleted meanwhile, and on disk the
+ * files that merges replace: release it. One that is forgotten may be given up once two such
+ * versions are kept for each key, a million at least; reads then fail with `BITCASK_SNAPSHOT_GONE`,
+ * as they do after its release.
+ */
+export class Snapshot {
+  /** Gives {@link markAsScan} access to the view without a public member. */
+  static {
+    markAsScan = (snapshot) => {
+      snapshot.#view.snapshot.markAsScan();
+      return snapshot;
+    };
+  }
+
+  readonly #store: Store;
+  readonly #view: FrozenView;
+  readonly #reader: RecordReader;
+  readonly #scans: Scans;
+
+  constructor(store: Store) {
+    this.#store = store;
+    this.#view = new FrozenView(store);
+    this.#reader = store.reader.at(this.#view);
+    this.#scans = new Scans(store, this.#view);
+  }
+
+  /** False once released or given up. */
+  get isOpen(): boolean {
+    return this.#view.snapshot.isOpen;
+  }
+
+  /** As {@link Bitcask.getSync}. */
+  getSync(key: Uint8Array | string): Uint8Array | undefined {
+    return this.#readerFor(key).getSync(key);
+  }
+
+  /** As {@link Bitcask.get}. */
+  get(key: Uint8Array | string): Promise<Uint8Array | undefined> {
+    try {
+      return Promise.resolve(this.#readerFor(key).getSoon(key));
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** As {@link Bitcask.getMany}. */
+  getMany(
+    keys: readonly (Uint8Array | string)[],
+    options: ReadOptions = {},
+  ): Promise<(Uint8Array | undefined)[]> {
+    try {
+      this.#store.assertReadable();
+      for (const key of keys) checkKey(key, this.#store.options.maxKeyBytes);
+      return this.#reader.getMany(keys, toOnDamage(options));
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** As {@link Bitcask.has}. */
+  has(key: Uint8Array | string): boolean {
+    return this.#readerFor(key).has(key);
+  }
+
+  /** As {@link Bitcask.entries}. */
+  entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
+    return this.#scans.entries(options);
+  }
+
+  /** As {@link Bitcask.keys}. */
+  keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    return this.#scans.keys(options);
+  }
+
+  /** As {@link Bitcask.values}. */
+  values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    return this.#scans.values(options);
+  }
+
+  /** As {@link Bitcask.entriesSync}. */
+  entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
+    return this.#scans.entriesSync(options);
+  }
+
+  /** As {@link Bitcask.keysSync}. */
+  keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
+    return this.#scans.keysSync(options);
+  }
+
+  /** Releases the snapshot; its scans under way end with an error. Idempotent. */
+  release(): void {
+    this.#view.release();
+  }
+
+  [Symbol.dispose](): void {
+    this.release();
+  }
+
+  #readerFor(key: Uint8Array | string): RecordReader {
+    this.#store.assertReadable();
+    checkKey(key, this.#store.options.maxKeyBytes);
+    return this.#reader;
+  }
+}

@@ -1,0 +1,288 @@
+/**
+ * Values that were read lately, off the JavaScript heap, bounded in bytes, by S3-FIFO (Yang et al.,
+ * SOSP 2023): what is new goes into a small queue and reaches the main one only when it is read
+ * again before it leaves, or comes back soon after; so one long scan, or many keys read once, push
+ * out nothing that is in use.
+ *
+ * ```
+ * index      hash of the key → address of its entry             (10 to 20 bytes per entry)
+ * entries    key, expiry, value; back to back in segments       (`cache-entries.ts`)
+ * queue      segments, oldest first; the youngest is being filled
+ * ```
+ * The cache is asked before the keydir, and finds a value by two reads of memory instead of five.
+ * So every change of a key has to update the cache in the same turn.
+ *
+ * Invariants:
+ * - An entry in the index is the newest version of its key, as the keydir has it. The one exception
+ *   is a key that expired and that the keydir has forgotten: its entry says itself that it has
+ *   expired.
+ * - The index has one entry of a key at most, and leads to no segment that was emptied.
+ * - All caches of a budget together hold no more than it allows.
+ */
+
+import { PREFETCH_KEYS } from "../../index/key-index.js";
+import { HashIndex } from "../../index/memory/tables/hash-index.js";
+import { KeyProbe } from "../../index/memory/tables/key-probe.js";
+import { MemoryBudget } from "../../index/memory/tables/memory-budget.js";
+import type { BudgetMember, CacheBudget } from "./cache-budget.js";
+import {
+  type Address,
+  type CachedVersion,
+  CacheEntries,
+  entryWords,
+  MAX_CACHED_KEY_BYTES,
+  MAX_CACHED_VALUE_BYTES,
+  readsOf,
+  type Segment,
+  wordsOfEntry,
+} from "./cache-entries.js";
+import type { ReadSlab } from "./read-slab.js";
+
+const SMALL_SHARE = 0.1;
+/**
+ * Evictions for one entry that keep the entries which were read. If nearly all were, that frees no
+ * room, so the next eviction drops its whole segment.
+ */
+const MAX_GENTLE_EVICTIONS = 4;
+/** A hit saves about as much time as the cache adds to so many writes. */
+const WRITES_PER_HIT = 4;
+/**
+ * A default cache is emptied when writes that no read has paid for exceed this share of its
+ * entries, and the minimum below.
+ */
+const UNPAID_SHARE = 1 / 8;
+const MIN_UNPAID_WRITES = 4096;
+/** Scans start a cache only after this many misses, since starting it slows a short first scan. */
+const MIN_SCANNED_ROWS = 256;
+
+export class ValueCache implements BudgetMember {
+  readonly #budget: CacheBudget;
+  readonly #segmentBytes: number;
+  readonly #entries: CacheEntries;
+  /** Made for the first entry, so that a store that is only written pays nothing for its cache. */
+  #builtIndex: HashIndex | undefined;
+  readonly #small: Segment[] = [];
+  readonly #main: Segment[] = [];
+  /** Holds the key of an entry that is being evicted. */
+  readonly #leaving: KeyProbe;
+  readonly #ahead = new Int32Array(PREFETCH_KEYS);
+  #unpaidWrites = 0;
+  #readsAtLastWrite = 0;
+  hits = 0;
+  /** The reader counts misses, since the cache cannot tell an uncached key from an absent one. */
+  misses = 0;
+  /** Whether an entry has had an expiry. If not, keys that the keydir lacks have no entry. */
+  hasExpiries = false;
+
+  /**
+   * @param budget bounds the entries; their index and the ghosts come on top
+   * @param probe the keydir's, whose seed all probes that are passed must share
+   */
+  constructor(budget: CacheBudget, { seed }: KeyProbe) {
+    this.#budget = budget;
+    this.#segmentBytes = budget.segmentBytes;
+    this.#entries = new CacheEntries(this.#segmentBytes);
+    this.#leaving = new KeyProbe(seed);
+  }
+
+  get bytes(): number {
+    return this.#segmentCount * this.#segmentBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#builtIndex === undefined || this.#builtIndex.size === 0;
+  }
+
+  /** Whether it is empty, and a scan should leave it so. */
+  get waitsForGets(): boolean {
+    if (this.#builtIndex !== undefined) return false;
+    return this.#budget.isShared || this.misses < MIN_SCANNED_ROWS;
+  }
+
+  get nextEvictionTick(): number {
+    return this.#evictionQueue[0]?.tick ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Empties a default cache that slows writes more than its hits save, as in a bulk update. */
+  noteWrites(count: number): void {
+    if (!this.#budget.isShared) return;
+    // Misses count too, or a cache could never warm up beside writers.
+    const reads = this.hits + this.misses;
+    const paid = (reads - this.#readsAtLastWrite) * WRITES_PER_HIT;
+    this.#readsAtLastWrite = reads;
+    this.#unpaidWrites = Math.max(0, this.#unpaidWrites + count - paid);
+    const limit = Math.max(MIN_UNPAID_WRITES, this.#index.size * UNPAID_SHARE);
+    if (this.#unpaidWrites > limit) this.clear();
+  }
+
+  /** Forgets all entries, and gives their memory back. */
+  clear(): void {
+    const segments = [...this.#small.splice(0), ...this.#main.splice(0)];
+    for (const segment of segments) this.#entries.removeSegment(segment);
+    this.#budget.leave(this, segments.length);
+    this.#builtIndex = undefined;
+    this.#unpaidWrites = 0;
+  }
+
+  /** @returns the entry of the probe's key, valid until the next `add`; 0 if there is none */
+  find(probe: KeyProbe): Address {
+    return this.#builtIndex === undefined ? 0 : this.#builtIndex.find(probe);
+  }
+
+  expiresAt(address: Address): number {
+    return this.#entries.expiresAt(address);
+  }
+
+  read(address: Address, slab: ReadSlab): Uint8Array {
+    this.hits += 1;
+    return this.#entries.read(address, slab);
+  }
+
+  /**
+   * Prefetches the entries of keys, as `Prefetcher` does their records.
+   * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved
+   *   to the front
+   * @returns how many those are
+   */
+  touch(hashes: Int32Array, count: number): number {
+    if (this.isEmpty) return count;
+    const ahead = this.#ahead;
+    const entries = this.#entries;
+    this.#index.guess(hashes, count, ahead);
+    let missing = 0;
+    for (let at = 0; at < count; at++) {
+      const address = ahead[at] as number;
+      if (address === 0) hashes[missing++] = hashes[at] as number;
+      // The result is stored, or the compiler would drop the reads.
+      else ahead[at] = entries.touch(address);
+    }
+    return missing;
+  }
+
+  /** Takes a copy of the newest version of the probe's key. */
+  add(probe: KeyProbe, version: CachedVersion): void {
+    this.#addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.#main : this.#small, probe, version);
+  }
+
+  #addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
+    const words = entryWords(probe, version);
+    if (!this.#mayKeep(probe, version, words)) return;
+    const segment = this.#makeRoom(queue, words);
+    if (version.expiresAt !== 0) this.hasExpiries = true;
+    this.#index.reserve(probe.hash);
+    const isThere = this.#index.find(probe) !== 0;
+    const address = this.#entries.append(segment, probe, version);
+    if (isThere) this.#index.replaceFound(address);
+    else this.#index.insert(probe.hash, address);
+  }
+
+  /** As {@link ValueCache.add}, unless that would evict something. */
+  addToFreeRoom(probe: KeyProbe, version: CachedVersion): void {
+    // By default, a single pass over a store must not fill the memory.
+    if (this.#budget.isShared) return;
+    const young = this.#small.at(-1);
+    const isFree =
+      this.#budget.hasRoom() ||
+      (young !== undefined && this.#fits(young, entryWords(probe, version)));
+    if (isFree) this.#addTo(this.#small, probe, version);
+  }
+
+  /**
+   * Updates the entry of a key that got a new version, so that a hot key stays cached. If the size
+   * differs, the entry is dropped instead.
+   * @param address the result of the latest `find`, if that was for this key
+   */
+  replace(probe: KeyProbe, version: CachedVersion, address = this.find(probe)): void {
+    if (address !== 0 && !this.#entries.replace(address, version)) this.#index.removeFound();
+  }
+
+  /** Drops the entry of a key that was deleted, or whose new value is not at hand. */
+  drop(probe: KeyProbe): void {
+    if (this.find(probe) !== 0) this.#index.removeFound();
+  }
+
+  #mayKeep(probe: KeyProbe, { value }: CachedVersion, words: number): boolean {
+    return (
+      value.length <= MAX_CACHED_VALUE_BYTES &&
+      probe.length <= MAX_CACHED_KEY_BYTES &&
+      4 * words <= this.#segmentBytes &&
+      this.#budget.isUsable &&
+      this.#index.canHold(1)
+    );
+  }
+
+  get #index(): HashIndex {
+    this.#builtIndex ??= new HashIndex(this.#entries, new MemoryBudget(Number.POSITIVE_INFINITY));
+    return this.#builtIndex;
+  }
+
+  get #segmentCount(): number {
+    return this.#small.length + this.#main.length;
+  }
+
+  /** The queue that has more than its share. */
+  get #evictionQueue(): Segment[] {
+    const small = this.#small;
+    const main = this.#main;
+    const isSmall = small.length > Math.max(1, this.#segmentCount * SMALL_SHARE);
+    return isSmall || main.length === 0 ? small : main;
+  }
+
+  #fits(segment: Segment, words: number): boolean {
+    return 4 * (segment.filled + words) <= this.#segmentBytes;
+  }
+
+  /** The segment of a queue to append to; makes room by pushing out what is old. */
+  #makeRoom(queue: Segment[], words: number): Segment {
+    for (let emptied = 0; ; emptied++) {
+      const young = queue.at(-1);
+      if (young !== undefined && this.#fits(young, words)) return young;
+      if (this.#budget.hasRoom()) return this.#nextSegment(queue);
+      this.#budget.evictFor(this, emptied < MAX_GENTLE_EVICTIONS);
+    }
+  }
+
+  #nextSegment(queue: Segment[]): Segment {
+    const memory = this.#budget.take();
+    const segment = this.#entries.addSegment(memory, this.#budget.tick);
+    this.#budget.members.add(this);
+    queue.push(segment);
+    return segment;
+  }
+
+  /** Empties the oldest segment of the queue that has more than its share. */
+  evict(keepsHot: boolean, asker: BudgetMember): void {
+    const queue = this.#evictionQueue;
+    const segment = queue.shift();
+    if (segment === undefined) throw new Error("assertion: nothing to evict");
+    for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
+      this.#release(segment, at, queue === this.#small, keepsHot);
+    }
+    this.#entries.removeSegment(segment);
+    this.#budget.recycle(segment.source);
+    // An index never shrinks, so a cache that has lost most of its memory to others starts over.
+    if (asker !== this && (this.#segmentCount === 0 || this.#index.isSparse)) this.clear();
+  }
+
+  /** Drops an entry, or moves it to the main queue if it was read. */
+  #release(segment: Segment, at: number, isSmall: boolean, keepsHot: boolean): void {
+    const entries = this.#entries;
+    const index = this.#index;
+    const leaving = this.#leaving;
+    entries.loadKey(segment, at, leaving);
+    // It was dropped, or another entry of the key has come since.
+    if (index.find(leaving) !== entries.addressOf(segment, at)) return;
+    const state = segment.words[at] as number;
+    const reads = readsOf(state);
+    if (reads === 0 || !keepsHot) {
+      index.removeFound();
+      if (isSmall) this.#budget.ghosts.add(leaving.hash);
+      return;
+    }
+    const young = this.#main.at(-1);
+    const hasRoom = young !== undefined && this.#fits(young, wordsOfEntry(state));
+    const target = hasRoom ? young : this.#nextSegment(this.#main);
+    // The count of reads restarts on entering the main queue, and drops by one per round there.
+    index.replaceFound(entries.move(segment, at, target, isSmall ? 0 : reads - 1));
+  }
+}

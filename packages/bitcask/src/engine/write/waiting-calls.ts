@@ -1,0 +1,133 @@
+/**
+ * The writes that wait for admission while the backlog is full, in the order of the calls.
+ * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
+ * number. Adjacent syncs share one entry.
+ */
+
+import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
+import { toBytes } from "../../model/bytes.js";
+import { notApplied } from "../../model/errors.js";
+import type { SyncMode } from "../../model/options.js";
+import { mostBytes } from "./record-buffer.js";
+import type { CohortKind, QueuedRecord } from "./write-backlog.js";
+
+/** Upper bounds of a call's bytes, of the fresh keys that it may add, and of their bytes. */
+export interface WriteSize {
+  readonly bytes: number;
+  readonly keys: number;
+  readonly keyBytes: number;
+}
+
+/** A call that waits outside, its strings encoded. */
+export interface WaitingCall {
+  readonly kind: CohortKind;
+  readonly sync: SyncMode;
+  readonly records: readonly QueuedRecord[];
+  readonly size: WriteSize;
+  /** The work of a call that reads before it writes. On admission it queues its own records. */
+  readonly step?: () => unknown;
+  readonly answer: Promise<unknown>;
+  readonly resolve: (answer: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class WaitingCalls {
+  readonly #maxBytes: number;
+  #calls: WaitingCall[] = [];
+  /** Bytes that the records of all calls take up. */
+  bytes = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get count(): number {
+    return this.#calls.length;
+  }
+
+  /**
+   * Takes a call behind the others.
+   * @returns its answer
+   * @throws BitcaskError `BITCASK_INVALID_STRING`, `BITCASK_OVERLOADED`; nothing has changed
+   */
+  add(
+    kind: CohortKind,
+    records: readonly QueuedRecord[],
+    size: WriteSize,
+    sync: SyncMode,
+  ): Promise<unknown> {
+    const last = this.#calls.at(-1);
+    if (kind === "sync" && last?.kind === "sync") return last.answer;
+    const encoded = records.map(toEncoded);
+    const { bytes } = sizeOf(encoded);
+    return this.#push({ kind, sync, records: encoded, size: { ...size, bytes } });
+  }
+
+  /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
+  addStep(bytes: number, step: () => unknown): Promise<unknown> {
+    const size = { bytes, keys: 0, keyBytes: 0 };
+    return this.#push({ kind: "write", sync: "never", records: [], size, step });
+  }
+
+  #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
+    const { bytes } = call.size;
+    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes) {
+      const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
+      throw notApplied("BITCASK_OVERLOADED", message);
+    }
+    let resolve!: WaitingCall["resolve"];
+    let reject!: WaitingCall["reject"];
+    const answer = new Promise<unknown>((...settlers) => {
+      [resolve, reject] = settlers;
+    });
+    this.#calls.push({ ...call, answer, resolve, reject });
+    this.bytes += bytes;
+    return answer;
+  }
+
+  /** Hands calls to `admit`, in order, for as long as their bytes fit. */
+  admitWhile(fits: (bytes: number) => boolean, admit: (call: WaitingCall) => void): void {
+    let admitted = 0;
+    for (const call of this.#calls) {
+      if (!fits(call.size.bytes)) break;
+      admit(call);
+      this.bytes -= call.size.bytes;
+      admitted += 1;
+    }
+    if (admitted > 0) this.#calls.splice(0, admitted);
+  }
+
+  /** Removes and returns all calls. */
+  drain(): WaitingCall[] {
+    const calls = this.#calls;
+    this.#calls = [];
+    this.bytes = 0;
+    return calls;
+  }
+}
+
+export function sizeOf(records: readonly QueuedRecord[]): WriteSize {
+  const size = { bytes: 0, keys: 0, keyBytes: 0 };
+  for (const { key, value } of records) {
+    const keyBytes = mostBytes(key);
+    size.bytes += mostRecordBytes(keyBytes, value);
+    if (value === undefined) continue;
+    size.keys += 1;
+    size.keyBytes += keyBytes;
+  }
+  return size;
+}
+
+/** What a record may take up at most, with a key of so many bytes. */
+export function mostRecordBytes(keyBytes: number, value: Uint8Array | string | undefined): number {
+  return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + mostBytes(value);
+}
+
+/** Encodes strings at the call, so that a bad one is refused at once although the write waits. */
+function toEncoded({ key, value, expiresAt }: QueuedRecord): QueuedRecord {
+  return {
+    key: toBytes(key, "key"),
+    value: value === undefined ? undefined : toBytes(value, "value"),
+    expiresAt,
+  };
+}

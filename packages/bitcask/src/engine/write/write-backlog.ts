@@ -1,0 +1,322 @@
+/** The encoded writes that wait for the log, in the order of the calls, as segments of cohorts. */
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import {
+  BATCH_END,
+  BATCH_PART,
+  CONTROL,
+  encodeTimeFloor,
+} from "../../files/format/record-format.js";
+import type { RecordEncoding, ResolvedOptions, SyncMode } from "../../model/options.js";
+import type { ActiveLog } from "./active-log.js";
+import { RecordBuffer } from "./record-buffer.js";
+import type { WriteSize } from "./waiting-calls.js";
+
+const NO_KEY = new Uint8Array(0);
+/** Segments kept for the next writes: one being filled, one on its way to disk. */
+const MAX_SPARES = 2;
+/** Size at which a segment takes no further write. Some megabytes keep writes large. */
+const SEGMENT_BYTES = 4 * 1024 * 1024;
+const FIRST_BUFFER_BYTES = 16 * 1024;
+/** Most calls in a cohort, so that one promise does not wake too many at once. */
+const MAX_COHORT_CALLS = 256;
+/** A cohort is never divided, and its keys must fit into the memtable of a disk index. */
+const MAX_COHORT_KEY_BYTES = 64 * 1024;
+
+export class WriteBacklog {
+  readonly #log: ActiveLog;
+  readonly #dataFileMaxBytes: number;
+  readonly #encoding: RecordEncoding;
+  /** The segments in order. The last one takes new writes until a group has taken some of it. */
+  #segments: WriteSegment[] = [];
+  readonly #spares: WriteSegment[] = [];
+  /** The size that the active file will have once the whole backlog is written. */
+  #plannedFileSize = 0;
+  /** The unanswered calls and the bytes of their records, including the group under way. */
+  calls = 0;
+  bytes = 0;
+  /** Called for each cohort that leaves, with its records if they were applied. */
+  onLeaving: ((cohort: WriteCohort, applied: RecordBuffer | undefined) => void) | undefined;
+
+  constructor(log: ActiveLog, options: ResolvedOptions) {
+    this.#log = log;
+    this.#dataFileMaxBytes = options.dataFileMaxBytes;
+    this.#encoding = options.encoding;
+  }
+
+  /** The segment that holds what is to be written next. */
+  get next(): WriteSegment | undefined {
+    return this.#segments.find(({ isTaken }) => !isTaken);
+  }
+
+  /** The cohort of the latest call, unless all calls have been answered. */
+  get lastCohort(): WriteCohort | undefined {
+    return this.newestFirst().next().value?.cohort;
+  }
+
+  /** The unanswered cohorts, each with the buffer that holds its records. */
+  *newestFirst(): Generator<{ cohort: WriteCohort; records: RecordBuffer }, undefined> {
+    for (const { cohorts, answered, records } of this.#segments.toReversed()) {
+      for (let index = cohorts.length - 1; index >= answered; index--) {
+        yield { cohort: cohorts[index] as WriteCohort, records };
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * Takes a call's records.
+   * @returns the answer, shared by the calls of a cohort
+   * @throws BitcaskError `BITCASK_INVALID_STRING`; nothing has changed
+   */
+  add(
+    kind: CohortKind,
+    sync: SyncMode,
+    records: readonly QueuedRecord[],
+    size: WriteSize,
+  ): Promise<unknown> {
+    const segment = this.#openSegment();
+    // Adjacent syncs share one cohort, so that any number of them takes one place.
+    if (kind === "sync" && segment.lastCohort?.kind === "sync") return segment.lastCohort.promise;
+    const start = segment.records.length;
+    segment.write(records);
+    const cohort = this.#cohortOf(segment, start, kind, sync);
+    cohort.add(segment.records.length, size.keys, size.keyBytes);
+    return cohort.promise;
+  }
+
+  /** As {@link WriteBacklog.add}, for a single put. */
+  addPut(
+    key: Uint8Array | string,
+    value: Uint8Array | string,
+    expiresAt: number,
+    sync: SyncMode,
+    keyBytes: number,
+  ): Promise<unknown> {
+    const segment = this.#openSegment();
+    const start = segment.records.length;
+    segment.records.append(key, value, expiresAt, 0);
+    const cohort = this.#cohortOf(segment, start, "write", sync);
+    cohort.add(segment.records.length, 1, keyBytes);
+    return cohort.promise;
+  }
+
+  /** The cohort for a call whose records lie in the segment from `start` on. */
+  #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode): WriteCohort {
+    const bytes = segment.records.length - start;
+    const isFileFull = this.#plan(bytes);
+    let cohort = segment.lastCohort;
+    if (cohort === undefined || isFileFull || !cohort.takes(kind, sync)) {
+      cohort = new WriteCohort(kind, sync, start);
+      segment.cohorts.push(cohort);
+    }
+    this.calls += 1;
+    this.bytes += bytes;
+    return cohort;
+  }
+
+  /** Takes a control record with the time floor. @returns its answer */
+  addFloor(floor: number, sync: SyncMode): Promise<unknown> {
+    const segment = this.#openSegment();
+    const start = segment.records.length;
+    segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
+    const cohort = this.#cohortOf(segment, start, "control", sync);
+    cohort.add(segment.records.length, 0, 0);
+    return cohort.promise;
+  }
+
+  /** Queues a cohort of syncs again that {@link WriteBacklog.drain} returned. */
+  addAgain(sync: WriteCohort): void {
+    const segment = this.#openSegment();
+    sync.start = segment.records.length;
+    sync.end = sync.start;
+    segment.cohorts.push(sync);
+    this.calls += sync.calls;
+  }
+
+  /** Removes the first cohort, which is being answered, and its segment if that is then empty. */
+  answered(cohort: WriteCohort): void {
+    this.#discount(cohort);
+    const segment = this.#segments[0] as WriteSegment;
+    this.onLeaving?.(cohort, cohort.isRefused ? undefined : segment.records);
+    segment.answered += 1;
+    if (segment.answered < segment.cohorts.length) return;
+    this.#segments.shift();
+    segment.reset();
+    if (this.#spares.length < MAX_SPARES) this.#spares.push(segment);
+  }
+
+  /** Removes and returns all cohorts that no group has taken. */
+  drain(): WriteCohort[] {
+    const left = this.#segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
+    this.#segments = [];
+    for (const cohort of left) {
+      this.#discount(cohort);
+      this.onLeaving?.(cohort, undefined);
+    }
+    return left;
+  }
+
+  #discount({ calls, bytes }: WriteCohort): void {
+    this.calls -= calls;
+    this.bytes -= bytes;
+  }
+
+  /**
+   * Plans the records' place in the active file. A cohort must not span two files, or its first
+   * part would be stored even if the second were refused.
+   * @returns whether the records begin a new file
+   */
+  #plan(bytes: number): boolean {
+    if (this.calls === 0) this.#plannedFileSize = this.#log.file.size;
+    const end = this.#plannedFileSize + bytes;
+    const isFull = this.#plannedFileSize > DATA_HEADER_BYTES && end > this.#dataFileMaxBytes;
+    this.#plannedFileSize = isFull ? DATA_HEADER_BYTES + bytes : end;
+    return isFull;
+  }
+
+  #openSegment(): WriteSegment {
+    const last = this.#segments.at(-1);
+    // A segment whose buffer is being written must not grow: growing moves it.
+    if (last !== undefined && !last.isFull && last.taken === 0) return last;
+    const segment = this.#spares.pop() ?? new WriteSegment(this.#encoding);
+    this.#segments.push(segment);
+    return segment;
+  }
+}
+
+/** A put, or a delete when `value` is `undefined`. `expiresAt` in ms, 0 for never. */
+export interface QueuedRecord {
+  readonly key: Uint8Array | string;
+  readonly value: Uint8Array | string | undefined;
+  readonly expiresAt: number;
+}
+
+/**
+ * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for
+ * them. A group commit writes a run of cohorts of one segment in one go.
+ */
+export class WriteSegment {
+  readonly records: RecordBuffer;
+  /** In the order of the calls. Invariant: each begins where the one before ends. */
+  cohorts: WriteCohort[] = [];
+  /** Index of the first cohort that has not been taken by a group. */
+  taken = 0;
+  /** How many cohorts have been answered. Invariant: answered <= taken. */
+  answered = 0;
+
+  constructor(encoding: RecordEncoding) {
+    this.records = new RecordBuffer(FIRST_BUFFER_BYTES, SEGMENT_BYTES, encoding);
+  }
+
+  get isFull(): boolean {
+    return this.records.length >= SEGMENT_BYTES;
+  }
+
+  /** Whether groups have taken all cohorts. */
+  get isTaken(): boolean {
+    return this.taken === this.cohorts.length;
+  }
+
+  /** The cohort that the next call may join. */
+  get lastCohort(): WriteCohort | undefined {
+    return this.cohorts.at(-1);
+  }
+
+  /**
+   * Encodes the records behind the others; two or more are a batch.
+   * @throws BitcaskError `BITCASK_INVALID_STRING`; the segment is then as it was
+   */
+  write(records: readonly QueuedRecord[]): void {
+    const { length } = this.records;
+    const last = records.length - 1;
+    try {
+      for (let index = 0; index <= last; index++) {
+        const { key, value, expiresAt } = records[index] as QueuedRecord;
+        const flags = last === 0 ? 0 : index < last ? BATCH_PART : BATCH_END;
+        this.records.append(key, value, expiresAt, flags);
+      }
+    } catch (error) {
+      this.records.length = length;
+      throw error;
+    }
+  }
+
+  /** Empties the segment for reuse. It keeps a buffer of moderate size. */
+  reset(): void {
+    this.records.clear(2 * SEGMENT_BYTES);
+    this.cohorts = [];
+    this.taken = 0;
+    this.answered = 0;
+  }
+}
+
+export type CohortKind = "write" | "delete" | "sync" | "control";
+
+/**
+ * Adjacent writes that are answered together. Puts and batches with the same durability share a
+ * cohort and its one promise, which spares each of them a promise and an object of its own. A
+ * delete has its own answer, so it is a cohort by itself.
+ */
+export class WriteCohort {
+  readonly kind: CohortKind;
+  readonly sync: SyncMode;
+  /** The records lie in `[start, end)` of the segment's buffer. */
+  start: number;
+  end: number;
+  /** How many calls wait for the answer. */
+  calls = 0;
+  /** Records that may bring a fresh key, and the bytes of their keys. */
+  keys = 0;
+  keyBytes = 0;
+  /** Whether the key of an applied delete was there. */
+  existed = false;
+  isRefused = false;
+  readonly promise: Promise<unknown>;
+  #resolve!: (answer: boolean | undefined) => void;
+  #refuse!: (error: unknown) => void;
+
+  constructor(kind: CohortKind, sync: SyncMode, start: number) {
+    this.kind = kind;
+    this.sync = sync;
+    this.start = start;
+    this.end = start;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#refuse = reject;
+    });
+  }
+
+  /** Whether a call of this kind may be answered with those that are in already. */
+  takes(kind: CohortKind, sync: SyncMode): boolean {
+    const isShared = kind === "write" && kind === this.kind && sync === this.sync;
+    // Deletions that are refused along with a later put could not use the spare space.
+    const onlyDeletes = this.keys === 0 && this.end > this.start;
+    return (
+      isShared &&
+      !onlyDeletes &&
+      this.calls < MAX_COHORT_CALLS &&
+      this.keyBytes < MAX_COHORT_KEY_BYTES
+    );
+  }
+
+  /** Adds a call whose records end at `end`. */
+  add(end: number, keys: number, keyBytes: number): void {
+    this.end = end;
+    this.calls += 1;
+    this.keys += keys;
+    this.keyBytes += keyBytes;
+  }
+
+  get bytes(): number {
+    return this.end - this.start;
+  }
+
+  answer(): void {
+    this.#resolve(this.kind === "delete" ? this.existed : undefined);
+  }
+
+  reject(error: unknown): void {
+    this.isRefused = true;
+    this.#refuse(error);
+  }
+}

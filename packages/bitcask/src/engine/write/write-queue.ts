@@ -1,0 +1,477 @@
+/**
+ * Group commit. Writes take their place at the call; those that are waiting when the log is free go
+ * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
+ * group becomes visible, and its promises settle, once it is as durable as its most demanding
+ * member asked. What is applied is always a prefix of what was called: when a group is refused,
+ * everything called after it is refused as well.
+ *
+ * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
+ * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
+ */
+
+import { turnOfEventLoop } from "@titan/platform";
+import type { KeyIndex } from "../../index/key-index.js";
+import {
+  asNotApplied,
+  type BitcaskError,
+  notApplied,
+  rejection,
+  storeClosed,
+} from "../../model/errors.js";
+import type { Health } from "../../model/health.js";
+import type { ResolvedOptions, SyncMode } from "../../model/options.js";
+import { FLOOR_DELAY_MS, type StoreTime } from "../../model/time/store-time.js";
+import type { StoreParts } from "../store-parts.js";
+import type { ActiveLog } from "./active-log.js";
+import { GroupCommitter, type WriteGate } from "./group-committer.js";
+import { mostBytes } from "./record-buffer.js";
+import {
+  mostRecordBytes,
+  sizeOf,
+  type WaitingCall,
+  WaitingCalls,
+  type WriteSize,
+} from "./waiting-calls.js";
+import type { WriteApplier } from "./write-applier.js";
+import {
+  type CohortKind,
+  type QueuedRecord,
+  WriteBacklog,
+  type WriteCohort,
+  type WriteSegment,
+} from "./write-backlog.js";
+import type { WriteThrottle } from "./write-throttle.js";
+
+const NO_RECORDS: readonly QueuedRecord[] = [];
+const SETTLED = Promise.resolve();
+
+export class WriteQueue {
+  readonly #log: ActiveLog;
+  readonly #committer: GroupCommitter;
+  readonly #keydir: KeyIndex;
+  readonly #time: StoreTime;
+  readonly #health: Health;
+  readonly #options: ResolvedOptions;
+  readonly backlog: WriteBacklog;
+  /** The calls that wait for admission because of `maxQueuedBytes`. */
+  readonly #waiting: WaitingCalls;
+  /** The writes that wait in `first`. */
+  readonly #firsts = new Set<() => void>();
+  #isPumping = false;
+  #isStopped = false;
+  #cancelTimedSync: (() => void) | undefined;
+  /** When the timed sync is due, by the monotonic clock. */
+  #syncDueMs = 0;
+  #cancelFloorTimer: (() => void) | undefined;
+  /** Returns nothing, because adopting the promise of `#pump` would cost three more promises. */
+  readonly #begin = (): void => {
+    void this.#pump();
+  };
+
+  /** Room in the keydir that is reserved for the keys of unanswered puts. */
+  #reservedKeys = 0;
+  #reservedKeyBytes = 0;
+  /** Wakes the callers of `exclusively` that wait for the log. */
+  #idleWaiters: (() => void)[] = [];
+
+  throttle: WriteThrottle | undefined;
+  /** Called when a write is refused because the index is full. */
+  onIndexFull: (() => void) | undefined;
+
+  constructor(parts: StoreParts, applier: WriteApplier) {
+    const { log, keydir, time, health, options } = parts;
+    this.#log = log;
+    this.#keydir = keydir;
+    this.#time = time;
+    this.#health = health;
+    this.#options = options;
+    this.backlog = new WriteBacklog(log, options);
+    this.#waiting = new WaitingCalls(options.maxWaitingBytes);
+    this.#committer = new GroupCommitter(parts, applier);
+    this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
+    this.#committer.isMerging = () => this.throttle?.isMerging === true;
+    this.#committer.onAnswered = (cohort) => this.#answered(cohort);
+    this.#committer.onRefused = (error) => this.#refuseQueued(error);
+    this.#committer.onTimedWrite = () => this.#scheduleSync();
+    this.#time.onFloorWanted = () => this.#scheduleFloor();
+  }
+
+  setGate(gate: WriteGate): void {
+    this.#committer.gate = gate;
+  }
+
+  get queuedWrites(): number {
+    return this.backlog.calls + this.#waiting.count;
+  }
+
+  get queuedBytes(): number {
+    return this.backlog.bytes + this.#waiting.bytes;
+  }
+
+  /** Records, groups and bytes written since opening. */
+  get written(): Pick<GroupCommitter, "recordCount" | "groupCount" | "writtenBytes"> {
+    return this.#committer;
+  }
+
+  /** The promise is shared by puts that are answered together. */
+  put(
+    key: Uint8Array | string,
+    value: Uint8Array | string,
+    expiresAt: number,
+    sync: SyncMode,
+  ): Promise<void> {
+    const keyBytes = mostBytes(key);
+    if (!this.#takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
+      return this.#submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
+    }
+    // This is `#submit` without its objects per call, which would double the cost of a put.
+    let answer: Promise<unknown>;
+    try {
+      answer = this.backlog.addPut(key, value, expiresAt, sync, keyBytes);
+    } catch (error) {
+      return rejection(error);
+    }
+    this.#reserveKeys(1, keyBytes);
+    this.#startPump();
+    return answer as Promise<void>;
+  }
+
+  /** @returns whether the key was there, at the delete's place in the order */
+  delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
+    if (this.queuedWrites === 0 && !this.#exists(key)) {
+      // The key is absent, but perhaps only through a delete that is not synced yet.
+      const isDurable = sync !== "always" || !this.#log.hasUnsynced;
+      return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
+    }
+    const records = [{ key, value: undefined, expiresAt: 0 }];
+    return this.#submit("delete", records, sync) as Promise<boolean>;
+  }
+
+  batch(records: readonly QueuedRecord[], sync: SyncMode): Promise<void> {
+    return this.#submit("write", records, sync) as Promise<void>;
+  }
+
+  /**
+   * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
+   * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   */
+  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+    const refusal = this.#refusalOf("write");
+    if (refusal !== undefined) throw refusal;
+    if (this.#waiting.count === 0 && this.#fits(bytes)) return step();
+    return this.#waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+  }
+
+  /**
+   * Queues the records of a running step as one batch. Even without records, the answer comes after
+   * those of earlier writes and is a rejection if one of them is refused.
+   */
+  append(records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
+    const isDurable = sync !== "always" || !this.#log.hasUnsynced;
+    if (records.length === 0 && this.backlog.calls === 0 && isDurable) return SETTLED;
+    const size = sizeOf(records);
+    const refusal = this.#indexRefusal(records, size);
+    if (refusal !== undefined) throw refusal;
+    const answer = this.#enqueue("write", records, size, sync);
+    this.#reserveKeys(size.keys, size.keyBytes);
+    this.#startPump();
+    return answer;
+  }
+
+  /**
+   * Runs `write`, which must not throw, once the queued writes have succeeded, or at the very moment of their refusal. A
+   * caller that keeps trying puts on a full disk would otherwise take each deletion down with them.
+   */
+  first<T>(write: () => Promise<T>): Promise<T> {
+    const ahead = this.backlog.lastCohort;
+    if (ahead === undefined) return write();
+    return new Promise((resolve) => {
+      const run = (): void => {
+        if (this.#firsts.delete(run)) resolve(write());
+      };
+      this.#firsts.add(run);
+      ahead.promise.then(run, run);
+    });
+  }
+
+  /** Keeps puts from taking the little space that a deletion frees. @returns what ends that */
+  claimSpace(): () => void {
+    this.#committer.spaceClaims += 1;
+    return () => {
+      this.#committer.spaceClaims -= 1;
+    };
+  }
+
+  /** Delays the next group by a turn of the event loop, for writes that are about to follow. */
+  gather(): void {
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    void turnOfEventLoop().then(this.#begin);
+  }
+
+  /** Resolves when everything submitted before is durable. */
+  sync(): Promise<void> {
+    if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
+    return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
+  }
+
+  /** Writes the time floor if one is wanted, and syncs everything. */
+  async settle(): Promise<void> {
+    if (this.#time.wantsFloor) this.#enqueueFloor();
+    await this.#submit("sync", NO_RECORDS, "always");
+  }
+
+  /** Settles, then refuses all further records, for closing. */
+  async settleForGood(): Promise<void> {
+    try {
+      await this.settle();
+      // A delete that was under way may have raised the time floor; nothing else can any more.
+      if (this.#time.wantsFloor) await this.settle();
+    } finally {
+      this.stop();
+    }
+  }
+
+  /** Runs `work` between two groups, with no write under way; also when writes never pause. */
+  async exclusively<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isPumping) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
+    this.#isPumping = true;
+    try {
+      return await work();
+    } finally {
+      this.#releaseLog();
+    }
+  }
+
+  /** Cancels timers and refuses every further call; queued writes must have settled. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimedSync?.();
+    this.#cancelTimedSync = undefined;
+    this.#cancelFloor();
+    this.#time.onFloorWanted = undefined;
+  }
+
+  #exists(key: Uint8Array | string): boolean {
+    try {
+      return this.#keydir.has(key);
+    } catch (error) {
+      throw asNotApplied(error);
+    }
+  }
+
+  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
+    const size = sizeOf(records);
+    const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    let answer: Promise<unknown>;
+    try {
+      answer =
+        this.#waiting.count > 0 || !this.#fits(size.bytes)
+          ? this.#waiting.add(kind, records, size, sync)
+          : this.#enqueue(kind, records, size, sync);
+    } catch (error) {
+      // Nothing was queued: a string is not valid, a codec threw, or too many bytes are waiting.
+      return rejection(error);
+    }
+    this.#reserveKeys(size.keys, size.keyBytes);
+    this.#startPump();
+    return answer;
+  }
+
+  /** Whether a put need neither wait nor be refused, and nothing has to go ahead of it. */
+  #takesAtOnce(bytes: number, keyBytes: number): boolean {
+    return (
+      !this.#isStopped &&
+      this.#waiting.count === 0 &&
+      this.backlog.calls < this.#options.maxQueuedWrites &&
+      this.#fits(bytes) &&
+      !this.#time.wantsFloor &&
+      this.#hasIndexRoom(1, keyBytes)
+    );
+  }
+
+  #refusalOf(kind: CohortKind): BitcaskError | undefined {
+    if (this.#isStopped) return storeClosed("not-applied");
+    if (this.queuedWrites < this.#options.maxQueuedWrites || kind === "sync") return undefined;
+    const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
+    return notApplied("BITCASK_OVERLOADED", message);
+  }
+
+  /** Refuses only fresh keys: overwriting and deleting take no room in the keydir. */
+  #indexRefusal(records: readonly QueuedRecord[], size: WriteSize): BitcaskError | undefined {
+    if (this.#hasIndexRoom(size.keys, size.keyBytes)) return undefined;
+    const isFresh = ({ key, value }: QueuedRecord) => value !== undefined && !this.#keydir.has(key);
+    const fresh = records.filter(isFresh);
+    const extraBytes = fresh.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
+    if (fresh.length === 0 || this.#hasIndexRoom(fresh.length, extraBytes)) return undefined;
+    this.onIndexFull?.();
+    const message =
+      "the index has no room for another key; delete some, raise maxKeydirBytes, " +
+      'or open the store with index: "disk"';
+    return notApplied("BITCASK_INDEX_FULL", message);
+  }
+
+  #hasIndexRoom(keys: number, keyBytes: number): boolean {
+    return this.#keydir.hasRoomFor(this.#reservedKeys + keys, this.#reservedKeyBytes + keyBytes);
+  }
+
+  #reserveKeys(keys: number, keyBytes: number): void {
+    this.#reservedKeys += keys;
+    this.#reservedKeyBytes += keyBytes;
+  }
+
+  #releaseKeys({ keys, keyBytes }: WriteSize): void {
+    this.#reservedKeys -= keys;
+    this.#reservedKeyBytes -= keyBytes;
+  }
+
+  #fits(bytes: number): boolean {
+    const { bytes: queued } = this.backlog;
+    return queued === 0 || queued + bytes <= this.#options.maxQueuedBytes;
+  }
+
+  /**
+   * @returns the answer, shared by the calls of a cohort
+   * @throws BitcaskError `BITCASK_INVALID_STRING` with nothing queued
+   */
+  #enqueue(
+    kind: CohortKind,
+    records: readonly QueuedRecord[],
+    size: WriteSize,
+    sync: SyncMode,
+  ): Promise<unknown> {
+    if (this.#time.wantsFloor && kind !== "sync") this.#enqueueFloor();
+    return this.backlog.add(kind, sync, records, size);
+  }
+
+  /** Queues the time floor ahead of the next write; see `store-time.ts`. */
+  #enqueueFloor(sync: SyncMode = this.#options.sync === "interval" ? "interval" : "never"): void {
+    const { floor } = this.#time;
+    this.#time.markRecorded(floor);
+    this.#cancelFloor();
+    this.backlog.addFloor(floor, sync).catch(() => this.#time.markRefused());
+  }
+
+  #answered(cohort: WriteCohort): void {
+    this.backlog.answered(cohort);
+    this.#releaseKeys(cohort);
+  }
+
+  #startPump(): void {
+    if (this.#isPumping || (this.backlog.next === undefined && this.#waiting.count === 0)) return;
+    this.#isPumping = true;
+    // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
+    // `queueMicrotask`, which the fake timers of test runners hold back.
+    void SETTLED.then(this.#begin);
+  }
+
+  /** The loop is one function, because a lone put pays for every further promise. */
+  async #pump(): Promise<void> {
+    try {
+      for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
+        const before = this.#committer.writtenBytes;
+        const pause = this.#committer.commit(segment);
+        if (pause !== undefined) await pause;
+        const rest = this.throttle?.wrote(this.#committer.writtenBytes - before);
+        if (rest !== undefined) await rest;
+      }
+    } catch (error) {
+      this.#health.poisonUnexpected(error);
+    }
+    if (this.#health.isPoisoned) this.#refuseQueued(this.#health.refusal("not-applied"));
+    this.#releaseLog();
+  }
+
+  /** What is to be written next, unless the store has stopped or somebody waits for the log. */
+  #nextSegment(): WriteSegment | undefined {
+    if (this.#health.isPoisoned || this.#idleWaiters.length > 0) return undefined;
+    this.#admitWaiting();
+    return this.backlog.next;
+  }
+
+  /** Hands the log to whoever waits for it, first come first served; writes come last. */
+  #releaseLog(): void {
+    const next = this.#idleWaiters.shift();
+    if (next !== undefined) {
+      next(); // The log stays taken.
+      return;
+    }
+    this.#isPumping = false;
+    this.#startPump();
+  }
+
+  #admitWaiting(): void {
+    if (this.#waiting.count === 0) return;
+    this.#waiting.admitWhile(
+      (bytes) => this.#fits(bytes),
+      (call) => this.#admit(call),
+    );
+  }
+
+  /** A call that cannot be encoded is refused as it would have been without waiting. */
+  #admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
+    try {
+      if (step !== undefined) resolve(step());
+      else this.#enqueue(kind, records, size, sync).then(resolve, reject);
+    } catch (error) {
+      this.#releaseKeys(size);
+      reject(error);
+    }
+  }
+
+  /**
+   * Refuses all that no group has taken. Writes may build on a refused group before them, and what
+   * is applied must be a prefix of what was called. Syncs stay, unless the store is poisoned.
+   */
+  #refuseQueued(error: unknown): void {
+    const keepsSyncs = !this.#health.isPoisoned;
+    const left = this.backlog.drain();
+    const waiting = this.#waiting.drain();
+    for (const cohort of left) {
+      this.#releaseKeys(cohort);
+      if (keepsSyncs && cohort.kind === "sync") this.backlog.addAgain(cohort);
+      else cohort.reject(error);
+    }
+    for (const call of waiting) {
+      this.#releaseKeys(call.size);
+      if (keepsSyncs && call.kind === "sync") this.#admit(call);
+      else call.reject(error);
+    }
+    for (const run of this.#firsts) run();
+  }
+
+  /** Syncs once within the interval, or at once if a busy event loop has delayed the timer. */
+  #scheduleSync(): void {
+    const { clock, syncIntervalMs } = this.#options;
+    const now = clock.monotonicMs();
+    if (this.#cancelTimedSync === undefined) {
+      this.#syncDueMs = now + syncIntervalMs;
+      this.#cancelTimedSync = clock.schedule(syncIntervalMs, () => this.#timedSync());
+    } else if (now >= this.#syncDueMs) {
+      this.#cancelTimedSync();
+      this.#timedSync();
+    }
+  }
+
+  #timedSync(): void {
+    this.#cancelTimedSync = undefined;
+    // A failure poisons the store, so that every later call reports it.
+    if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
+  }
+
+  #cancelFloor(): void {
+    this.#cancelFloorTimer?.();
+    this.#cancelFloorTimer = undefined;
+  }
+
+  /** Writes the time floor by itself if no write takes it along soon. */
+  #scheduleFloor(): void {
+    this.#cancelFloorTimer ??= this.#options.clock.schedule(FLOOR_DELAY_MS, () => {
+      this.#cancelFloorTimer = undefined;
+      if (this.#health.isPoisoned || !this.#time.wantsFloor) return;
+      this.#enqueueFloor(this.#options.sync);
+      this.#startPump();
+    });
+  }
+}

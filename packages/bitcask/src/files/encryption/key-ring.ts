@@ -1,0 +1,141 @@
+/** The user's keys, asked for while a store is opened, and the ciphers of files made from them. */
+import { createSecretKey, type KeyObject, timingSafeEqual } from "node:crypto";
+import { isBytes, isError, type Random } from "@titan/platform";
+import { BitcaskError } from "../../model/errors.js";
+import type { DataFileHeader } from "../format/data-file-header.js";
+import { type CipherIdentity, FileCipher } from "./file-cipher.js";
+import { WHOLE_STORE } from "./sealed-file.js";
+
+export const ENCRYPTION_KEY_BYTES = 32;
+
+/** Gives the key of an id; `undefined` when there is none. */
+export type EncryptionKeySource = (
+  keyId: number,
+) => Uint8Array | undefined | Promise<Uint8Array | undefined>;
+
+export interface EncryptionOptions {
+  /** The id of the key for new files, 1 to 2^32 - 1. Every file names the key that it needs. */
+  readonly keyId: number;
+  /**
+   * The key of `keyId`, 32 random bytes; or a function that is asked once per opening for the key
+   * of each id that a file names, so that keys can be changed.
+   */
+  readonly key: Uint8Array | EncryptionKeySource;
+}
+
+/** @throws TypeError, RangeError */
+export function checkEncryption(encryption: EncryptionOptions): void {
+  const { keyId, key, ...others } = (encryption ?? {}) as Partial<EncryptionOptions>;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw new TypeError(`unknown option: encryption.${unknown}`);
+  if (!Number.isInteger(keyId) || (keyId as number) < 1 || (keyId as number) >= 2 ** 32) {
+    throw new RangeError(
+      `encryption.keyId must be an integer from 1 to 2^32 - 1: ${String(keyId)}`,
+    );
+  }
+  if (typeof key === "function") return;
+  if (!isBytes(key)) {
+    throw new TypeError("encryption.key must be a Uint8Array or a function");
+  }
+  if (key.length !== ENCRYPTION_KEY_BYTES) {
+    throw new RangeError(
+      `encryption.key must have ${ENCRYPTION_KEY_BYTES} bytes, not ${key.length}`,
+    );
+  }
+}
+
+export class KeyRing {
+  readonly #options: EncryptionOptions | undefined;
+  readonly #random: Random;
+  readonly #known = new Map<number, KeyObject>();
+
+  private constructor(options: EncryptionOptions | undefined, random: Random) {
+    this.#options = options;
+    this.#random = random;
+  }
+
+  /**
+   * Asks for the key that new files are written with.
+   * @param options `undefined`: nothing is encrypted
+   * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
+   */
+  static async open(options: EncryptionOptions | undefined, random: Random): Promise<KeyRing> {
+    const ring = new KeyRing(options, random);
+    if (options !== undefined) await ring.load(options.keyId);
+    return ring;
+  }
+
+  /** The id of the key that new files are written with; 0: they are not encrypted. */
+  get currentKeyId(): number {
+    return this.#options?.keyId ?? 0;
+  }
+
+  /** The cipher of a file that is about to be made; `undefined`: it is not encrypted. */
+  cipherOfNew(identity: Omit<CipherIdentity, "keyId">): FileCipher | undefined {
+    const keyId = this.currentKeyId;
+    const master = this.#known.get(keyId);
+    return master && new FileCipher(master, { ...identity, keyId }, this.#random);
+  }
+
+  /** The cipher for files that describe the whole store, such as the image of its index. */
+  cipherOfStore(storeId: string): FileCipher | undefined {
+    return this.cipherOfNew({ ...WHOLE_STORE, storeId });
+  }
+
+  /**
+   * The cipher of a file with this sound header; `undefined`: it is not encrypted.
+   * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
+   */
+  async cipherOf(header: DataFileHeader, file: string): Promise<FileCipher | undefined> {
+    const { keyId, keyCheck } = header;
+    if (keyId === 0) return undefined;
+    const cipher = new FileCipher(await this.load(keyId, file), header, this.#random);
+    if (timingSafeEqual(cipher.keyCheck, keyCheck)) return cipher;
+    throw wrong(keyId, `${file} was encrypted with a different key with the same id`, file);
+  }
+
+  /**
+   * Asks for the key of `keyId`, which `file` needs.
+   * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
+   */
+  async load(keyId: number, file?: string): Promise<KeyObject> {
+    const known = this.#known.get(keyId);
+    if (known !== undefined) return known;
+    const given = this.#options?.key;
+    let bytes: Uint8Array | undefined;
+    try {
+      if (typeof given === "function") bytes = await given.call(this.#options, keyId);
+      else if (keyId === this.currentKeyId) bytes = given;
+    } catch (error) {
+      throw missing(keyId, file, error);
+    }
+    if (bytes === undefined) throw missing(keyId, file, undefined);
+    if (!isBytes(bytes)) throw wrong(keyId, "it is not a Uint8Array", file);
+    if (bytes.length !== ENCRYPTION_KEY_BYTES) {
+      const what = `it has ${bytes.length} bytes and needs ${ENCRYPTION_KEY_BYTES}`;
+      throw wrong(keyId, what, file);
+    }
+    const master = createSecretKey(bytes);
+    this.#known.set(keyId, master);
+    return master;
+  }
+
+  /** Ciphers that a file whose header is lost may have, one for each key seen so far. */
+  candidates(identity: Omit<CipherIdentity, "keyId">): FileCipher[] {
+    return [...this.#known].map(
+      ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.#random),
+    );
+  }
+}
+
+function missing(keyId: number, file: string | undefined, cause: unknown): BitcaskError {
+  const who = file === undefined ? "new files are to be" : `${file} is`;
+  const why = isError(cause) ? `: ${cause.message}` : "";
+  const message = `${who} encrypted with key ${keyId}, which was not provided${why}; see options.encryption`;
+  return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_MISSING", message, file, keyId, cause });
+}
+
+function wrong(keyId: number, what: string, file: string | undefined): BitcaskError {
+  const message = `the encryption key ${keyId} is incorrect: ${what}`;
+  return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_WRONG", message, file, keyId });
+}

@@ -1,0 +1,38 @@
+/**
+ * Which format versions of each kind of file this release reads; it writes the newest. Every kind
+ * has a version of its own, so that a new form of one leaves the others as they are. The oldest
+ * never rises: stores live longer than releases.
+ */
+import { BitcaskError } from "../../model/errors.js";
+
+export interface FormatVersions {
+  readonly oldest: number;
+  readonly newest: number;
+}
+
+/** The version of the header and the records of data files. */
+export const FORMAT_VERSION = 1;
+export const DATA_FILE_VERSIONS: FormatVersions = { oldest: 1, newest: FORMAT_VERSION };
+/** A manifest is of version 1 unless the store has a disk index. */
+export const MANIFEST_VERSIONS = { oldest: 1, newest: 2, memoryIndex: 1 } as const;
+/** A backup is of version 1 unless the store's time does not fit its header. */
+export const BACKUP_VERSIONS: FormatVersions = { oldest: 1, newest: 2 };
+
+export function isReadable(version: number, { oldest, newest }: FormatVersions): boolean {
+  return version >= oldest && version <= newest;
+}
+
+/** @param file undefined for a stream */
+export function newerFormat(
+  version: number,
+  { newest }: FormatVersions,
+  file: string | undefined,
+): BitcaskError {
+  return new BitcaskError({
+    code: "BITCASK_NEWER_FORMAT",
+    message:
+      `${file ?? "the backup"} has format version ${version} or uses a feature unknown to this ` +
+      `release, which reads up to version ${newest}; use a newer release of @titan/bitcask`,
+    file,
+  });
+}

@@ -1,0 +1,112 @@
+/**
+ * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
+ * versions 3 and 4; described byte by byte in docs/formats/index-image.md.
+ */
+import { bytesOf } from "../../index/memory/tables/table-image.js";
+import { fileHeaderFault, sealHeader } from "./file-header.js";
+import { readUint64, writeUint64 } from "./record-format.js";
+
+export const IMAGE_NAME = "keydir.image";
+export const IMAGE_HEADER_BYTES = 64;
+const MAGIC = Buffer.from("TITANBKI", "latin1");
+/** Version 2 is not read: its freed records kept their flags, and its expiries may be wrong. */
+const IMAGE_VERSION = 3;
+const ONLINE_IMAGE_VERSION = 4;
+/** Reads as another number on a machine with another byte order. */
+const WORD_ORDER = 0x0102_0304;
+const FILE_FIELDS = 6;
+
+export interface ImageHeader {
+  readonly storeId: string;
+  /** The generation of the manifest that the image goes with. */
+  readonly generation: number;
+  /** Whether it was saved while the store was in use. */
+  readonly isOnline: boolean;
+  /** Where the blocks end. */
+  readonly contentsAt: number;
+  readonly contentsBytes: number;
+  readonly contentsCrc: number;
+}
+
+/** What an image says of a data file. */
+export type ImagedFile = Readonly<
+  Record<"id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes", number>
+>;
+
+export interface ImageContents {
+  readonly files: readonly ImagedFile[];
+  /** CRC-32 of each piece of a block, in the order of the file. */
+  readonly sums: Float64Array;
+  /** The index of the first number that belongs to the keydir's tables. */
+  readonly tablesFrom: number;
+}
+
+/** Encodes the {@link ImageContents}, followed by the `numbers` of the keydir's tables. */
+export function encodeContents(
+  files: readonly ImagedFile[],
+  sums: ArrayLike<number>,
+  numbers: readonly number[],
+): Uint8Array {
+  const tables = 2 + FILE_FIELDS * files.length + sums.length;
+  const contents = new Float64Array(tables + numbers.length);
+  let at = 0;
+  contents[at++] = files.length;
+  for (const { id, size, salt, liveBytes, minSequence, hintedBytes } of files) {
+    contents.set([id, size, salt, liveBytes, minSequence, hintedBytes], at);
+    at += FILE_FIELDS;
+  }
+  contents[at] = sums.length;
+  contents.set(sums, at + 1);
+  contents.set(numbers, tables);
+  return bytesOf(contents);
+}
+
+/** @throws RangeError when the contents make no sense */
+export function decodeContents(contents: Float64Array): ImageContents {
+  const fileCount = countAt(contents, 0);
+  const sumsAt = 1 + FILE_FIELDS * fileCount;
+  const tablesFrom = sumsAt + 1 + countAt(contents, sumsAt);
+  const files = Array.from({ length: fileCount }, (_, index): ImagedFile => {
+    const fields = contents.subarray(1 + FILE_FIELDS * index);
+    const [id = 0, size = 0, salt = 0, liveBytes = 0, minSequence = 0, hintedBytes = 0] = fields;
+    return { id, size, salt, liveBytes, minSequence, hintedBytes };
+  });
+  return { files, sums: contents.subarray(sumsAt + 1, tablesFrom), tablesFrom };
+}
+
+function countAt(contents: Float64Array, at: number): number {
+  const count = contents[at] ?? -1;
+  if (Number.isInteger(count) && count >= 0 && at + count < contents.length) return count;
+  throw new RangeError("its contents are malformed");
+}
+
+export function encodeImageHeader(header: ImageHeader): Buffer {
+  const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
+  bytes.set(bytesOf(Int32Array.of(WORD_ORDER)), 12);
+  bytes.write(header.storeId, 16, "hex");
+  writeUint64(bytes, header.generation, 32);
+  writeUint64(bytes, header.contentsAt, 40);
+  writeUint64(bytes, header.contentsBytes, 48);
+  bytes.writeUInt32LE(header.contentsCrc, 56);
+  return sealHeader(bytes, MAGIC, header.isOnline ? ONLINE_IMAGE_VERSION : IMAGE_VERSION);
+}
+
+/** @returns the header, or in words why it cannot be used */
+export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
+  const fault = fileHeaderFault(bytes, MAGIC, "an index image", [
+    IMAGE_VERSION,
+    ONLINE_IMAGE_VERSION,
+  ]);
+  if (fault !== undefined) return fault;
+  if (!bytes.subarray(12, 16).equals(bytesOf(Int32Array.of(WORD_ORDER)))) {
+    return "created on a machine with a different byte order";
+  }
+  return {
+    storeId: bytes.toString("hex", 16, 32),
+    generation: readUint64(bytes, 32),
+    isOnline: bytes.readUInt16LE(8) === ONLINE_IMAGE_VERSION,
+    contentsAt: readUint64(bytes, 40),
+    contentsBytes: readUint64(bytes, 48),
+    contentsCrc: bytes.readUInt32LE(56),
+  };
+}

@@ -1,0 +1,180 @@
+/**
+ * The manifest says which data files make up the store. It is replaced whole (written aside,
+ * synced, renamed, directory synced), so that a rotation or a merge takes effect at one instant. A
+ * file that it does not name holds nothing that was acknowledged.
+ *
+ * ```
+ * TITAN-BITCASK <version of the manifest> <CRC-32 of what follows the first line, 8 hexadecimal digits>\n
+ * { JSON }\n
+ * ```
+ */
+import { crc32 } from "node:zlib";
+import { isRunLayout, type RunLayout } from "../../index/disk/runs/run-format.js";
+import { type BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
+import type { ExpiryCorrection, TimeRecord } from "../../model/time/time-record.js";
+import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
+
+export const MANIFEST_NAME = "manifest";
+const CRC_POLYNOMIAL = 0xedb88320;
+
+export interface ManifestFile {
+  readonly id: number;
+  /** Bytes known to be on stable storage; of a sealed file, its exact size. */
+  readonly durableBytes: number;
+  readonly isSealed: boolean;
+  /** See `DataFile.keptTombstoneBytes`. */
+  readonly keptTombstoneBytes: number;
+}
+
+/** The counters of a data file that opening cannot compute without reading all of it. */
+export interface IndexedFile {
+  readonly id: number;
+  readonly liveBytes: number;
+  /** Absent if the file has no record. */
+  readonly minSequence?: number;
+}
+
+/** A disk index as of its last flush. */
+export interface IndexState {
+  readonly layout: RunLayout;
+  /** Opening replays the records from here on, except those in the outputs of merges. */
+  readonly replayFileId: number;
+  readonly replayPosition: number;
+  readonly keys: number;
+  readonly highestSequence: number;
+  readonly files: readonly IndexedFile[];
+}
+
+export interface Manifest {
+  /** 32 hexadecimal digits, made at creation. */
+  readonly storeId: string;
+  /** Grows with every replacement. */
+  readonly generation: number;
+  /** No file of this id or a higher one was ever part of the store. */
+  readonly nextFileId: number;
+  /** All durable records in sealed files have lower sequence numbers. */
+  readonly nextSequence: number;
+  /** See `StoreTime`. */
+  readonly timeFloorMs: number;
+  /** When the manifest was written. Earlier releases did not record it. */
+  readonly time?: TimeRecord;
+  /** Corrections of expiries on disk; absent if there are none. */
+  readonly expiryCorrections?: readonly ExpiryCorrection[];
+  /** CRC-32 of the contents of a valid index image. */
+  readonly imageCrc?: number | undefined;
+  /** The same for the image that replaces it after this manifest is written. */
+  readonly nextImageCrc?: number | undefined;
+  /** Absent for a memory index. */
+  readonly index?: "disk" | undefined;
+  /** Without it, opening rebuilds a disk index from the data files. */
+  readonly indexState?: IndexState | undefined;
+  readonly files: readonly ManifestFile[];
+  /** Files replaced by a merge, to be removed. */
+  readonly obsoleteFileIds: readonly number[];
+}
+
+export function encodeManifest(manifest: Manifest): Buffer {
+  const body = `${JSON.stringify(manifest, undefined, 1)}\n`;
+  const checksum = crc32(Buffer.from(body)).toString(16).padStart(8, "0");
+  const version = MANIFEST_VERSIONS[manifest.index === undefined ? "memoryIndex" : "newest"];
+  return Buffer.from(`TITAN-BITCASK ${version} ${checksum}\n${body}`);
+}
+
+/** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
+export function decodeManifest(bytes: Buffer, file: string): Manifest {
+  const text = bytes.toString("latin1");
+  const match = /^TITAN-BITCASK (\d{1,9}) ([0-9a-f]{8})\n/.exec(text);
+  if (match === null) throw corrupt(file, "its first line is not a manifest header");
+  const [line, digits, checksum] = match as unknown as [string, string, string];
+  const version = Number(digits);
+  const isIntact = crc32(bytes.subarray(line.length)) === Number.parseInt(checksum, 16);
+  if (version > MANIFEST_VERSIONS.newest) throw newerFormat(version, MANIFEST_VERSIONS, file);
+  if (!isIntact || !isReadable(version, MANIFEST_VERSIONS)) {
+    throw corrupt(file, "its checksum does not match");
+  }
+  const manifest: unknown = JSON.parse(bytes.toString("utf8", line.length));
+  if (!isManifest(manifest)) throw corrupt(file, "a field is missing or of the wrong type");
+  return manifest;
+}
+
+/** The parts of a manifest that give expiries their meaning, and that no data file has. */
+export type ManifestTime = Pick<Manifest, "time" | "expiryCorrections">;
+
+/** The time in a manifest that has one bad byte; `undefined` when it cannot be read any more. */
+export function salvageTime(bytes: Buffer): ManifestTime | undefined {
+  const bodyAt = `TITAN-BITCASK ${MANIFEST_VERSIONS.newest} 00000000\n`.length;
+  const body = Buffer.from(bytes.subarray(bodyAt));
+  mendOneByte(body, Number.parseInt(bytes.toString("latin1", bodyAt - 9, bodyAt), 16));
+  try {
+    const manifest: unknown = JSON.parse(body.toString());
+    if (!isManifest(manifest)) return undefined;
+    const { time, expiryCorrections = [] } = manifest;
+    return time === undefined ? {} : { time, expiryCorrections };
+  } catch {
+    return undefined;
+  }
+}
+
+/** A CRC is linear: run backwards, the difference of two checksums shrinks to the bad byte. */
+function mendOneByte(body: Buffer, checksum: number): void {
+  let difference = crc32(body) ^ checksum;
+  for (let at = body.length - 1; at >= 0; at--) {
+    for (let bit = 0; bit < 8; bit++) {
+      difference = difference < 0 ? ((difference ^ CRC_POLYNOMIAL) << 1) | 1 : difference << 1;
+    }
+    if (difference >>> 8 !== 0) continue;
+    body[at] = body.readUInt8(at) ^ difference;
+    return;
+  }
+}
+
+function isManifest(value: unknown): value is Manifest {
+  if (typeof value !== "object" || value === null) return false;
+  const { storeId, generation, nextFileId, nextSequence, timeFloorMs, files, obsoleteFileIds } =
+    value as Record<keyof Manifest, unknown>;
+  const { index, indexState } = value as Record<keyof Manifest, unknown>;
+  return (
+    (index === undefined || index === "disk") &&
+    (indexState === undefined || isIndexState(indexState)) &&
+    typeof storeId === "string" &&
+    /^[0-9a-f]{32}$/.test(storeId) &&
+    [generation, nextFileId, nextSequence, timeFloorMs].every(isCount) &&
+    Array.isArray(files) &&
+    files.every(isManifestFile) &&
+    Array.isArray(obsoleteFileIds) &&
+    obsoleteFileIds.every(isCount)
+  );
+}
+
+function isIndexState(value: unknown): value is IndexState {
+  const state = Object(value) as Record<keyof IndexState, unknown>;
+  const isFile = (file: IndexedFile | null): boolean =>
+    [file?.id, file?.liveBytes, file?.minSequence ?? 0].every(isCount);
+  return (
+    isRunLayout(state.layout) &&
+    [state.replayFileId, state.replayPosition, state.keys, state.highestSequence].every(isCount) &&
+    Array.isArray(state.files) &&
+    state.files.every(isFile)
+  );
+}
+
+function isManifestFile(value: unknown): value is ManifestFile {
+  if (typeof value !== "object" || value === null) return false;
+  const { id, durableBytes, isSealed, keptTombstoneBytes } = value as Record<
+    keyof ManifestFile,
+    unknown
+  >;
+  const counts = [id, durableBytes, keptTombstoneBytes];
+  return counts.every(isCount) && typeof isSealed === "boolean";
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+function corrupt(file: string, what: string): BitcaskError {
+  const message =
+    `${file} is damaged: ${what}. It lists the store's data files; without it nothing can be ` +
+    `opened. ${RESTORE_OR_REPAIR}`;
+  return corruption(message, file, 0);
+}

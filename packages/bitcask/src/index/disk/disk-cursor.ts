@@ -1,0 +1,144 @@
+/** Walks the live keys of a snapshot of a disk index. */
+
+import {
+  type CursorOptions,
+  createLocation,
+  type IndexCursor,
+  type Location,
+} from "../key-index.js";
+import { type RangeEnd, toKeyRange } from "../memory/tables/key-range.js";
+import type { KeyWords } from "../memory/tables/key-words.js";
+import type { DiskIndex } from "./disk-index.js";
+import type { DiskSnapshot } from "./disk-snapshot.js";
+import type { LayerEntry } from "./layer-merge.js";
+import { copyLocation } from "./memtable-cursor.js";
+import { RunKey } from "./runs/run-key.js";
+import { ScanMerge } from "./scan-merge.js";
+
+/** Passing this many tombstones costs about as much as a seek. */
+const TOMBSTONES_PER_SEEK = 32;
+/** Passing this many deleted or expired keys takes about a millisecond. */
+const HIDDEN_PER_STEP = 4096;
+
+export class DiskCursor implements IndexCursor {
+  readonly #index: DiskIndex;
+  readonly #snapshot: DiskSnapshot;
+  readonly #ownsSnapshot: boolean;
+  readonly #first: RangeEnd | undefined;
+  readonly #last: RangeEnd | undefined;
+  readonly #reverse: boolean;
+  readonly #time: CursorOptions["time"];
+  readonly #location = createLocation();
+  /** At the key that was visited last, live or not. */
+  #merge: ScanMerge | undefined;
+  #remaining: number;
+  /** Whether that is a live key which `next` has yet to report. */
+  #isAhead = false;
+  /** The number of adjacent tombstones up to that key, and an early one of them. */
+  #tombstones = 0;
+  #spanStart: RunKey | undefined;
+  #isDone = false;
+  /** The number of deleted or expired keys passed so far. */
+  hiddenKeys = 0;
+
+  constructor(index: DiskIndex, options: CursorOptions) {
+    const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
+    const { lower, upper } = toKeyRange(options, index.probe);
+    this.#index = index;
+    this.#snapshot = (options.snapshot as DiskSnapshot | undefined) ?? index.snapshot();
+    this.#ownsSnapshot = options.snapshot === undefined;
+    this.#first = reverse ? upper : lower;
+    this.#last = reverse ? lower : upper;
+    this.#reverse = reverse;
+    this.#time = options.time;
+    this.#remaining = limit;
+  }
+
+  next(): boolean {
+    while (this.skip());
+    this.#isAhead = false;
+    this.#remaining -= 1;
+    return !this.#isDone;
+  }
+
+  skip(): boolean {
+    if (this.#isDone) return false;
+    const { changes } = this.#snapshot.layers();
+    if (this.#isAhead) return false;
+    this.#snapshot.touch();
+    try {
+      if (this.#remaining < 1 || this.#advance(changes) === undefined) this.close();
+    } catch (error) {
+      this.close();
+      throw this.#index.noteFailure(error);
+    }
+    return !this.#isDone && !this.#isAhead;
+  }
+
+  key(): Uint8Array {
+    const entry = this.#merge?.current;
+    if (entry === undefined) throw new RangeError("the cursor is not positioned on a key");
+    const { words, length } = entry.key;
+    const bytes = new Uint8Array(length);
+    for (let at = 0; at < length; at++)
+      bytes[at] = (words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
+    return bytes;
+  }
+
+  location(out: Location): void {
+    copyLocation(this.#location, out);
+    out.expiresAt = this.#index.expiries.of(out);
+    out.isNewest = this.#snapshot.layers().changes === this.#index.changes;
+  }
+
+  close(): void {
+    this.#isDone = true;
+    this.#merge?.close();
+    if (this.#ownsSnapshot) this.#snapshot.release();
+  }
+
+  /** Goes to the next live key, or stops at a hidden one after a step's work. */
+  #advance(changes: number): LayerEntry | undefined {
+    this.#merge ??= new ScanMerge(
+      this.#snapshot.view(),
+      this.#index.pool,
+      this.#reverse,
+      this.#last,
+    );
+    const merge = this.#merge;
+    let layer = merge.current === undefined ? merge.seek(this.#first) : merge.next();
+    while (layer !== undefined) {
+      if (!layer.isTombstone) this.#tombstones = 0;
+      this.#isAhead = !layer.isTombstone && !this.#hasExpired(layer);
+      if (this.#isAhead || ++this.hiddenKeys % HIDDEN_PER_STEP === 0) break;
+      const end = layer.isTombstone ? this.#noteTombstone(layer.key, changes) : undefined;
+      layer = end === undefined ? merge.next() : merge.seek({ key: end, inclusive: true });
+    }
+    return layer;
+  }
+
+  #hasExpired(layer: LayerEntry): boolean {
+    layer.location(this.#location);
+    if (this.#location.expiresAt === 0 || this.#time === undefined) return false;
+    // Reading the time may correct the expiry, so it comes first.
+    const nowMs = this.#time.now();
+    const expiresAt = this.#index.expiries.of(this.#location);
+    if (expiresAt > nowMs) return false;
+    this.#time.noteExpired(expiresAt);
+    return true;
+  }
+
+  /** @returns the end of a span without keys that the cursor can jump to */
+  #noteTombstone(key: KeyWords, changes: number): KeyWords | undefined {
+    const count = ++this.#tombstones;
+    if (count === TOMBSTONES_PER_SEEK / 2) this.#spanStart = new RunKey().copy(key);
+    if (count % TOMBSTONES_PER_SEEK !== 0) return undefined;
+    const { emptySpans } = this.#index;
+    const end = emptySpans.endOf(key, this.#reverse, changes);
+    // An older snapshot does not see the keys written since.
+    if (changes === this.#index.changes) {
+      emptySpans.add(this.#spanStart as RunKey, end ?? key, changes);
+    }
+    return end;
+  }
+}

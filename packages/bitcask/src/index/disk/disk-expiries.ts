@@ -1,0 +1,93 @@
+/**
+ * Expiry in a disk index. Memtables and runs hold expiries as the records do, and corrections of the
+ * clock are applied on reading, so none can be applied twice.
+ */
+
+import {
+  correctedExpiry,
+  type ExpiryCorrection,
+  withCorrection,
+} from "../../model/time/time-record.js";
+import { createLocation, type IndexExpiries, type Location } from "../key-index.js";
+import type { KeyWords } from "../memory/tables/key-words.js";
+import type { DiskIndex } from "./disk-index.js";
+import type { Memtable } from "./memtable.js";
+import { MemtableCursor } from "./memtable-cursor.js";
+
+const ENTRIES_PER_STEP = 512;
+
+export class DiskExpiries implements IndexExpiries {
+  readonly #index: DiskIndex;
+  #corrections: readonly ExpiryCorrection[];
+
+  constructor(index: DiskIndex, corrections: readonly ExpiryCorrection[] = []) {
+    this.#index = index;
+    this.#corrections = corrections;
+  }
+
+  /** The real expiry of a stored entry. */
+  of({ sequence, expiresAt }: Location): number {
+    return expiresAt === 0 ? 0 : correctedExpiry(this.#corrections, sequence, expiresAt);
+  }
+
+  /** Visits no keys, so the caller must drop all expiries that it has cached. */
+  *correct(correction: ExpiryCorrection): Generator<void> {
+    this.#corrections = withCorrection(this.#corrections, correction);
+    this.#index.changes += 1;
+    yield;
+  }
+
+  *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
+    const index = this.#index;
+    const found = createLocation();
+    // No real expiry precedes the stored one by more than this.
+    const marginMs = this.#corrections.reduce((sum, { byMs }) => sum + Math.max(0, -byMs), 0);
+    const visit = (key: KeyWords, stored: Location): boolean => {
+      if (this.of(stored) > time) return false;
+      index.probe.loadWords(key);
+      if (index.find(found) && found.sequence === stored.sequence) {
+        index.forgetFound(found);
+        onForgotten(found);
+      }
+      return true;
+    };
+    const { active, frozen } = index;
+    const runs = index.tree.current.retain();
+    try {
+      const inActive = yield* sweep(active, time + marginMs, visit);
+      const inFrozen = frozen ? yield* sweep(frozen, time + marginMs, visit) : inActive;
+      const inRuns = yield* runs.due(time + marginMs, visit);
+      return Math.min(inActive, inFrozen, inRuns) - marginMs;
+    } catch (error) {
+      throw index.noteFailure(error);
+    } finally {
+      runs.release();
+    }
+  }
+}
+
+/** As `RunSet.due`, for a memtable. */
+function* sweep(
+  table: Memtable,
+  time: number,
+  visit: (key: KeyWords, stored: Location) => boolean,
+): Generator<void, number> {
+  const before = table.earliestExpiry;
+  if (before > time) return before;
+  // Writes between the steps lower it again.
+  table.earliestExpiry = Number.POSITIVE_INFINITY;
+  let earliest = Number.POSITIVE_INFINITY;
+  const cursor = new MemtableCursor(table);
+  let hasEntry = cursor.seek(undefined);
+  try {
+    for (let count = 1; hasEntry; hasEntry = cursor.next(), count++) {
+      const expiresAt = cursor.isTombstone ? 0 : cursor.entry.expiresAt;
+      const remains = expiresAt !== 0 && (expiresAt > time || !visit(cursor.key, cursor.entry));
+      if (remains) earliest = Math.min(earliest, expiresAt);
+      if (count % ENTRIES_PER_STEP === 0) yield;
+    }
+  } finally {
+    table.earliestExpiry = Math.min(table.earliestExpiry, hasEntry ? before : earliest);
+  }
+  return table.earliestExpiry;
+}

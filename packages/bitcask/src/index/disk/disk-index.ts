@@ -1,0 +1,396 @@
+/**
+ * The index on disk: an active memtable, at most one that is being flushed, and the sorted runs. The
+ * newest layer that has a key wins; sequence numbers cannot decide, because merges preserve them.
+ *
+ * A change first copies the key's old entry into the active memtable. Only that step reads the disk
+ * and can fail, so writes take it (`preload`) before their records are appended.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { IndexState, Manifest } from "../../files/format/manifest.js";
+import type { BitcaskError } from "../../model/errors.js";
+import type { ResolvedOptions } from "../../model/options.js";
+import type { IndexStats } from "../../model/stats.js";
+import { isDamage } from "../../model/system/io-errors.js";
+import {
+  type CursorOptions,
+  createLocation,
+  type Displaced,
+  type IndexSnapshot,
+  type KeyIndex,
+  type Location,
+  type RecordPlace,
+  unordered,
+} from "../key-index.js";
+import { type KeyInput, KeyProbe } from "../memory/tables/key-probe.js";
+import { SnapshotRegistry } from "../memory/tables/snapshot-registry.js";
+import type { ChangedKeys } from "./changed-keys.js";
+import { DiskCursor } from "./disk-cursor.js";
+import { DiskExpiries } from "./disk-expiries.js";
+import { DiskSnapshot } from "./disk-snapshot.js";
+import { EmptySpans } from "./empty-spans.js";
+import { MemoryPool, type PoolMember } from "./memory-pool.js";
+import { Memtable } from "./memtable.js";
+import { PinnedLayers, type Table } from "./pinned-layers.js";
+import type { ReplayCounts } from "./replay-counts.js";
+import { ABSENT, DELETED, FOUND, type Lookup, UNCACHED } from "./runs/run.js";
+import type { RunFiles } from "./runs/run-files.js";
+import { type RunLayout, runFileName } from "./runs/run-format.js";
+import { RunKey } from "./runs/run-key.js";
+import type { RunSet } from "./runs/run-set.js";
+import { RunTree } from "./runs/run-tree.js";
+
+const MAX_SNAPSHOTS = 4096;
+
+/** What a writable store does for its index. */
+export interface IndexListener {
+  /** Records the result of a compaction in the manifest. */
+  commit(layout: RunLayout): Promise<void>;
+  /** A compaction step has ended. */
+  onCompacted(error?: unknown): void;
+  onDamage(error: BitcaskError): void;
+}
+
+export class DiskIndex implements KeyIndex, PoolMember {
+  readonly probe: KeyProbe;
+  readonly expiries: DiskExpiries;
+  readonly emptySpans: EmptySpans;
+  readonly runFiles: RunFiles;
+  readonly tree: RunTree;
+  readonly pool: MemoryPool;
+  readonly pinned: PinnedLayers;
+  active = new Memtable();
+  frozen: Memtable | undefined;
+  size: number;
+  highestSequence: number;
+  /** Counts writes, relocations and expiries since the replay position at opening. */
+  changes = 0;
+  /** Those of them that are in the runs. */
+  flushedChanges = 0;
+  activeBytes = 0;
+  writeStalls = 0;
+  isDamaged = false;
+  changedKeys: ChangedKeys | undefined;
+  /** Present while `size` and the live bytes include entries that the replay has replaced. */
+  replayCounts: ReplayCounts | undefined;
+  listener: IndexListener | undefined;
+  onFlushWanted: (() => void) | undefined;
+  readonly #options: ResolvedOptions;
+  readonly #snapshots = new SnapshotRegistry(MAX_SNAPSHOTS);
+  readonly #found = createLocation();
+  #pinnedBytes = 0;
+  #flushes = 0;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: ResolvedOptions, runFiles: RunFiles, state: IndexState, manifest: Manifest) {
+    const seed = (): number => options.random.nextInt(2 ** 32) | 0;
+    this.#options = options;
+    this.probe = new KeyProbe({ k0: seed(), k1: seed() });
+    this.expiries = new DiskExpiries(this, manifest.expiryCorrections);
+    this.runFiles = runFiles;
+    this.pinned = new PinnedLayers(runFiles, this.#onUnpinned);
+    this.size = state.keys;
+    this.highestSequence = state.highestSequence;
+    this.tree = new RunTree(runFiles, state.layout, {
+      commit: (layout) => (this.listener as IndexListener).commit(layout),
+      onError: (error) => this.listener?.onCompacted(this.noteFailure(error)),
+      onProgress: () => this.listener?.onCompacted(),
+    });
+    this.pool = MemoryPool.of(options.indexMemory);
+    this.emptySpans = new EmptySpans(this.pool);
+    this.pool.join(this);
+  }
+
+  get usedBytes(): number {
+    return this.active.bytes + (this.frozen?.bytes ?? 0) + this.#pinnedBytes;
+  }
+
+  get allocatedBytes(): number {
+    return this.usedBytes;
+  }
+
+  hasRoomFor(): boolean {
+    return true;
+  }
+
+  extraBytes(): number {
+    return 0;
+  }
+
+  has(key: KeyInput): boolean {
+    return this.get(key, this.#found);
+  }
+
+  get(key: KeyInput, out: Location, snapshot?: IndexSnapshot): boolean {
+    this.probe.load(key);
+    return this.find(out, snapshot);
+  }
+
+  find(out: Location, snapshot?: IndexSnapshot): boolean {
+    let isFound: boolean;
+    if (snapshot === undefined) {
+      const at = this.active.find(this.probe);
+      isFound =
+        at === 0 ? this.#findBelow(this.frozen, this.tree.current, out) : this.active.read(at, out);
+      out.isNewest = true;
+    } else {
+      const { active, epoch, frozen, runs, changes } = (snapshot as DiskSnapshot).layers();
+      const result = this.#findIn(active, epoch, out);
+      isFound = result === ABSENT ? this.#findBelow(frozen, runs, out) : result === FOUND;
+      out.isNewest = changes === this.changes;
+    }
+    if (isFound) out.expiresAt = this.expiries.of(out);
+    return isFound;
+  }
+
+  /** Whether finding the key in the probe would read the disk. */
+  needsRead(): boolean {
+    const { probe } = this;
+    if (this.active.find(probe) !== 0 || (this.frozen?.find(probe) ?? 0) !== 0) return false;
+    return this.tree.current.getCached(probe, this.#found) === UNCACHED;
+  }
+
+  /** Finds the key in the probe, as of the call, without blocking. It must need a read. */
+  async findAsync(): Promise<Location | undefined> {
+    const key = new RunKey().copy(this.probe);
+    const runs = this.tree.current.retain();
+    try {
+      await runs.prefetch([key]);
+      const location = createLocation();
+      this.probe.loadWords(key);
+      if (!this.#findBelow(undefined, runs, location)) return undefined;
+      location.expiresAt = this.expiries.of(location);
+      return location;
+    } finally {
+      runs.release();
+    }
+  }
+
+  prefetch(keys: readonly KeyInput[]): Promise<void> | undefined {
+    if (!this.runFiles.isSlow) return undefined;
+    const uncached: RunKey[] = [];
+    for (const key of keys) {
+      try {
+        this.probe.load(key);
+        if (this.needsRead()) uncached.push(new RunKey().copy(this.probe));
+      } catch {
+        // The call that uses the key reports the error.
+      }
+    }
+    if (uncached.length === 0) return undefined;
+    const runs = this.tree.current.retain();
+    return runs.prefetch(uncached).finally(() => runs.release());
+  }
+
+  /** After this, changing the key needs no read until the next `freeze`. @returns its address */
+  preload(key: KeyInput): number {
+    this.probe.load(key);
+    return this.#preloadProbe();
+  }
+
+  /** @param location has the expiry of the record, without corrections */
+  set(key: KeyInput, location: Location, displaced = this.#found): Displaced {
+    const at = this.preload(key);
+    const existed = this.#displace(at, location.sequence, displaced);
+    this.active.set(at, location);
+    if (existed) return "location";
+    this.size += 1;
+    this.emptySpans.noteKey(this.probe);
+    return "none";
+  }
+
+  delete(key: KeyInput, sequence: number, displaced = this.#found): Displaced {
+    return this.#remove(this.preload(key), sequence, displaced);
+  }
+
+  forget(key: KeyInput, { fileId, position }: RecordPlace, displaced: Location): boolean {
+    const found = this.#found;
+    const at = this.preload(key);
+    if (!this.active.read(at, found)) return false;
+    if (found.fileId !== fileId || found.position !== position) return false;
+    return this.#remove(at, found.sequence, displaced) === "location";
+  }
+
+  /** Removes the key in the probe, which was just found at `location`. */
+  forgetFound(location: Location): void {
+    this.#remove(this.#preloadProbe(), location.sequence, this.#found);
+  }
+
+  /** Snapshots keep the old location, in a file that they pin. */
+  relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean {
+    const found = this.#found;
+    const at = this.preload(key);
+    if (!this.active.read(at, found)) return false;
+    if (found.fileId !== from.fileId || found.position !== from.position) return false;
+    found.fileId = to.fileId;
+    found.position = to.position;
+    found.size = to.size;
+    this.active.set(at, found);
+    this.changes += 1;
+    return true;
+  }
+
+  /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
+  relocateUnchanged(key: KeyInput, to: Location): boolean {
+    const { probe, active } = this;
+    probe.load(key);
+    if (this.changedKeys?.mayHave(probe) !== false) return false;
+    active.set(active.find(probe) || active.insert(probe, to), to);
+    this.changes += 1;
+    return true;
+  }
+
+  snapshot(): DiskSnapshot {
+    const registered = this.#snapshots.open(this.highestSequence);
+    const { active, frozen, changes } = this;
+    const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
+    return new DiskSnapshot(registered, layers, this.pinned);
+  }
+
+  assertOrdered(): void {
+    if (!this.#options.ordered) throw unordered();
+  }
+
+  cursor(options: CursorOptions = {}): DiskCursor {
+    this.assertOrdered();
+    return new DiskCursor(this, options);
+  }
+
+  /** Begins a new memtable. None may be frozen. */
+  freeze(): void {
+    this.frozen = this.active;
+    this.active = new Memtable();
+    this.pool.report(this, 0);
+    this.pool.addFrozen(this.frozen.bytes);
+  }
+
+  /** Drops the frozen memtable, whose entries are now in the runs. */
+  dropFrozen(changesAtFreeze: number): void {
+    this.flushedChanges = changesAtFreeze;
+    const { pins, bytes } = this.frozen as Memtable;
+    this.frozen = undefined;
+    this.#flushes += 1;
+    this.pool.addFrozen(-bytes);
+    if (pins > 0) this.#addPinned(bytes);
+  }
+
+  /** For when memtables cannot be spilled. One snapshot stays: it may serve to free the disk. */
+  endSnapshotsBeyondBudget(): void {
+    while (this.#pinnedBytes > 0 && !this.pool.mayPin(0) && this.#snapshots.giveUpOldestInMemory());
+  }
+
+  /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
+  matches({ indexState }: Manifest): boolean {
+    return (
+      indexState === undefined || isDeepStrictEqual(indexState.layout, this.tree.current.layout)
+    );
+  }
+
+  /** Keeps the current runs on disk, for copying. */
+  pinRuns(): { readonly names: string[]; release(): void } {
+    const runs = this.tree.current.retain();
+    const names = runs.layout.flat(2).map(({ id }) => runFileName(id));
+    return { names, release: () => runs.release() };
+  }
+
+  /** Marks the index for rebuilding if `error` is damage to a run. @returns `error` */
+  noteFailure(error: unknown): unknown {
+    if (this.isDamaged || this.#closing !== undefined || !isRunDamage(error)) return error;
+    this.isDamaged = true;
+    this.listener?.onDamage(error);
+    return error;
+  }
+
+  stats(): IndexStats {
+    const tree = this.tree.stats();
+    return {
+      memoryLimitBytes: this.#options.indexMemory.maxBytes,
+      cacheBytes: this.pool.cachedBytes,
+      memtableBytes: this.usedBytes,
+      diskBytes: tree.bytes,
+      levels: tree.levels.map(({ runs, bytes, entries }) => ({ runs, bytes, entries })),
+      compactionBacklogBytes: tree.backlogBytes,
+      flushes: this.#flushes,
+      compactions: tree.compactions,
+      writeStalls: this.writeStalls,
+      cacheHits: tree.cacheHits,
+      cacheMisses: tree.cacheMisses,
+      filterChecks: tree.filterProbes,
+      filterNegatives: tree.filterNegatives,
+      filterFalsePositives: tree.filterFalsePositives,
+      isDamaged: this.isDamaged,
+    };
+  }
+
+  endSnapshots(): void {
+    while (this.#snapshots.giveUpOldest());
+  }
+
+  /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
+  close(): Promise<void> {
+    this.endSnapshots();
+    this.replayCounts = undefined;
+    this.emptySpans.clear();
+    if (this.#closing === undefined) this.pool.addFrozen(-(this.frozen?.bytes ?? 0));
+    this.pool.leave(this);
+    this.#closing ??= this.tree.close();
+    return this.#closing;
+  }
+
+  readonly #onUnpinned = (table: Memtable): void => {
+    if (table !== this.active && table !== this.frozen) this.#addPinned(-table.bytes);
+  };
+
+  #addPinned(bytes: number): void {
+    this.#pinnedBytes += bytes;
+    this.pool.addPinned(bytes);
+  }
+
+  #preloadProbe(): number {
+    const at = this.active.find(this.probe);
+    if (at !== 0) return at;
+    const exists = this.#findBelow(this.frozen, this.tree.current, this.#found);
+    return this.active.insert(this.probe, exists ? this.#found : undefined);
+  }
+
+  #findIn(table: Table, epoch: number, out: Location): Lookup {
+    if (table instanceof Memtable) {
+      const at = table.versionAt(table.find(this.probe), epoch);
+      return at === 0 ? ABSENT : table.read(at, out) ? FOUND : DELETED;
+    }
+    // A temporary run is not part of the index, so its damage is no reason to rebuild.
+    return table.get(this.probe, epoch, out);
+  }
+
+  #findBelow(frozen: Table | undefined, runs: RunSet, out: Location): boolean {
+    const result = frozen === undefined ? ABSENT : this.#findIn(frozen, Infinity, out);
+    if (result !== ABSENT) return result === FOUND;
+    try {
+      return runs.get(this.probe, out) === FOUND;
+    } catch (error) {
+      throw this.noteFailure(error);
+    }
+  }
+
+  #remove(at: number, sequence: number, displaced: Location): Displaced {
+    const existed = this.#displace(at, sequence, displaced);
+    this.active.setTombstone(at, sequence);
+    if (!existed) return "none";
+    this.size -= 1;
+    return "location";
+  }
+
+  /** Counts a change of an entry. @returns whether the key existed, at `displaced` */
+  #displace(at: number, sequence: number, displaced: Location): boolean {
+    this.changes += 1;
+    this.changedKeys?.add(this.probe);
+    if (sequence > this.highestSequence) this.highestSequence = sequence;
+    if (!this.active.read(at, displaced)) return false;
+    displaced.expiresAt = this.expiries.of(displaced);
+    return true;
+  }
+}
+
+/** Whether a run is missing, unreadable or corrupt. */
+export function isRunDamage(error: unknown): error is BitcaskError {
+  return isDamage(error) && error.file?.endsWith(".run") === true;
+}

@@ -1,0 +1,74 @@
+import type { IndexSnapshot } from "../key-index.js";
+import { snapshotGone } from "../memory/tables/snapshot-registry.js";
+import { Memtable } from "./memtable.js";
+import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
+
+/** What a snapshot holds. It must not refer to the snapshot, or that would never be collected. */
+class Pins {
+  view: View | undefined;
+  companion: { release(): void } | undefined;
+  readonly #pinned: PinnedLayers;
+
+  constructor(layers: Layers, pinned: PinnedLayers) {
+    this.view = pinned.retain(layers);
+    this.#pinned = pinned;
+  }
+
+  get isSpilled(): boolean {
+    const layers = this.view?.layers;
+    return !(layers?.active instanceof Memtable || layers?.frozen instanceof Memtable);
+  }
+
+  release(): void {
+    this.#pinned.release(this.view as View);
+    this.view = undefined;
+    this.companion?.release();
+  }
+}
+
+export class DiskSnapshot implements IndexSnapshot {
+  readonly #registered: IndexSnapshot;
+  readonly #pins: Pins;
+
+  constructor(registered: IndexSnapshot, layers: Layers, pinned: PinnedLayers) {
+    this.#registered = registered;
+    this.#pins = new Pins(layers, pinned);
+    registered.releaseWith(this.#pins);
+  }
+
+  /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
+  view(): View {
+    const { view } = this.#pins;
+    if (view === undefined) throw snapshotGone();
+    return view;
+  }
+
+  /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
+  layers(): Layers {
+    return this.view().layers as Layers;
+  }
+
+  get sequence(): number {
+    return this.#registered.sequence;
+  }
+
+  get isOpen(): boolean {
+    return this.#registered.isOpen;
+  }
+
+  markAsScan(): void {
+    this.#registered.markAsScan();
+  }
+
+  releaseWith(companion: { release(): void }): void {
+    this.#pins.companion = companion;
+  }
+
+  touch(): void {
+    this.#registered.touch();
+  }
+
+  release(): void {
+    this.#registered.release();
+  }
+}

@@ -1,0 +1,353 @@
+/**
+ * Flushes the memtables of a disk index:
+ * 1. The memtable is frozen between two groups of writes, so that no batch is divided.
+ * 2. The data that it covers is synced, in every sync mode, while its runs are written.
+ * 3. The manifest names the runs, with the replay position and the counters as of step 1.
+ *
+ * Only step 1 needs the log, so a writer can wait for the others while it holds the log. After a lack
+ * of space or descriptors the memtable stays frozen, and whoever needs its place tries again.
+ */
+import { guardListener } from "@titan/platform";
+import type { StoreParts } from "../../engine/store-parts.js";
+import type { WriteQueue } from "../../engine/write/write-queue.js";
+import type { IndexState } from "../../files/format/manifest.js";
+import { withProgress } from "../../files/manifest-store.js";
+import type { BitcaskError } from "../../model/errors.js";
+import { isOutOfSpace, writeFailure } from "../../model/system/io-errors.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import { type DiskIndex, type IndexListener, isRunDamage } from "./disk-index.js";
+import { reservedBytes, surplusBytes } from "./index-space.js";
+import { indexedFileOf, withIndexState } from "./index-state.js";
+import type { Memtable } from "./memtable.js";
+import { MemtableCursor } from "./memtable-cursor.js";
+import type { RunInfo, RunLayout } from "./runs/run-format.js";
+import { RunWriter } from "./runs/run-writer.js";
+
+/** The most data that one memtable covers. Opening replays at most two. */
+const MAX_COVERED_BYTES = 64 * 1024 * 1024;
+/** Closing leaves a memtable that is filled less than this to be replayed, which is faster. */
+const MIN_CLOSING_FILL = 1 / 256;
+const MOSTLY_SURPLUS = 3 / 4;
+const ENTRIES_PER_STEP = 1024;
+
+interface Capture {
+  readonly state: Omit<IndexState, "layout">;
+  /** Never rejects: a failure poisons the store. */
+  readonly synced: Promise<void> | undefined;
+}
+
+export class IndexFlusher implements IndexListener {
+  readonly #parts: StoreParts;
+  readonly #index: DiskIndex;
+  readonly #queue: WriteQueue;
+  /** Describes the frozen memtable. */
+  #capture: Capture | undefined;
+  #writing: Promise<void> | undefined;
+  #requested: Promise<void> | undefined;
+  #changesAtFreeze = 0;
+  #compactionError: unknown;
+  #onCompacted: (() => void) | undefined;
+  /** Whether a flush goes ahead although compaction is behind. */
+  #isUrgent = false;
+  #isSpending = false;
+  #hasSpillFailed = false;
+  /** Bytes appended since the last freeze. */
+  coveredBytes = 0;
+
+  constructor(parts: StoreParts, index: DiskIndex, queue: WriteQueue) {
+    this.#parts = parts;
+    this.#index = index;
+    this.#queue = queue;
+    const { replayFileId = 0, replayPosition = 0 } = parts.manifest.current.indexState ?? {};
+    for (const { id, size, isMerged } of parts.files.list()) {
+      if (isMerged || id < replayFileId) continue;
+      this.coveredBytes += size - (id === replayFileId ? replayPosition : 0);
+    }
+    index.listener = this;
+    index.onFlushWanted = () => this.#request();
+  }
+
+  /** Starts the work that is due in a store that has just been opened. */
+  begin(): void {
+    if (this.isFull()) this.#request();
+    // After a failure the runs keep their old key until `merge()`, which reports it.
+    void this.rewriteRuns(false).catch(() => undefined);
+    void this.#index.tree.compact();
+  }
+
+  isFull(): boolean {
+    const index = this.#index;
+    index.pool.report(index, index.active.bytes);
+    if (this.#fill >= 1 || index.pool.mustFlush(index)) return true;
+    return this.#writing !== undefined && index.pool.isOversized(index.frozen?.bytes ?? 0);
+  }
+
+  /** Flushes after the group at hand if that has overfilled the memtable: no other may follow. */
+  flushIfOversized(): void {
+    const index = this.#index;
+    if (!index.pool.isOversized(index.active.bytes)) return;
+    index.pool.report(index, index.active.bytes);
+    index.onFlushWanted?.();
+  }
+
+  /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
+  async rotate(): Promise<void> {
+    if (this.#capture !== undefined) await this.#drain();
+    if (this.#index.replayCounts !== undefined) await this.#index.replayCounts.finish();
+    const { log, files, health } = this.#parts;
+    const index = this.#index;
+    health.assertSound();
+    this.#changesAtFreeze = index.changes;
+    if (index.active.count === 0 && this.coveredBytes === 0) {
+      // A budget that has shrunk may have no room for the memtables of snapshots.
+      if (!index.pool.mayPin(0)) await this.#spillSnapshots([index.active]);
+      return;
+    }
+    const state = {
+      replayFileId: log.file.id,
+      replayPosition: log.file.size,
+      keys: index.size,
+      highestSequence: index.highestSequence,
+      files: files.list().map(indexedFileOf),
+    };
+    this.#capture = { state, synced: log.hasUnsynced ? log.syncInBackground() : undefined };
+    this.coveredBytes = 0;
+    index.freeze();
+    this.#drain().catch(() => undefined);
+  }
+
+  /** Makes all changes so far durable. It serves to free space, so it may use the spare space. */
+  async flush(): Promise<void> {
+    try {
+      await this.#flushInTurn();
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      await this.#withSpareSpace(() => this.#flushNow());
+    }
+  }
+
+  /** Rewrites all runs if `isForced`, or if one has an old encryption key. */
+  async rewriteRuns(isForced: boolean): Promise<void> {
+    const { tree } = this.#index;
+    const isDue = ({ keyId }: RunInfo): boolean =>
+      isForced || keyId !== this.#parts.keys.currentKeyId;
+    if (!tree.current.layout.flat(2).some(isDue)) return;
+    await tree.compactAll(this.#isSpending).catch((error: unknown) => {
+      throw this.#failure(this.#index.noteFailure(error));
+    });
+  }
+
+  /**
+   * On a full disk, drops the entries that deletions and merges have superseded. Never rejects.
+   * @returns whether that was worthwhile and succeeded
+   */
+  async reclaim(): Promise<boolean> {
+    const { manifest, log, health } = this.#parts;
+    const { isShort, holdsCompactionRoom } = manifest.spare;
+    if (!(isShort || holdsCompactionRoom) || health.isPoisoned) return false;
+    // With a complete reserve, pausing the writes pays only if most of the index goes.
+    const leastBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
+    if (surplusBytes(this.#index) < Math.max(leastBytes, log.disk.fileBytes / 8)) return false;
+    return this.#withSpareSpace(() => this.rewriteRuns(true), reservedBytes(this.#index)).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Flushes and closes the index. Never rejects: the next opening replays what was not flushed. */
+  async close(): Promise<void> {
+    const index = this.#index;
+    index.onFlushWanted = undefined;
+    index.endSnapshots();
+    await this.#requested;
+    if (this.#fill >= MIN_CLOSING_FILL && !index.isDamaged) {
+      await this.#flushInTurn().catch(() => undefined);
+    }
+    await this.#writing?.catch(() => undefined);
+    await this.#parts.files.readsDone();
+    await index.close().catch(() => undefined);
+    await this.#parts.manifest.settled();
+    if (index.isDamaged) await this.#discardState();
+  }
+
+  commit(layout: RunLayout): Promise<void> {
+    return this.#parts.manifest.replace((current) => withIndexState(current, { layout }));
+  }
+
+  onCompacted(error?: unknown): void {
+    if (error !== undefined) this.#compactionError = this.#failure(error);
+    // The spare file must get the freed space before new values do, and shrinks with the index.
+    const { spare } = this.#parts.manifest;
+    if ((spare.isShort || spare.holdsCompactionRoom) && !this.#isSpending)
+      void this.#parts.log.disk.refresh();
+    this.#onCompacted?.();
+  }
+
+  onDamage(error: BitcaskError): void {
+    void this.#discardState();
+    guardListener("onIndexDamage", this.#parts.options.onIndexDamage)(error);
+  }
+
+  /** How full the memtable is by the work of replaying it; 1 is full. */
+  get #fill(): number {
+    const { options, log } = this.#parts;
+    const { fileBytes } = log.disk;
+    // On a small disk, a flush has to fit into the spare space, as a data file does.
+    const diskLimit = fileBytes < options.dataFileMaxBytes ? fileBytes : MAX_COVERED_BYTES;
+    return Math.max(
+      (this.#index.changes - this.#changesAtFreeze) / options.memtableEntries,
+      this.coveredBytes / Math.min(diskLimit, MAX_COVERED_BYTES),
+    );
+  }
+
+  /** Makes the next opening rebuild the index. */
+  async #discardState(): Promise<void> {
+    const { manifest } = this.#parts;
+    if (manifest.current.indexState === undefined) return;
+    await manifest
+      .replace((current) => ({ ...current, indexState: undefined }))
+      .catch(() => undefined);
+  }
+
+  #request(): void {
+    const clear = (): void => {
+      this.#requested = undefined;
+    };
+    // A large batch may have come while this flush was under way.
+    const recheck = (): void => {
+      clear();
+      this.flushIfOversized();
+    };
+    this.#requested ??= this.#flushInTurn().then(recheck, clear);
+  }
+
+  async #flushInTurn(): Promise<void> {
+    await this.#drain();
+    await this.#queue.exclusively(() => this.rotate());
+    await this.#drain();
+  }
+
+  async #flushNow(): Promise<void> {
+    this.#isUrgent = true;
+    try {
+      await this.rotate();
+      await this.#drain();
+    } finally {
+      this.#isUrgent = false;
+    }
+  }
+
+  /** Writes are paused meanwhile, or they would take the space. */
+  #withSpareSpace(work: () => Promise<void>, neededBytes?: number): Promise<void> {
+    const { manifest, log } = this.#parts;
+    return this.#queue.exclusively(async () => {
+      this.#isSpending = true;
+      try {
+        await log.disk.settle();
+        await manifest.spare.spend(work, 0, neededBytes);
+        await this.#index.tree.compact();
+      } finally {
+        this.#isSpending = false;
+        await log.disk.refresh();
+      }
+    });
+  }
+
+  /** Resolves when the memtable that is frozen now has been flushed. */
+  #drain(): Promise<void> {
+    if (this.#capture === undefined) return Promise.resolve();
+    this.#writing ??= this.#write(this.#capture);
+    return this.#writing;
+  }
+
+  async #write({ state, synced }: Capture): Promise<void> {
+    const index = this.#index;
+    try {
+      await this.#awaitCompaction();
+      this.#parts.health.assertSound();
+      const frozen = index.frozen as Memtable;
+      if (!this.#isUrgent) await this.#spillSnapshots([index.active, frozen]);
+      const tier = await this.#writeRuns(frozen);
+      await synced;
+      await index.tree.add(tier, (layout) => this.#publish({ ...state, layout }));
+      const fits = frozen.pins === 0 || index.pool.mayPin(frozen.bytes);
+      if (!fits && !this.#isUrgent) await this.#spillSnapshots([index.active]);
+      this.#capture = undefined;
+      index.dropFrozen(this.#changesAtFreeze);
+      if (this.#isUrgent || this.#hasSpillFailed) index.endSnapshotsBeyondBudget();
+    } catch (error) {
+      await synced;
+      throw this.#failure(error);
+    } finally {
+      this.#writing = undefined;
+    }
+  }
+
+  /** Without space or descriptors, the snapshots stay in memory. */
+  async #spillSnapshots(inUse: readonly Memtable[]): Promise<void> {
+    try {
+      await this.#index.pinned.spill(inUse);
+      this.#hasSpillFailed = false;
+    } catch (error) {
+      this.#hasSpillFailed = true;
+      this.#failure(error);
+    }
+    this.#parts.health.assertSound();
+  }
+
+  async #awaitCompaction(): Promise<void> {
+    const { tree } = this.#index;
+    for (let isIdle = false; tree.pressure >= 1 && !this.#isUrgent && !isIdle; ) {
+      this.#compactionError = undefined;
+      isIdle = await new Promise<boolean>((resolve) => {
+        this.#onCompacted = () => resolve(false);
+        void tree.compact().then(() => resolve(true));
+      });
+      if (this.#compactionError !== undefined) throw this.#failure(this.#compactionError);
+    }
+  }
+
+  async #writeRuns(table: Memtable): Promise<RunInfo[]> {
+    const writer = new RunWriter(this.#index.runFiles);
+    const slices = new WorkSlices(this.#parts.options.clock);
+    const cursor = new MemtableCursor(table);
+    const { key, entry } = cursor;
+    let skipped = 0;
+    try {
+      for (let hasEntry = cursor.seek(undefined); hasEntry; hasEntry = cursor.next()) {
+        if (cursor.needsFlush) {
+          const isFull = cursor.isTombstone
+            ? writer.addTombstone(key, entry.sequence)
+            : writer.add(key, entry);
+          if (isFull) await writer.drain();
+        } else if (++skipped % ENTRIES_PER_STEP === 0) await slices.pause();
+      }
+      return await writer.finish();
+    } catch (error) {
+      await writer.abort();
+      throw error;
+    }
+  }
+
+  #publish(state: IndexState): Promise<void> {
+    const { manifest, time, log } = this.#parts;
+    return manifest.replace((current) => {
+      const files = current.files.map((file) => {
+        const isBehind = file.id === state.replayFileId && file.durableBytes < state.replayPosition;
+        return isBehind ? { ...file, durableBytes: state.replayPosition } : file;
+      });
+      return withIndexState({ ...withProgress(current, time, log), files }, state);
+    });
+  }
+
+  /** A failed write or sync stops the store, as it does in a data file. */
+  #failure(error: unknown): BitcaskError {
+    const { health, directory } = this.#parts;
+    const failure = writeFailure(error, "write the index in", directory);
+    const { code } = failure;
+    const isHarmless = ["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES", "BITCASK_CLOSED"].includes(
+      code,
+    );
+    return isHarmless || isRunDamage(error) ? failure : health.poison(failure);
+  }
+}

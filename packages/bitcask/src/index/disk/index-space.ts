@@ -1,0 +1,28 @@
+/** Estimates of the disk space that a disk index needs. */
+
+import type { DiskIndex } from "./disk-index.js";
+import { RUNS_PER_STEP } from "./runs/compaction.js";
+import { sumOf } from "./runs/run.js";
+
+/** The size of tombstones and superseded entries. */
+export function surplusBytes({ tree, size }: DiskIndex): number {
+  const { runs } = tree.current;
+  const share = 1 - size / (sumOf(runs, "entries") || 1);
+  return Math.floor(sumOf(runs, "bytes") * Math.max(0, share));
+}
+
+/** Room to flush, to rewrite all runs, and to keep old ones for the scan of the keys to delete. */
+export function reservedBytes(index: DiskIndex): number {
+  const { tieredLevels, runBytes } = index.runFiles.options.sizes;
+  const { levels, runs } = index.tree.current;
+  const upper = levels.slice(0, Math.max(tieredLevels, levels.length - 1)).flat(2);
+  const stepBytes = sumOf(upper, "bytes") + (RUNS_PER_STEP + 1) * runBytes;
+  const bytes = sumOf(runs, "bytes");
+  const entryBytes = bytes / (sumOf(runs, "entries") || 1);
+  // One batch can make a memtable much larger than a data file.
+  const unflushed = index.changes - index.flushedChanges;
+  const forFlush = Math.min(unflushed * entryBytes, index.usedBytes);
+  const liveBytes = Math.min(index.size * entryBytes, bytes + forFlush);
+  const forScan = Math.max(0, Math.max(bytes, liveBytes) - index.pinned.obsoleteBytes);
+  return Math.ceil(forFlush + Math.min(stepBytes, liveBytes) + forScan);
+}

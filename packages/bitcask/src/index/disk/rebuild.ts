@@ -1,0 +1,208 @@
+/** Builds the disk index from hints and data files. It counts only once a manifest names it. */
+
+import { type FileScan, hintEntryFault, loadRecords } from "../../engine/open/file-loader.js";
+import type { LoadedRecord } from "../../engine/open/index-loader.js";
+import { type DataFile, hintFileName } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
+import { hintedRecordSize } from "../../files/format/hint-format.js";
+import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
+import { HintCursor } from "../../files/hint-cursor.js";
+import type { LogParts } from "../../files/log-parts.js";
+import type { IgnoredFile } from "../../model/stats.js";
+import { readFault } from "../../model/system/io-errors.js";
+import { WorkSlices } from "../../model/work-slices.js";
+import { createLocation, type Location } from "../key-index.js";
+import type { KeySlice } from "../memory/tables/key-probe.js";
+import { ExternalSort, type SortLimits } from "./external-sort.js";
+import type { RunFiles } from "./runs/run-files.js";
+import type { RunLayout } from "./runs/run-format.js";
+import { RunKey } from "./runs/run-key.js";
+import { layoutOf } from "./runs/run-sizes.js";
+
+const MIB = 1024 * 1024;
+const MAX_BUFFER_BYTES = 32 * MIB;
+/** The memory allowed for each input of a merge. */
+const INPUT_BYTES = 32 * 1024;
+const ENTRIES_PER_STEP = 512;
+/** The part of the reported progress that stands for reading; the rest is the final merge. */
+const READING_SHARE = 0.7;
+
+type RebuildTarget = Pick<LogParts, "directory" | "options" | "files">;
+
+interface Totals {
+  keys: number;
+  highestSequence: number;
+  timeFloorMs: number;
+  /** The scan of the active file. */
+  scan: FileScan | undefined;
+  recordsScanned: number;
+  hintEntriesLoaded: number;
+  readonly ignoredHints: IgnoredFile[];
+}
+
+interface RebuiltIndex extends Readonly<Totals> {
+  readonly layout: RunLayout;
+}
+
+/** The last rebuild of each memory budget. Stores that share a budget take turns. */
+const lastRebuilds = new WeakMap<object, Promise<unknown>>();
+
+/** Also recomputes the counters of each data file. After a failure, it removes what it wrote. */
+export function rebuildIndex(
+  target: RebuildTarget,
+  storeId: string,
+  runFiles: RunFiles,
+  memory: { readonly maxBytes: number },
+): Promise<RebuiltIndex> {
+  const run = (): Promise<RebuiltIndex> =>
+    new Rebuild(target, storeId, runFiles, sortLimits(runFiles, memory.maxBytes)).run();
+  if (target.files.totalBytes === 0) return run();
+  const rebuilt = lastRebuilds.get(memory)?.then(run, run) ?? run();
+  lastRebuilds.set(memory, rebuilt);
+  return rebuilt;
+}
+
+function sortLimits({ options }: RunFiles, memoryBytes: number): SortLimits {
+  const bufferBytes = Math.min(MAX_BUFFER_BYTES, memoryBytes / 3, 64 * options.sizes.runEntries);
+  const fanIn = Math.floor(Math.min(bufferBytes / INPUT_BYTES, options.descriptors.maxOpenFiles));
+  return { bufferBytes, fanIn: Math.max(4, fanIn) };
+}
+
+class Rebuild {
+  readonly #target: RebuildTarget;
+  readonly #storeId: string;
+  readonly #runFiles: RunFiles;
+  readonly #slices: WorkSlices;
+  readonly #sort: ExternalSort;
+  readonly #key = new RunKey();
+  readonly #location = createLocation();
+  readonly #totals: Totals = {
+    keys: 0,
+    highestSequence: 0,
+    timeFloorMs: 0,
+    scan: undefined,
+    recordsScanned: 0,
+    hintEntriesLoaded: 0,
+    ignoredHints: [],
+  };
+  readonly #totalBytes: number;
+  /** The size of the files that have been read completely. */
+  #readBytes = 0;
+  #reportedBytes = 0;
+
+  constructor(target: RebuildTarget, storeId: string, runFiles: RunFiles, limits: SortLimits) {
+    this.#target = target;
+    this.#storeId = storeId;
+    this.#runFiles = runFiles;
+    this.#slices = new WorkSlices(target.options.clock);
+    this.#sort = new ExternalSort(runFiles, limits, this.#slices);
+    this.#totalBytes = target.files.totalBytes;
+  }
+
+  async run(): Promise<RebuiltIndex> {
+    const totalBytes = this.#totalBytes;
+    try {
+      for (const file of this.#target.files.list()) await this.#read(file);
+      const tier = await this.#sort.finish(
+        (location) => this.#countIfLive(location),
+        (fraction) => this.#report((READING_SHARE + (1 - READING_SHARE) * fraction) * totalBytes),
+      );
+      if (totalBytes > 0)
+        this.#target.options.onOpenProgress({ loadedBytes: totalBytes, totalBytes });
+      return { ...this.#totals, layout: layoutOf(tier, this.#runFiles.options.sizes) };
+    } catch (error) {
+      await this.#sort.abort();
+      throw error;
+    }
+  }
+
+  loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
+    this.#key.setBytes(key.bytes, key.start, key.length);
+    this.#add(file, record, record.recordSize);
+  }
+
+  async drain(): Promise<void> {
+    this.#report(READING_SHARE * (this.#readBytes + this.#location.position));
+    if (this.#sort.isFull) await this.#sort.spill();
+  }
+
+  async #read(file: DataFile): Promise<void> {
+    const { files, options, directory } = this.#target;
+    file.liveBytes = 0;
+    file.minSequence = Number.POSITIVE_INFINITY;
+    file.hintedBytes = DATA_HEADER_BYTES;
+    this.#location.position = 0;
+    const path = options.fileSystem.join(directory, hintFileName(file.id));
+    // If a hint fails half-way, its records are added twice, and the sort keeps one of each.
+    const reason = await this.#readHint(file, path).catch(readFault);
+    if (reason !== undefined) this.#totals.ignoredHints.push({ file: path, reason });
+    const range = { from: file.hintedBytes, to: file.size };
+    const scan = await files.withHandle(file, (handle) =>
+      loadRecords(this, file, handle, range, this.#slices),
+    );
+    this.#totals.recordsScanned += scan.recordCount;
+    this.#readBytes += file.size;
+    if (file.isSealed) files.closeIdle(file);
+    else this.#totals.scan = scan;
+  }
+
+  /** @returns why the hint cannot be used, if there is one */
+  async #readHint(file: DataFile, path: string): Promise<string | undefined> {
+    const about = { fileId: file.id, storeId: this.#storeId, salt: file.salt, cipher: file.cipher };
+    const hint = await HintCursor.open(this.#target.options.fileSystem, path, about, file.size);
+    if (typeof hint !== "object") return hint;
+    const { entry, header } = hint;
+    try {
+      for (let count = 1; !hint.isAtEnd; hint.next(), count++) {
+        const fault = hintEntryFault(entry, header.coveredBytes, file);
+        if (fault !== undefined) return fault;
+        this.#key.setBytes(hint.key);
+        this.#add(file, entry, hintedRecordSize(entry));
+        if (count % ENTRIES_PER_STEP !== 0 && !this.#sort.isFull) continue;
+        await this.drain();
+        await this.#slices.pause();
+      }
+    } finally {
+      await hint.close();
+    }
+    if (hint.fault !== undefined) return hint.fault;
+    this.#totals.hintEntriesLoaded += header.entryCount;
+    file.hintedBytes = header.coveredBytes;
+    return undefined;
+  }
+
+  /** Adds a record of the key in `#key`. A deletion is sorted as a location of size 0. */
+  #add(file: DataFile, record: Omit<LoadedRecord, "recordSize">, size: number): void {
+    const { sequence, flags, expiresAt } = record;
+    const totals = this.#totals;
+    if (sequence > totals.highestSequence) totals.highestSequence = sequence;
+    if (sequence < file.minSequence) file.minSequence = sequence;
+    if (flags & CONTROL) {
+      totals.timeFloorMs = Math.max(totals.timeFloorMs, expiresAt);
+      return;
+    }
+    const location = this.#location;
+    location.fileId = file.id;
+    location.position = record.position;
+    location.size = flags & TOMBSTONE ? 0 : size;
+    location.sequence = sequence;
+    location.expiresAt = expiresAt;
+    this.#sort.add(this.#key, location);
+  }
+
+  #countIfLive({ fileId, size }: Location): boolean {
+    if (size === 0) return false;
+    this.#target.files.get(fileId).liveBytes += size;
+    this.#totals.keys += 1;
+    return true;
+  }
+
+  /** Reports at most a thousand times, and leaves the last byte for the end. */
+  #report(bytes: number): void {
+    const totalBytes = this.#totalBytes;
+    const loadedBytes = Math.min(Math.floor(bytes), totalBytes - 1);
+    if (loadedBytes - this.#reportedBytes < totalBytes / 1000) return;
+    this.#reportedBytes = loadedBytes;
+    this.#target.options.onOpenProgress({ loadedBytes, totalBytes });
+  }
+}

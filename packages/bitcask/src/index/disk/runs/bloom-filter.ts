@@ -1,0 +1,54 @@
+/**
+ * A blocked Bloom filter: all bits of a key lie in one line of 64 bytes. The hash selects the page
+ * and the line, so a probe needs no search and touches one cache line.
+ */
+import type { KeyWords } from "../../memory/tables/key-words.js";
+
+export const LINE_BYTES = 64;
+/** Large allocations start 16 bytes into a page of memory, so this aligns the lines. */
+export const FIRST_LINE = 48;
+export const MAX_LINES = 31;
+export const BITS_PER_KEY = 11;
+
+/** Part of the format. It is not keyed, because a collision costs only one block read. */
+export function filterHash({ words, wordCount, length }: KeyWords): number {
+  let hash = Math.imul(length, 0x9e37_79b9);
+  for (let index = 0; index < wordCount; index++) {
+    hash = Math.imul(hash ^ (words[index] as number), 0x85eb_ca6b);
+    hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2_ae35);
+    hash ^= hash >>> 16;
+  }
+  // 31 bits stay a small integer in every build of V8.
+  return hash >> 1;
+}
+
+/** Which of `count` pages holds the key. */
+export function pageOf(hash: number, count: number): number {
+  return (((hash >>> 15) & 0xffff) * count) >>> 16;
+}
+
+/** The offset of the key's line in a page of `count` lines. */
+export function lineOf(hash: number, count: number): number {
+  return FIRST_LINE + (((hash & 0x7fff) * count) >>> 15) * LINE_BYTES;
+}
+
+/** Sets two bits in each of three words. */
+export function addToLine(view: DataView, line: number, hash: number): void {
+  for (let probe = 0, bits = hash; probe < 3; probe++) {
+    bits = Math.imul(bits, 0x9e37_79b9);
+    const at = line + ((bits >>> 26) & 60);
+    view.setInt32(at, view.getInt32(at, true) | (1 << (bits >>> 23)) | (1 << (bits >>> 18)), true);
+  }
+}
+
+export function lineMayHold(view: DataView, line: number, hash: number): boolean {
+  // No early exit: the result is predictable but single bits are not, and a correct prediction
+  // lets the processor fetch the line of the next run meanwhile.
+  let all = 1;
+  for (let probe = 0, bits = hash; probe < 3; probe++) {
+    bits = Math.imul(bits, 0x9e37_79b9);
+    const word = view.getInt32(line + ((bits >>> 26) & 60), true);
+    all &= (word >> (bits >>> 23)) & (word >> (bits >>> 18));
+  }
+  return all !== 0;
+}

@@ -1,0 +1,236 @@
+import { createLocation, type Location } from "../../key-index.js";
+import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
+import { pageStart } from "./block-cache.js";
+import { BlockReader } from "./block-reader.js";
+import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
+import { expiryOf, readLocation } from "./entry-value.js";
+import { MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
+import { ABSENT, type Lookup, MissingBlock, Run, runIndexFor, type Tier, UNCACHED } from "./run.js";
+import type { RunFiles } from "./run-files.js";
+import type { RunLayout } from "./run-format.js";
+import { TierScanner } from "./tier-scanner.js";
+
+/** As {@link RunLayout}. */
+export type Levels = readonly (readonly Tier[])[];
+/** @returns false to be offered the entry again by the next sweep */
+type ExpiryVisitor = (key: KeyWords, location: Location) => boolean;
+
+/** The run of a tier that may hold the current key, and its cached filter line. -1 is none. */
+interface Candidate {
+  index: number;
+  page: number;
+  line: number;
+  /** Keeps the load that prefetches the line from being optimized away. */
+  touched: number;
+}
+
+const MAX_CONCURRENT_PREFETCHES = 32;
+const scratch = createLocation();
+
+/** An immutable view of the runs. Its files stay until it is released. */
+export class RunSet {
+  readonly levels: Levels;
+  /** Newest first. */
+  readonly tiers: readonly Tier[];
+  readonly runs: readonly Run[];
+  readonly #files: RunFiles;
+  readonly #missing = new MissingBlock();
+  readonly #candidates: readonly Candidate[];
+  #references = 1;
+
+  constructor(files: RunFiles, levels: Levels) {
+    this.#files = files;
+    this.levels = levels;
+    this.tiers = levels.flat();
+    this.#candidates = this.tiers.map(() => ({ index: -1, page: -1, line: 0, touched: 0 }));
+    this.runs = this.tiers.flat();
+    for (const run of this.runs) run.retain();
+  }
+
+  static of(files: RunFiles, layout: RunLayout): RunSet {
+    return new RunSet(
+      files,
+      layout.map((level) => level.map((tier) => tier.map((info) => new Run(files, info)))),
+    );
+  }
+
+  get layout(): RunLayout {
+    return this.levels.map((level) => level.map((tier) => tier.map((run) => run.info)));
+  }
+
+  /** The earliest expiry that `due` would offer; Infinity for none. */
+  get earliestExpiry(): number {
+    return this.runs.reduce((earliest, run) => Math.min(earliest, run.nextExpiry), Infinity);
+  }
+
+  retain(): this {
+    this.#references++;
+    return this;
+  }
+
+  release(): void {
+    if (--this.#references === 0) for (const run of this.runs) run.release();
+  }
+
+  /** Finds the newest entry of a key. May block on reads. @throws BitcaskError */
+  get(key: KeyWords, out: Location): Lookup {
+    return this.#find(key, out, undefined);
+  }
+
+  /** As `get`, but returns `UNCACHED` instead of reading. */
+  getCached(key: KeyWords, out: Location): Lookup {
+    return this.#findCached(key, out, true);
+  }
+
+  /** Reads the blocks that lookups of `keys` need. Never rejects: the lookups report failures. */
+  async prefetch(keys: readonly KeyWords[]): Promise<void> {
+    let next = 0;
+    const work = async (): Promise<void> => {
+      while (next < keys.length) await this.#prefetchOne(keys[next++] as KeyWords);
+    };
+    this.retain();
+    if (keys.length === 1) await this.#prefetchOne(keys[0] as KeyWords);
+    else await Promise.all(keys.slice(0, MAX_CONCURRENT_PREFETCHES).map(work));
+    this.release();
+  }
+
+  /** The caller retains the set while it uses the cursor. */
+  cursor(options: MergeCursorOptions = {}): MergeCursor {
+    return new MergeCursor(this.tiers, this.#files.options.cache, options);
+  }
+
+  /**
+   * Visits the entries that expire at or before `time`, including shadowed ones. Reads only the
+   * blocks that have any, one in each step. @returns the earliest expiry that is left
+   */
+  *due(time: number, visit: ExpiryVisitor): Generator<void, number> {
+    for (const run of this.runs) {
+      if (run.nextExpiry > time) continue;
+      run.nextExpiry = yield* visitDue(run, run.tail.directory, 2, time, visit);
+    }
+    return this.earliestExpiry;
+  }
+
+  /** Keeps the files readable even if another process removes them. */
+  holdOpen(): void {
+    for (const run of this.runs) this.#files.holdOpen(run.info.id);
+  }
+
+  /** Checks every block. @throws BitcaskError */
+  async verify(): Promise<void> {
+    await this.#files.check(this.layout);
+    for (const run of this.runs) await TierScanner.verify(run);
+  }
+
+  #find(key: KeyWords, out: Location, missing: MissingBlock | undefined): Lookup {
+    const { tiers } = this;
+    const hash = filterHash(key);
+    const candidates = this.#candidates;
+    for (let age = 0; age < tiers.length; age++) {
+      const tier = tiers[age] as Tier;
+      const candidate = candidates[age] as Candidate;
+      const index = runIndexFor(tier, key, missing);
+      if (index < 0) return UNCACHED;
+      candidate.index = -1;
+      if (index === tier.length) continue;
+      if (compareKeyWords(key, (tier[index] as Run).tail.first) >= 0) candidate.index = index;
+    }
+    this.#applyCachedFilters(hash);
+    for (let age = 0; age < tiers.length; age++) {
+      const { index } = candidates[age] as Candidate;
+      if (index < 0) continue;
+      const result = ((tiers[age] as Tier)[index] as Run).get(key, hash, out, missing);
+      if (result !== ABSENT) return result;
+    }
+    return ABSENT;
+  }
+
+  #applyCachedFilters(hash: number): void {
+    const candidates = this.#candidates;
+    const { counters, options } = this.#files;
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      candidate.page = -1;
+      if (candidate.index < 0) continue;
+      const run = (this.tiers[age] as Tier)[candidate.index] as Run;
+      // Loading it again could invalidate the pages found so far.
+      if (!run.isLoaded) continue;
+      candidate.page = run.cachedFilter(hash);
+      candidate.line = pageStart(candidate.page) + lineOf(hash, run.tail.filterLines);
+    }
+    const { cache } = options;
+    // This loop is short enough for the processor to wait for all lines at the same time.
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      const { page, line } = candidate;
+      if (page >= 0) candidate.touched = cache.slabOf(page).bytes[line] as number;
+    }
+    let negatives = 0;
+    for (let age = 0; age < candidates.length; age++) {
+      const candidate = candidates[age] as Candidate;
+      const { page, line } = candidate;
+      if (page < 0 || lineMayHold(cache.slabOf(page).view, line, hash)) continue;
+      candidate.index = -1;
+      negatives++;
+    }
+    counters.filterProbes += negatives;
+    counters.filterNegatives += negatives;
+  }
+
+  /** An attempt that will be repeated does not count in the statistics. */
+  #findCached(key: KeyWords, out: Location, isCounted: boolean): Lookup {
+    const { counters } = this.#files;
+    const { filterProbes, filterNegatives, filterFalsePositives, cacheHits } = counters;
+    const result = this.#find(key, out, this.#missing);
+    if (isCounted && result !== UNCACHED) return result;
+    counters.filterProbes = filterProbes;
+    counters.filterNegatives = filterNegatives;
+    counters.filterFalsePositives = filterFalsePositives;
+    counters.cacheHits = cacheHits;
+    return result;
+  }
+
+  async #prefetchOne(key: KeyWords): Promise<void> {
+    const fetched: { run: Run; offset: number }[] = [];
+    try {
+      while (this.#findCached(key, scratch, false) === UNCACHED) {
+        const run = this.#missing.run as Run;
+        const { offset } = this.#missing;
+        // The cache cannot hold all that this key needs.
+        if (fetched.some((block) => block.run === run && block.offset === offset)) return;
+        fetched.push({ run, offset });
+        await run.fetch(this.#missing);
+      }
+    } catch {
+      // The lookup repeats the read and throws.
+    }
+  }
+}
+
+/** @param height 0 for a data block @returns the earliest expiry that is left below `block` */
+function* visitDue(
+  run: Run,
+  block: DataView,
+  height: number,
+  time: number,
+  visit: ExpiryVisitor,
+): Generator<void, number> {
+  const location = createLocation();
+  let earliest = Infinity;
+  for (const reader = new BlockReader().open(block, 0); reader.next(); ) {
+    let expiry = expiryOf(block, reader.valueAt);
+    if (expiry === Infinity) continue;
+    if (expiry <= time && height > 0) {
+      const child = run.copyBlock(reader, undefined);
+      expiry = yield* visitDue(run, child.view, height - 1, time, visit);
+      run.files.options.cache.returnBuffer(child);
+      yield;
+    } else if (expiry <= time) {
+      if (expiry < run.nextExpiry) continue;
+      readLocation(block, reader.valueAt, location);
+      if (visit(reader.key, location)) continue;
+    }
+    earliest = Math.min(earliest, expiry);
+  }
+  return earliest;
+}

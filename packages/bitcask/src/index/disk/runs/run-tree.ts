@@ -1,0 +1,242 @@
+/**
+ * The current runs of a store, and their compaction in the background. Changes are committed one at
+ * a time. Compactions of different levels run concurrently, so a long one does not hold up flushes.
+ */
+import { storeClosed } from "../../../model/errors.js";
+import { INDEX_SLICE_MS, WorkSlices } from "../../../model/work-slices.js";
+import {
+  byFirstKey,
+  Compaction,
+  type CompactionHost,
+  chooseInputs,
+  type RunChange,
+} from "./compaction.js";
+import { backlogBytes, dueLevels, pressureOf } from "./compaction-policy.js";
+import { Run, sumOf, type Tier } from "./run.js";
+import type { LookupCounters, RunFiles } from "./run-files.js";
+import type { RunInfo, RunLayout } from "./run-format.js";
+import { type Levels, RunSet } from "./run-set.js";
+import type { RunSizes } from "./run-sizes.js";
+
+/** Makes a manifest with this layout durable. */
+type CommitLayout = (layout: RunLayout) => Promise<void>;
+
+export interface RunTreeHooks {
+  readonly commit: CommitLayout;
+  /** A compaction failed. None starts until the next `add` or `compact`. */
+  onError(error: unknown): void;
+  /** The layout has changed. */
+  onProgress?(): void;
+}
+
+export interface RunTreeStats extends Readonly<LookupCounters> {
+  readonly levels: readonly { tiers: number; runs: number; entries: number; bytes: number }[];
+  readonly bytes: number;
+  readonly backlogBytes: number;
+  readonly compactions: number;
+  readonly entriesRewritten: number;
+}
+
+export class RunTree {
+  current: RunSet;
+  /** Above 0, writers should slow down. From 1 on, flushes should wait. */
+  pressure: number;
+  readonly #files: RunFiles;
+  readonly #sizes: RunSizes;
+  readonly #hooks: RunTreeHooks;
+  readonly #host: CompactionHost;
+  /** The compactions in flight, by input level. They never reject. */
+  readonly #jobs = new Map<number, Promise<void>>();
+  /** New runs of failed commits. The manifest may name them until another commit succeeds. */
+  readonly #inDoubt: RunInfo[] = [];
+  #commits: Promise<unknown> = Promise.resolve();
+  #fullCompaction: Promise<void> | undefined;
+  /** A full compaction has this lane and the deeper ones to itself. */
+  #firstReservedLane = Infinity;
+  #compactions = 0;
+  #entriesRewritten = 0;
+  #hasFailed = false;
+  #closing: Promise<void> | undefined;
+
+  constructor(files: RunFiles, layout: RunLayout, hooks: RunTreeHooks) {
+    this.#files = files;
+    this.#sizes = files.options.sizes;
+    this.#hooks = hooks;
+    this.current = RunSet.of(files, layout);
+    this.pressure = pressureOf(this.current.levels, this.#sizes);
+    this.#host = {
+      files,
+      slices: new WorkSlices(files.options.clock, INDEX_SLICE_MS),
+      levels: () => this.current.levels,
+      commit: (change) => this.#commit(change, (next) => hooks.commit(next)),
+      assertOpen: () => {
+        if (this.#closing !== undefined) throw storeClosed();
+      },
+    };
+  }
+
+  /** Publishes a flushed memtable, which may be empty, as the newest tier. */
+  async add(tier: readonly RunInfo[], commit: CommitLayout): Promise<void> {
+    this.#host.assertOpen();
+    const added = tier.map((info) => new Run(this.#files, info));
+    await this.#commit({ removed: [], added, level: 0 }, commit);
+    this.#hasFailed = false;
+    this.#schedule();
+  }
+
+  /** Starts the compactions that are due and waits until none is left. Never rejects. */
+  async compact(): Promise<void> {
+    this.#hasFailed = false;
+    this.#schedule();
+    await this.#idle();
+  }
+
+  /**
+   * Rewrites all runs as one tier, without tombstones and with the current encryption key.
+   * @param isOnePass needs room only for the live entries, but holds up all other compactions
+   */
+  async compactAll(isOnePass = false): Promise<void> {
+    while (this.#fullCompaction !== undefined) await Promise.allSettled([this.#fullCompaction]);
+    this.#fullCompaction = this.#rewriteAll(isOnePass).finally(() => {
+      this.#fullCompaction = undefined;
+      this.#firstReservedLane = Infinity;
+      this.#schedule();
+    });
+    await this.#fullCompaction;
+  }
+
+  stats(): RunTreeStats {
+    const { levels, runs } = this.current;
+    return {
+      ...this.#files.counters,
+      levels: levels.map((tiers) => ({
+        tiers: tiers.length,
+        runs: tiers.flat().length,
+        entries: sumOf(tiers.flat(), "entries"),
+        bytes: sumOf(tiers.flat(), "bytes"),
+      })),
+      bytes: sumOf(runs, "bytes"),
+      backlogBytes: backlogBytes(levels, this.#sizes),
+      compactions: this.#compactions,
+      entriesRewritten: this.#entriesRewritten,
+    };
+  }
+
+  /** Aborts compaction and closes the files. */
+  close(): Promise<void> {
+    this.#closing ??= this.#idle().then(() => {
+      this.current.release();
+      return this.#files.close();
+    });
+    return this.#closing;
+  }
+
+  async #idle(): Promise<void> {
+    do await Promise.allSettled([...this.#jobs.values(), this.#fullCompaction, this.#commits]);
+    while (this.#jobs.size > 0 || this.#fullCompaction !== undefined);
+    await this.#files.settle();
+  }
+
+  #schedule(): void {
+    if (this.#hasFailed || this.#closing !== undefined) return;
+    // The last tiered level and those below it rewrite each other's runs, so they take turns.
+    const deep = this.#sizes.tieredLevels - 1;
+    for (const level of dueLevels(this.current.levels, this.#sizes)) {
+      const lane = Math.min(level, deep);
+      if (lane >= this.#firstReservedLane || this.#jobs.has(lane)) continue;
+      this.#jobs.set(lane, this.#compactLevel(level, lane));
+    }
+  }
+
+  async #compactLevel(level: number, lane: number): Promise<void> {
+    try {
+      await this.#loadRuns();
+      await new Compaction(this.#host, chooseInputs(this.#host, level), level + 1).run(false);
+      this.#compactions++;
+      this.#jobs.delete(lane);
+      this.#schedule();
+    } catch (error) {
+      this.#hasFailed = true;
+      this.#jobs.delete(lane);
+      if (this.#closing === undefined) this.#hooks.onError(error);
+    }
+  }
+
+  async #rewriteAll(isOnePass: boolean): Promise<void> {
+    const deep = this.#sizes.tieredLevels - 1;
+    // The small upper levels are emptied first, so that they can take flushes during the long part.
+    this.#firstReservedLane = deep;
+    await this.#jobs.get(deep);
+    this.#firstReservedLane = 0;
+    await Promise.all(this.#jobs.values());
+    await this.#loadRuns();
+    const top = isOnePass ? 0 : deep;
+    for (let level = 0; level < top; level++) {
+      const tiers = chooseInputs(this.#host, level);
+      if (tiers.length > 0) await new Compaction(this.#host, tiers, level + 1).run(false);
+      this.#firstReservedLane = level + 1;
+    }
+    const { levels } = this.current;
+    if (levels.length <= top) return;
+    this.#schedule();
+    const bottom = Math.max(levels.length - 1, deep + 1);
+    await new Compaction(this.#host, levels.slice(top, bottom).flat(), bottom).run(true);
+    this.#compactions++;
+    await this.#files.settle();
+  }
+
+  async #loadRuns(): Promise<void> {
+    this.#host.assertOpen();
+    const set = this.current.retain();
+    try {
+      for (const run of set.runs) if (!run.isLoaded) await run.load();
+    } finally {
+      set.release();
+    }
+  }
+
+  #commit(change: RunChange, commit: CommitLayout): Promise<void> {
+    const done = this.#commits.then(() => this.#apply(change, commit));
+    this.#commits = done.catch(() => undefined);
+    return done;
+  }
+
+  async #apply(change: RunChange, commit: CommitLayout): Promise<void> {
+    const { added, removed, level } = change;
+    const written = added.filter((run) => !removed.includes(run));
+    let next: RunSet | undefined;
+    for (const run of written) run.retain();
+    try {
+      if (level > 0) for (const run of written) await run.load();
+      next = new RunSet(this.#files, changed(this.current.levels, change, this.#sizes));
+      await commit(next.layout);
+    } catch (error) {
+      next?.release();
+      this.#inDoubt.push(...written.map((run) => run.info));
+      throw error;
+    } finally {
+      for (const run of written) run.release();
+    }
+    for (const run of removed) run.isObsolete = !added.includes(run);
+    if (level > 0) this.#entriesRewritten += sumOf(written, "entries");
+    this.current.release();
+    this.current = next;
+    this.pressure = pressureOf(next.levels, this.#sizes);
+    void this.#files.remove(this.#inDoubt.splice(0));
+    this.#hooks.onProgress?.();
+  }
+}
+
+function changed(levels: Levels, { removed, added, level }: RunChange, sizes: RunSizes): Levels {
+  const gone = new Set(removed);
+  const next = Array.from({ length: Math.max(levels.length, level + 1) }, (_, index) => {
+    let tiers: Tier[] = (levels[index] ?? []).map((tier) => tier.filter((run) => !gone.has(run)));
+    if (index === level) {
+      tiers.unshift(added);
+      if (level >= sizes.tieredLevels) tiers = [tiers.flat().sort(byFirstKey)];
+    }
+    return tiers.filter((tier) => tier.length > 0);
+  });
+  while (next.at(-1)?.length === 0) next.pop();
+  return next;
+}

@@ -1,0 +1,258 @@
+/**
+ * What the store needs of its index: which record is the newest of each key. Code outside this
+ * folder imports only this module and `create-key-index.ts`.
+ * Lookups may read the disk and throw.
+ *
+ * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
+ * are the store's write order, from 1. While snapshots are open every write's number must be above
+ * all that the newest of them has seen; without any, numbers may come in any order (`set` always
+ * wins; it is `load` that compares).
+ */
+
+import { BitcaskError } from "../model/errors.js";
+import type { ScanOptions } from "../model/options.js";
+import type { ExpiryCorrection } from "../model/time/time-record.js";
+import type { Location, RecordPlace } from "./memory/location.js";
+import type { FrozenTables } from "./memory/tables/frozen-tables.js";
+import type { KeyInput, KeyProbe, KeySlice } from "./memory/tables/key-probe.js";
+import type { KeyWords } from "./memory/tables/key-words.js";
+import type { TableReader, TableWriter } from "./memory/tables/table-image.js";
+
+export { createLocation, type Location, type RecordPlace } from "./memory/location.js";
+
+export function unordered(): BitcaskError {
+  const message = "the store was opened with `ordered: false`: scans are not supported";
+  return new BitcaskError({ code: "BITCASK_UNORDERED", message });
+}
+
+/** What a write replaced: `"none"` for a key that was not there. */
+export type Displaced = "none" | "location";
+
+export interface KeyIndex {
+  /** Holds the key of the last call. A caller may load a key and use {@link KeyIndex.find}. */
+  readonly probe: KeyProbe;
+  readonly prefetcher?: KeyPrefetcher;
+  readonly expiries: IndexExpiries;
+  /** Absent if the index is not saved as an image. */
+  readonly image?: ImagedIndex;
+  readonly size: number;
+  /** The highest sequence number of any write so far; 0 before the first. */
+  readonly highestSequence: number;
+  /** Includes pages that were never touched. */
+  readonly allocatedBytes: number;
+  /** The memory that is in use, without what is allocated and free for further keys. */
+  readonly usedBytes: number;
+  /**
+   * Looks a key up, as of now or of a snapshot. @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
+   * @returns whether the key is there; only then `out` has its location
+   */
+  get(key: KeyInput, out: Location, snapshot?: IndexSnapshot): boolean;
+  /** As {@link KeyIndex.get}, for the key that is in {@link KeyIndex.probe}. */
+  find(out: Location, snapshot?: IndexSnapshot): boolean;
+  has(key: KeyInput): boolean;
+  /** Reads what lookups of these keys need, if that would block for long. Never rejects. */
+  prefetch?(keys: readonly KeyInput[]): Promise<void> | undefined;
+  /**
+   * Whether there is room for this many fresh keys. Ask before they are written to disk, because
+   * `set` never refuses. A growing hash table may pass the limit by a sixth for a moment.
+   * @param keyBytes the sum of their {@link KeyIndex.extraBytes}, or more
+   */
+  hasRoomFor(keys: number, keyBytes: number): boolean;
+  /** The memory that a key takes beyond that of a short one. It is less than the key's length. */
+  extraBytes(key: KeyInput): number;
+  /**
+   * Makes `location` the newest of the key.
+   * @param displaced receives the location that was the newest until now, if there was one
+   * @throws RangeError on a field out of range, a key too long, or a sequence that a snapshot has
+   *   seen
+   */
+  set(key: KeyInput, location: Location, displaced?: Location): Displaced;
+  /**
+   * Removes a key.
+   * @param sequence of the deletion, under the same rule as for {@link KeyIndex.set}
+   * @param displaced receives the location that was the newest until now, if there was one
+   */
+  delete(key: KeyInput, sequence: number, displaced?: Location): Displaced;
+  /**
+   * Takes out a key whose newest version lies at `place` although nobody has deleted it: it has
+   * expired, and its record is about to go. Open snapshots go on seeing it; later ones may or may
+   * not.
+   * @param displaced receives its location
+   * @returns false when the newest version lies elsewhere; nothing is changed then
+   */
+  forget(key: KeyInput, place: RecordPlace, displaced: Location): boolean;
+  /**
+   * Tells the index that a merge has copied a record: if `from` is where the key's newest version
+   * or one kept for a snapshot lies, it lies at `to` from now on. Sequence, expiry, size and flags
+   * stay.
+   * @returns false when no version lies at `from`: the copy is dead
+   * @throws RangeError when `to` is out of range
+   */
+  relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean;
+  /**
+   * Opens a view of everything up to the last `set` or `delete`. A key overwritten or deleted while
+   * it is open keeps its old version, about 50 bytes. @throws BitcaskError
+   * `BITCASK_TOO_MANY_SNAPSHOTS`
+   */
+  snapshot(): IndexSnapshot;
+  /** @throws BitcaskError `BITCASK_UNORDERED` when cursors would be refused */
+  assertOrdered(): void;
+  /**
+   * Walks the keys of a range in order, over a snapshot given or its own; see {@link IndexCursor}.
+   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
+   */
+  cursor(options?: CursorOptions): IndexCursor;
+}
+
+/** An index that is filled at every opening. */
+export interface MemoryIndex extends KeyIndex {
+  /**
+   * Begins to fill a fresh index, from records in any order. Writes and snapshots throw until the
+   * loader has finished.
+   * @param onDead called with the location of each record that lost against a newer one of its key,
+   *   for the count of dead bytes; the object is reused
+   * @throws BitcaskError `BITCASK_INDEX_FULL`
+   */
+  load(onDead?: (location: Location) => void): BulkLoad;
+}
+
+/** A view of the index as it was; see `KeyIndex.snapshot`. */
+export interface IndexSnapshot {
+  /** The last sequence number that the view includes. */
+  readonly sequence: number;
+  readonly isOpen: boolean;
+  /** Lets the index end the view when it needs room, because scans may be abandoned half-way. */
+  markAsScan(): void;
+  /** Releases `companion` when the view ends, whoever ends it. It must not refer to the view. */
+  releaseWith(companion: { release(): void }): void;
+  /** Notes that the view is being read. The scan that has been idle longest is ended first. */
+  touch(): void;
+  release(): void;
+}
+
+/** What a cursor walks over. All bounds must hold, so a contradiction is an empty range. */
+export interface CursorOptions extends Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "prefix"> {
+  /** From the last key of the range to the first. @default false */
+  readonly reverse?: boolean;
+  /** Most keys to return. @default Infinity */
+  readonly limit?: number;
+  /** How many keys the caller expects to read; no more are prefetched. @default Infinity */
+  readonly expected?: number;
+  /** Called with the records that come next, so that their values can be prefetched too. */
+  readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
+  /** The view to read. Without one, the cursor opens its own and releases it on `close`. */
+  readonly snapshot?: IndexSnapshot;
+  /** Leaves out the keys that have expired by this time. */
+  readonly time?: { now(): number; noteExpired(expiresAt: number): void };
+}
+
+/**
+ * Walks the keys of a range as a snapshot saw them. Writes, merges and other cursors may go on
+ * meanwhile; the cursor finds its place again when the tables have changed under it.
+ *
+ * A cursor that runs to its end closes itself; one that is left early must be closed.
+ */
+export interface IndexCursor {
+  /**
+   * Goes to the next key.
+   * @returns false when the range or the limit is used up, or the cursor is closed
+   * @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
+   */
+  next(): boolean;
+  /**
+   * Passes some of the deleted and expired keys that `next` would pass in one go.
+   * @returns whether more may follow; `key` is then the last one passed
+   */
+  skip?(): boolean;
+  /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
+  key(): Uint8Array;
+  /** Where that key's record lay when the snapshot was taken, or where a merge has put it since. */
+  location(out: Location): void;
+  /** Ends the walk and releases the cursor's own snapshot. Idempotent. */
+  close(): void;
+}
+
+/** Of each key the highest sequence wins, and of equal ones the record added last. */
+export interface BulkLoad {
+  /** Makes room for about that many more keys, in steps, if the budget allows. */
+  expecting(keys: number): Generator<void>;
+  /**
+   * Adds a record. Its key's bytes must stay as they are until {@link flush} or {@link finishing}.
+   * @throws BitcaskError `BITCASK_INDEX_FULL`
+   * @throws RangeError on a field out of range or a key too long
+   */
+  add(key: KeySlice, location: Location): void;
+  /** As {@link BulkLoad.add}, for a deletion; of the location only `sequence` counts. */
+  addTombstone(key: KeySlice, location: Location): void;
+  /** Inserts what was added, which frees its buffers. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  flush(): void;
+  /** Puts the keys into order, in steps. The index is ready after the last one. */
+  finishing(): Generator<void>;
+}
+
+export interface IndexExpiries {
+  /**
+   * Removes, as `KeyIndex.forget` does, every key that expired at or before `time`. The index may be
+   * used between two steps.
+   * @param onForgotten called with each location, and with the key unless that is in
+   *   {@link KeyIndex.probe}; the objects are reused
+   * @returns the earliest expiry that is left, Infinity for none
+   */
+  forget(
+    time: number,
+    onForgotten: (from: Location, key?: KeyWords) => void,
+  ): Generator<void, number>;
+  /** Corrects expiries, in steps. @param onChanged called with each key */
+  correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void>;
+}
+
+/** Keys that are prefetched at once; two cache lines for each fit the first-level cache. */
+export const PREFETCH_KEYS = 64;
+
+/** Indexes `[from, to)` of an array of record numbers. */
+export interface IdRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Speeds up the lookups of many keys. No result depends on it. */
+export interface KeyPrefetcher {
+  /**
+   * @param count how many keys from `from` on, at most {@link PREFETCH_KEYS}
+   * @returns their hashes, valid until the next call
+   */
+  fetch(keys: readonly KeyInput[], from: number, count: number): Int32Array;
+  /** As {@link KeyPrefetcher.fetch}, for the keys of these hashes. */
+  fetchHashed(hashes: Int32Array, count: number): void;
+  /** The hashes of keys as in {@link KeyPrefetcher.fetch}, valid until the next call. */
+  hashesOf(keys: readonly KeyInput[], from: number, count: number): Int32Array;
+  /** The hashes of the keys of up to {@link PREFETCH_KEYS} records, valid until the next call. */
+  hashesOfRecords(ids: Int32Array, range: IdRange): Int32Array;
+}
+
+export interface ImagedIndex {
+  /** Makes the index ready for `save`, in steps, and unfit for anything else. */
+  prepare(): Generator<void>;
+  /** Puts the tables into an image. They must have been prepared. */
+  save(image: TableWriter): void;
+  /**
+   * Makes a fresh index the one that was saved; it reads the image's blocks when it needs them.
+   * @returns false when one of them has an order and the other has none
+   * @throws BitcaskError `BITCASK_INDEX_FULL`; RangeError when the image makes no sense
+   */
+  restore(image: TableReader): boolean;
+  /** The approximate size of an image made by `freeze`. */
+  savedBytes(): number;
+  /** Puts the tables into an image while they stay in use. `readRest` must have finished. */
+  freeze(image: TableWriter, maxCopiedBytes: number): FrozenTables;
+  /** Releases the view that `freeze` returned, if any. */
+  thaw(): void;
+  /** Completes `restore` for an image made by `freeze`. The steps must run before any other use. */
+  restoreFrozen(image: TableReader): Generator<void>;
+  /** Removes all keys whose records are in these files, in steps. No snapshot may be open. */
+  dropKeysIn(fileIds: ReadonlySet<number>): Generator<void>;
+  /** Reads what is still in the image, in steps, so that the file may go. */
+  readRest(): Generator<void>;
+  /** Does the work that writes have deferred, which may read the image. */
+  settle(): void;
+}

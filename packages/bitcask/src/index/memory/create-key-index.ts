@@ -1,0 +1,10 @@
+import type { ResolvedOptions } from "../../model/options.js";
+import type { MemoryIndex } from "../key-index.js";
+import { Keydir } from "./keydir.js";
+
+type IndexOptions = Pick<ResolvedOptions, "random" | "ordered" | "maxKeydirBytes">;
+
+/** Makes the empty memory index that a store's options ask for. */
+export function createKeyIndex({ random, ordered, maxKeydirBytes }: IndexOptions): MemoryIndex {
+  return new Keydir({ random }, { ordered, maxBytes: maxKeydirBytes });
+}

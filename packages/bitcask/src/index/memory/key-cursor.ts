@@ -1,0 +1,203 @@
+import type { CursorOptions, IndexCursor, IndexSnapshot } from "../key-index.js";
+import { BLOCK_RECORDS } from "./hidden-blocks.js";
+import type { KeyOrder } from "./key-order.js";
+import type { KeydirTables } from "./keydir-tables.js";
+import type { Leaf } from "./leaf.js";
+import type { Location } from "./location.js";
+import { touchRecords } from "./record-batch.js";
+import { DEAD } from "./record-table.js";
+import { type RangeEnd, toKeyRange } from "./tables/key-range.js";
+import { snapshotGone } from "./tables/snapshot-registry.js";
+
+/** Rows that are prefetched at once. */
+const ROWS_AHEAD = 32;
+
+export class KeyCursor implements IndexCursor {
+  readonly #tables: KeydirTables;
+  readonly #order: KeyOrder;
+  readonly #snapshot: IndexSnapshot;
+  readonly #ownsSnapshot: boolean;
+  readonly #first: RangeEnd | undefined;
+  readonly #last: RangeEnd | undefined;
+  readonly #step: 1 | -1;
+  #remaining: number;
+  /** The record returned last, 0 for none. While the snapshot is open it cannot be freed. */
+  #current = 0;
+  #leaf: Leaf | undefined;
+  #leafIndex = 0;
+  #index = 0;
+  #leafVersion = -1;
+  #orderVersion = -1;
+  /** How many of the prefetched rows are left. */
+  #ahead = 0;
+  #expected: number;
+  readonly #onPrefetch: CursorOptions["onPrefetch"];
+  readonly #time: CursorOptions["time"];
+  /** The time when it was last read. A key with a later expiry needs no new reading. */
+  #nowMs = Number.POSITIVE_INFINITY;
+  #isDone = false;
+
+  /** @param openSnapshot called unless `options` has a snapshot, once all arguments are checked */
+  constructor(
+    tables: KeydirTables,
+    order: KeyOrder,
+    options: CursorOptions,
+    openSnapshot: () => IndexSnapshot,
+  ) {
+    const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
+    if (!(limit >= 0)) throw new RangeError(`limit must be 0 or more, not ${limit}`);
+    this.#tables = tables;
+    const range = toKeyRange(options, tables.probe);
+    this.#order = order;
+    this.#snapshot = options.snapshot ?? openSnapshot();
+    this.#ownsSnapshot = options.snapshot === undefined;
+    this.#checkSnapshot();
+    this.#step = reverse ? -1 : 1;
+    this.#first = reverse ? range.upper : range.lower;
+    this.#last = reverse ? range.lower : range.upper;
+    this.#remaining = limit;
+    this.#expected = options.expected ?? limit;
+    this.#onPrefetch = options.onPrefetch;
+    this.#time = options.time;
+  }
+
+  next(): boolean {
+    if (this.#isDone) return false;
+    this.#checkSnapshot();
+    if (this.#remaining < 1) return this.#finish();
+    const order = this.#order;
+    for (let skipped = 0; ; ) {
+      if (this.#orderVersion !== order.version || this.#leaf?.version !== this.#leafVersion) {
+        this.#findPlace();
+      }
+      const leaf = this.#leaf as Leaf;
+      this.#index += this.#step;
+      if (this.#index < 0 || this.#index >= leaf.sorted) {
+        if (!this.#enterLeaf(this.#leafIndex + this.#step)) return this.#finish();
+        continue;
+      }
+      if (skipped < ROWS_AHEAD && --this.#ahead < 0) this.#prefetch(leaf);
+      const id = leaf.ids[this.#index] as number;
+      if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
+      if (this.#isHidden(id, skipped)) {
+        skipped += 1 + this.#skipBlock(leaf);
+        continue;
+      }
+      this.#current = id;
+      this.#remaining--;
+      return true;
+    }
+  }
+
+  key(): Uint8Array {
+    const bytes = new Uint8Array(this.#tables.records.keyLength(this.#currentRecord()));
+    this.#tables.records.readKey(this.#current, bytes, 0);
+    return bytes;
+  }
+
+  location(out: Location): void {
+    const newest = this.#currentRecord();
+    const id = this.#tables.history.visibleAt(newest, this.#snapshot.sequence);
+    this.#tables.records.readLocation(id, out);
+    out.isNewest = id === newest;
+  }
+
+  close(): void {
+    this.#isDone = true;
+    this.#current = 0;
+    this.#leaf = undefined;
+    if (this.#ownsSnapshot) this.#snapshot.release();
+  }
+
+  /** Whether a record is deleted, expired or newer than the snapshot. */
+  #isHidden(id: number, skipped: number): boolean {
+    const { records, history } = this.#tables;
+    const version = records.hasState(id, DEAD) ? 0 : history.visibleAt(id, this.#snapshot.sequence);
+    const expiresAt = version === 0 ? -1 : records.expiryOf(version);
+    if (expiresAt === 0 || expiresAt > this.#nowMs) return false;
+    if (skipped === 0) {
+      this.#nowMs = this.#time?.now() ?? 0;
+      // Reading the time may have corrected the expiry.
+      return this.#isHidden(id, 1);
+    }
+    this.#time?.noteExpired(expiresAt);
+    return true;
+  }
+
+  /** From the first record of a hidden block, goes to its last. @returns how far it went */
+  #skipBlock(leaf: Leaf): number {
+    const start = this.#index - (this.#index % BLOCK_RECORDS);
+    const last = Math.min(leaf.sorted, start + BLOCK_RECORDS) - 1;
+    if (this.#index !== (this.#step > 0 ? start : last)) return 0;
+    const block = this.#tables.hidden.find(leaf, start, this.#snapshot.sequence, this.#nowMs);
+    if (block === undefined) return 0;
+    this.#time?.noteExpired(block.expiresAt);
+    this.#index = this.#step > 0 ? last : start;
+    this.#ahead = 0;
+    return last - start;
+  }
+
+  #finish(): false {
+    this.close();
+    return false;
+  }
+
+  #checkSnapshot(): void {
+    if (!this.#snapshot.isOpen) throw snapshotGone();
+  }
+
+  /** Prefetches the next rows of the leaf. */
+  #prefetch({ ids, sorted }: Leaf): void {
+    this.#snapshot.touch();
+    const count = Math.max(1, Math.min(ROWS_AHEAD, this.#expected));
+    this.#expected -= count;
+    const from = this.#step > 0 ? this.#index : Math.max(0, this.#index - count + 1);
+    const range = { from, to: this.#step > 0 ? Math.min(sorted, from + count) : this.#index + 1 };
+    this.#ahead = range.to - range.from - 1;
+    touchRecords(this.#tables.records, ids, range);
+    this.#onPrefetch?.(ids, range);
+  }
+
+  #currentRecord(): number {
+    if (this.#current === 0) throw new RangeError("the cursor is not positioned on a key");
+    this.#checkSnapshot();
+    return this.#current;
+  }
+
+  #findPlace(): void {
+    const { records } = this.#tables;
+    const order = this.#order;
+    const begin =
+      this.#current === 0
+        ? this.#first
+        : { key: records.keyWords(this.#current), inclusive: false };
+    if (begin === undefined) {
+      this.#enterLeaf(this.#step > 0 ? 0 : order.leafCount - 1);
+      return;
+    }
+    this.#enterLeaf(order.separators.find(begin.key));
+    const forward = this.#step > 0;
+    const leaf = this.#leaf as Leaf;
+    // `next` begins with a step, so the index is set one before the first key to return.
+    const at = order.position(leaf, begin.key, forward !== begin.inclusive);
+    this.#index = forward ? at - 1 : at;
+  }
+
+  /** @returns false when there is no such leaf */
+  #enterLeaf(leafIndex: number): boolean {
+    const order = this.#order;
+    if (leafIndex < 0 || leafIndex >= order.leafCount) return false;
+    this.#leaf = order.sortedLeaf(leafIndex);
+    this.#leafIndex = leafIndex;
+    this.#leafVersion = this.#leaf.version;
+    this.#orderVersion = order.version;
+    this.#ahead = 0;
+    this.#index = this.#step > 0 ? -1 : this.#leaf.sorted;
+    return true;
+  }
+
+  #isBeyond(id: number, end: RangeEnd): boolean {
+    const order = this.#tables.records.compareTo(id, end.key) * this.#step;
+    return order > 0 || (order === 0 && !end.inclusive);
+  }
+}

@@ -1,0 +1,105 @@
+import { HiddenBlocks } from "./hidden-blocks.js";
+import { KeyOrder } from "./key-order.js";
+import type { ResolvedKeydirOptions } from "./keydir-options.js";
+import { RecordTable } from "./record-table.js";
+import type { HashSeed } from "./tables/half-siphash.js";
+import { HashIndex } from "./tables/hash-index.js";
+import { KeyProbe } from "./tables/key-probe.js";
+import { MemoryBudget } from "./tables/memory-budget.js";
+import { SnapshotRegistry } from "./tables/snapshot-registry.js";
+import type { TableReader, TableWriter } from "./tables/table-image.js";
+import { VersionHistory } from "./version-history.js";
+
+/**
+ * The tables of a keydir, and their way into an image and out of it. Long work is a generator whose
+ * steps take up to a few milliseconds, so that the caller can let the event loop turn in between.
+ */
+export class KeydirTables {
+  readonly budget: MemoryBudget;
+  readonly records: RecordTable;
+  /** `prepare` and `shrink` may replace it with a smaller one. */
+  hash: HashIndex;
+  readonly order: KeyOrder | undefined;
+  readonly snapshots: SnapshotRegistry;
+  readonly history: VersionHistory;
+  readonly hidden: HiddenBlocks = new HiddenBlocks(this);
+  /** Holds the key of the call under way. */
+  readonly probe: KeyProbe;
+  /** Generators under way that hold record numbers between their steps. */
+  walks = 0;
+
+  /** @param forget called with a tombstone's record once no snapshot needs it any more */
+  constructor(options: ResolvedKeydirOptions, seed: HashSeed, forget: (id: number) => void) {
+    this.probe = new KeyProbe(seed);
+    this.budget = new MemoryBudget(options.maxBytes);
+    this.records = new RecordTable(this.budget);
+    this.hash = new HashIndex(this.records, this.budget);
+    this.order = options.ordered ? new KeyOrder(this.records, this.budget) : undefined;
+    this.snapshots = new SnapshotRegistry(options.maxSnapshots);
+    this.history = new VersionHistory(this, () => options.maxVersions(this.hash.size), forget);
+  }
+
+  save(image: TableWriter): void {
+    this.records.save(image);
+    this.hash.save(image);
+    this.order?.save(image);
+  }
+
+  /** Restores the tables, to be read when needed. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  restore(image: TableReader): void {
+    this.records.restore(image);
+    this.hash.restore(image);
+    this.order?.restore(image);
+  }
+
+  /** Reads what is still in the image that the tables were restored from, so that it may go. */
+  *readRest(): Generator<void> {
+    yield* this.records.readRest();
+    yield* this.hash.readRest();
+    if (this.order !== undefined) yield* this.order.readRest();
+  }
+
+  /**
+   * Releases the memory of free records, in one step, unless something holds record numbers.
+   * @param probe is overwritten
+   */
+  shrink(probe: KeyProbe): void {
+    const { records, order, budget } = this;
+    const isHeld = this.snapshots.size > 0 || this.walks > 0 || budget.frozen !== undefined;
+    if (isHeld || records.isUnread) return;
+    this.history.trim(Infinity);
+    order?.sweepAll();
+    const numbers = records.shrink((from, to) => {
+      probe.loadWords(records.keyWords(from));
+      this.hash.find(probe);
+      this.hash.replaceFound(to);
+    });
+    order?.replaceFrom(records.end, numbers);
+    this.hidden.clear();
+    if (!this.hash.isSparse) return;
+    const steps = this.hash.compacted();
+    let step = steps.next();
+    while (step.done !== true) step = steps.next();
+    this.hash = step.value;
+  }
+
+  /**
+   * Prepares the tables for saving: reads all of them, ends all snapshots, and sorts the keys.
+   * Until it has finished, and after an error, the keydir must not be used.
+   */
+  *prepare(): Generator<void> {
+    yield* this.readRest();
+    yield* this.history.giveUpAll();
+    if (this.hash.isSparse) this.hash = yield* this.hash.compacted();
+    const { records, hash, order } = this;
+    if (order === undefined) return;
+    yield* order.sortAll();
+    // Records are renumbered in key order, or a scan after the next opening would read another
+    // piece of the image for each row. That also drops the numbers of deleted keys, which shrinks
+    // the table.
+    const numbers = new Int32Array(records.end);
+    const end = yield* order.renumber(numbers);
+    yield* hash.renumber(numbers);
+    yield* records.renumber(numbers, end);
+  }
+}

@@ -1,0 +1,474 @@
+/**
+ * Fixed-size records of 40 bytes in chunks off the JavaScript heap, addressed by a number that
+ * stays the same for the life of the record, so that hash table and order may both hold on to it.
+ * Only {@link RecordTable.renumber} and {@link RecordTable.shrink} change it.
+ *
+ * ```
+ * word 0  sequence, low 32 bits
+ * word 1  bits 0–20 sequence, high; 21 key length, bit 16; 22–25 states (below); 26–31 engine flags
+ * word 2  file id
+ * word 3  position, low 32 bits
+ * word 4  bits 0–15 key length, low; 16–31 position, high
+ * word 5  size
+ * word 6–9  the key: up to 16 bytes in place, zero-padded;
+ *           a longer one: its first 12 bytes, then where the rest lies in the suffix arena
+ * ```
+ * Expiry times lie in a sparse column. Record 0 is never handed out: 0 means "none".
+ *
+ * Invariant: a record is exactly one of free (on the free list through word 0), the head of a live
+ * key, a kept old version (`VersionHistory`), or dead (left the hash, still named by the order).
+ */
+
+import type { Location } from "./location.js";
+import { CHUNK_MASK, moveRecords, RECORD_WORDS, RecordChunks } from "./record-chunks.js";
+import { SparseColumn } from "./sparse-column.js";
+import { SuffixArena, suffixBytes } from "./suffix-arena.js";
+import type { KeyProbe } from "./tables/key-probe.js";
+import { compareWords, type KeyWords } from "./tables/key-words.js";
+import { indexFull, type MemoryBudget } from "./tables/memory-budget.js";
+import type { TableReader, TableWriter } from "./tables/table-image.js";
+
+const MAX_RECORDS = 0x7fff_ffff;
+/** A record with its average share of the hash table and the order. A key's suffix comes on top. */
+export const BYTES_PER_KEY = 64;
+
+/** The record has an expiry time in the column. */
+export const HAS_EXPIRY = 1 << 22;
+/** The key is deleted, and a snapshot may still need to know what came before. */
+export const TOMBSTONE = 1 << 23;
+/** The record has left the hash index, but the order still lists its number. */
+export const DEAD = 1 << 24;
+/** `VersionHistory` keeps older versions of this key. */
+export const HAS_HISTORY = 1 << 25;
+const FLAGS_SHIFT = 26;
+const SEQUENCE_HIGH_MASK = (1 << 21) - 1;
+const KEY_LENGTH_HIGH = 1 << 21;
+const TWO_32 = 2 ** 32;
+
+export class RecordTable {
+  readonly #chunks: RecordChunks;
+  readonly #expiry: SparseColumn;
+  readonly #suffixes: SuffixArena;
+  #freeHead = 0;
+  #freeCount = 0;
+  #deadBytes = 0;
+  /** The next number never handed out. */
+  #next = 1;
+
+  constructor(budget: MemoryBudget) {
+    this.#chunks = new RecordChunks(budget);
+    this.#expiry = new SparseColumn(budget);
+    this.#suffixes = new SuffixArena(budget, (owner, at) => {
+      this.#chunks.writable(owner)[this.baseOf(owner) + 9] = at;
+    });
+  }
+
+  /** Records that were used and are free again. */
+  get vacantCount(): number {
+    return this.#freeCount;
+  }
+
+  get deadBytes(): number {
+    return this.#deadBytes;
+  }
+
+  set deadBytes(bytes: number) {
+    this.#deadBytes = bytes;
+  }
+
+  /** As {@link RecordTable.usedBytes}, including free and dead records. */
+  get savedBytes(): number {
+    return this.#next * BYTES_PER_KEY + this.#suffixes.liveBytes;
+  }
+
+  /** Memory of the keys and of the old versions that are kept. */
+  get usedBytes(): number {
+    const count = this.#next - 1 - this.#freeCount;
+    return count * BYTES_PER_KEY + this.#suffixes.liveBytes - this.#deadBytes;
+  }
+
+  /** The chunk that holds a record, whose words begin at {@link baseOf}. */
+  chunkOf(id: number): Int32Array {
+    return this.#chunks.of(id);
+  }
+
+  baseOf(id: number): number {
+    return (id & CHUNK_MASK) * RECORD_WORDS;
+  }
+
+  /**
+   * Makes sure that `count` records, one of them with a key of `keyBytes`, can be allocated.
+   * @throws BitcaskError `BITCASK_INDEX_FULL`
+   */
+  reserve(count: number, keyBytes: number): void {
+    if (keyBytes > 16) this.#suffixes.reserve(suffixWords(keyBytes));
+    while (this.#freeCount + this.#chunks.capacity - this.#next < count) {
+      if (this.#next + count > MAX_RECORDS) {
+        throw indexFull(`the keydir has reached its limit of ${MAX_RECORDS} records`);
+      }
+      this.#chunks.grow();
+    }
+  }
+
+  /** Allocates a record with unspecified words. {@link reserve} must have been called. */
+  allocate(): number {
+    const id = this.#freeHead;
+    if (id === 0) return this.#next++;
+    this.#freeHead = this.chunkOf(id)[this.baseOf(id)] as number;
+    this.#freeCount--;
+    return id;
+  }
+
+  *freeIds(): Generator<number> {
+    for (let id = this.#freeHead; id !== 0; id = this.chunkOf(id)[this.baseOf(id)] as number) {
+      yield id;
+    }
+  }
+
+  /** Marks the record dead. */
+  retire(id: number): void {
+    this.setState(id, DEAD);
+    this.#countDead(id, 1);
+  }
+
+  #countDead(id: number, change: number): void {
+    this.#deadBytes += change * (BYTES_PER_KEY + suffixBytes(this.keyLength(id)));
+  }
+
+  /** Gives back the record; its key suffix too when `ownsKey`. */
+  free(id: number, ownsKey: boolean): void {
+    const chunk = this.#chunks.writable(id);
+    const base = this.baseOf(id);
+    if ((chunk[base + 1] as number) & DEAD) this.#countDead(id, -1);
+    if (ownsKey) {
+      const length = this.keyLength(id);
+      if (length > 16) this.#suffixes.free(chunk[base + 9] as number, suffixWords(length));
+    }
+    chunk[base] = this.#freeHead;
+    // Clears the flags, so that the sweep of expiries does not take it for a key.
+    chunk[base + 1] = 0;
+    this.#freeHead = id;
+    this.#freeCount++;
+  }
+
+  /** Stores the probe's key in a fresh record. The location is to follow. */
+  writeKey(id: number, probe: KeyProbe): void {
+    const chunk = this.#chunks.writable(id);
+    const base = this.baseOf(id);
+    const words = probe.words;
+    chunk[base + 1] = probe.length & 0x10000 ? KEY_LENGTH_HIGH : 0;
+    chunk[base + 4] = probe.length & 0xffff;
+    chunk[base + 6] = words[0] as number;
+    chunk[base + 7] = words[1] as number;
+    chunk[base + 8] = words[2] as number;
+    chunk[base + 9] =
+      probe.length <= 16
+        ? (words[3] as number)
+        : this.#suffixes.store(id, words, suffixWords(probe.length));
+  }
+
+  /** Overwrites the location, clears the tombstone, keeps key and history. */
+  writeLocation(id: number, location: Location): void {
+    const chunk = this.#chunks.writable(id);
+    const base = this.baseOf(id);
+    const { sequence, position, expiresAt } = location;
+    const old = chunk[base + 1] as number;
+    let meta = (old & (KEY_LENGTH_HIGH | HAS_HISTORY)) | Math.floor(sequence / TWO_32);
+    meta |= location.flags << FLAGS_SHIFT;
+    if (expiresAt !== 0) {
+      meta |= HAS_EXPIRY;
+      this.#expiry.set(id, expiresAt);
+    }
+    chunk[base] = sequence;
+    chunk[base + 1] = meta;
+    chunk[base + 2] = location.fileId;
+    chunk[base + 3] = position;
+    const keyLengthLow = (chunk[base + 4] as number) & 0xffff;
+    chunk[base + 4] = (Math.floor(position / TWO_32) << 16) | keyLengthLow;
+    chunk[base + 5] = location.size;
+  }
+
+  /** Turns the record into a deletion with this sequence number; keeps key and history. */
+  writeTombstone(id: number, sequence: number): void {
+    const chunk = this.#chunks.writable(id);
+    const base = this.baseOf(id);
+    const kept = (chunk[base + 1] as number) & (KEY_LENGTH_HIGH | HAS_HISTORY);
+    chunk[base] = sequence;
+    chunk[base + 1] = kept | TOMBSTONE | Math.floor(sequence / TWO_32);
+  }
+
+  /** Changes file, position and size only. The caller has checked their ranges. */
+  moveTo(id: number, fileId: number, position: number, size: number): void {
+    const chunk = this.#chunks.writable(id);
+    const base = this.baseOf(id);
+    chunk[base + 2] = fileId;
+    chunk[base + 3] = position;
+    const keyLengthLow = (chunk[base + 4] as number) & 0xffff;
+    chunk[base + 4] = (Math.floor(position / TWO_32) << 16) | keyLengthLow;
+    chunk[base + 5] = size;
+  }
+
+  readLocation(id: number, out: Location): void {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    const meta = chunk[base + 1] as number;
+    out.fileId = (chunk[base + 2] as number) >>> 0;
+    out.position =
+      ((chunk[base + 4] as number) >>> 16) * TWO_32 + ((chunk[base + 3] as number) >>> 0);
+    out.size = (chunk[base + 5] as number) >>> 0;
+    out.sequence = (meta & SEQUENCE_HIGH_MASK) * TWO_32 + ((chunk[base] as number) >>> 0);
+    out.expiresAt = meta & HAS_EXPIRY ? this.#expiry.get(id) : 0;
+    out.flags = meta >>> FLAGS_SHIFT;
+  }
+
+  /**
+   * Visits all expiries, in steps, including stale ones of records that have none any more. It does
+   * not read the records, which may still be in an image.
+   */
+  expiries(visitor: (id: number, expiresAt: number) => void): Generator<void> {
+    return this.#expiry.visit(visitor);
+  }
+
+  /** 0 for none. */
+  expiryOf(id: number): number {
+    return this.hasState(id, HAS_EXPIRY) ? this.#expiry.get(id) : 0;
+  }
+
+  /** Changes the expiry of a record that has one. */
+  setExpiry(id: number, expiresAt: number): void {
+    this.#expiry.set(id, expiresAt);
+  }
+
+  /** Copies everything but the key, for a version that is about to be overwritten. */
+  copyLocation(from: number, to: number): void {
+    const source = this.chunkOf(from);
+    const target = this.#chunks.writable(to);
+    const a = this.baseOf(from);
+    const b = this.baseOf(to);
+    for (let word = 0; word < 6; word++) target[b + word] = source[a + word] as number;
+    // A version has no key of its own.
+    target[b + 1] = (target[b + 1] as number) & ~KEY_LENGTH_HIGH;
+    target[b + 4] = (target[b + 4] as number) & ~0xffff;
+    if ((source[a + 1] as number) & HAS_EXPIRY) this.#expiry.set(to, this.#expiry.get(from));
+  }
+
+  /** Whether the record lies at this place of this file. */
+  isAt(id: number, fileId: number, position: number): boolean {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    return (
+      (chunk[base + 2] as number) >>> 0 === fileId &&
+      ((chunk[base + 4] as number) >>> 16) * TWO_32 + ((chunk[base + 3] as number) >>> 0) ===
+        position
+    );
+  }
+
+  sequenceOf(id: number): number {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    const high = (chunk[base + 1] as number) & SEQUENCE_HIGH_MASK;
+    return high * TWO_32 + ((chunk[base] as number) >>> 0);
+  }
+
+  hasState(id: number, state: number): boolean {
+    return ((this.chunkOf(id)[this.baseOf(id) + 1] as number) & state) !== 0;
+  }
+
+  setState(id: number, state: number): void {
+    const chunk = this.#chunks.writable(id);
+    const at = this.baseOf(id) + 1;
+    chunk[at] = (chunk[at] as number) | state;
+  }
+
+  clearState(id: number, state: number): void {
+    const chunk = this.#chunks.writable(id);
+    const at = this.baseOf(id) + 1;
+    chunk[at] = (chunk[at] as number) & ~state;
+  }
+
+  keyLength(id: number): number {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    const high = (chunk[base + 1] as number) & KEY_LENGTH_HIGH;
+    return ((chunk[base + 4] as number) & 0xffff) | (high >>> 5);
+  }
+
+  /** Word `index` of the key, big-endian, zero-padded; 0 beyond its end. */
+  keyWord(id: number, index: number): number {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    if (index < 3) return chunk[base + 6 + index] as number;
+    const length = this.keyLength(id);
+    if (length <= 16) return index === 3 ? (chunk[base + 9] as number) : 0;
+    if (index >= (length + 3) >>> 2) return 0;
+    return this.#suffixes.word(chunk[base + 9] as number, index - 3);
+  }
+
+  keyEquals(id: number, probe: KeyProbe): boolean {
+    const chunk = this.chunkOf(id);
+    const base = this.baseOf(id);
+    const words = probe.words;
+    if (
+      chunk[base + 6] !== words[0] ||
+      chunk[base + 7] !== words[1] ||
+      chunk[base + 8] !== words[2] ||
+      this.keyLength(id) !== probe.length
+    ) {
+      return false;
+    }
+    if (probe.length <= 16) return chunk[base + 9] === words[3];
+    return this.#suffixes.equals(chunk[base + 9] as number, words, suffixWords(probe.length));
+  }
+
+  /** Negative, zero or positive as the record's key sorts before, with or after `key`. */
+  compareTo(id: number, key: KeyWords): number {
+    const count = key.wordCount;
+    for (let index = 0; index < count; index++) {
+      const mine = this.keyWord(id, index);
+      const other = key.words[index] as number;
+      if (mine !== other) return compareWords(mine, other);
+    }
+    return this.keyLength(id) - key.length;
+  }
+
+  /** Negative, zero or positive as the key of `a` sorts before, with or after that of `b`. */
+  compareKeys(a: number, b: number): number {
+    const count = (Math.min(this.keyLength(a), this.keyLength(b)) + 3) >>> 2;
+    for (let index = 0; index < count; index++) {
+      const mine = this.keyWord(a, index);
+      const other = this.keyWord(b, index);
+      if (mine !== other) return compareWords(mine, other);
+    }
+    return this.keyLength(a) - this.keyLength(b);
+  }
+
+  keyWords(id: number): KeyWords {
+    const length = this.keyLength(id);
+    const wordCount = (length + 3) >>> 2;
+    const words = new Int32Array(wordCount);
+    for (let index = 0; index < wordCount; index++) words[index] = this.keyWord(id, index);
+    return { words, wordCount, length };
+  }
+
+  /** Copies the record's key into `into` from `at`, which must have room. @returns its length */
+  readKey(id: number, into: Uint8Array, at: number): number {
+    const length = this.keyLength(id);
+    for (let offset = 0; offset < length; offset += 4) {
+      const word = this.keyWord(id, offset >>> 2);
+      const rest = length - offset;
+      into[at + offset] = word >>> 24;
+      if (rest > 1) into[at + offset + 1] = word >>> 16;
+      if (rest > 2) into[at + offset + 2] = word >>> 8;
+      if (rest > 3) into[at + offset + 3] = word;
+    }
+    return length;
+  }
+
+  /** A kept old version has no key, so its key words hold its links. */
+  link(id: number, slot: 0 | 1 | 2 | 3): number {
+    return this.chunkOf(id)[this.baseOf(id) + 6 + slot] as number;
+  }
+
+  setLink(id: number, slot: 0 | 1 | 2 | 3, target: number): void {
+    this.#chunks.writable(id)[this.baseOf(id) + 6 + slot] = target;
+  }
+
+  /** One more than the highest number that has been handed out. */
+  get end(): number {
+    return this.#next;
+  }
+
+  /**
+   * Gives record `id` the number `numbers[id]`, in steps.
+   * @param numbers has 1 to `end - 1` once each, and 0 for free records; it is overwritten
+   */
+  *renumber(numbers: Int32Array, end: number): Generator<void> {
+    yield* this.#expiry.renumber(numbers);
+    yield* this.#suffixes.renumber(numbers);
+    yield* moveRecords(this.#chunks, numbers);
+    this.#endAt(end);
+  }
+
+  /** Whether some records or expiries may still be in an image. */
+  get isUnread(): boolean {
+    return this.#chunks.isUnread || this.#expiry.isUnread;
+  }
+
+  /**
+   * Moves the highest records into the free ones, and releases the chunks that this empties. All
+   * records must be free or the head of a live key.
+   * @param onCopied called while both records have the key
+   * @returns the new number of each record from the new `end` on
+   */
+  shrink(onCopied: (from: number, to: number) => void): Int32Array {
+    const end = this.#next - this.#freeCount;
+    const numbers = new Int32Array(this.#freeCount);
+    const holes = Int32Array.from(this.freeIds()).sort();
+    // The free records from `end` on follow the holes in that array.
+    let nextFree = holes.findIndex((id) => id >= end);
+    for (let from = end, used = 0; from < this.#next; from++) {
+      if (holes[nextFree] === from) {
+        nextFree++;
+        continue;
+      }
+      const to = holes[used++] as number;
+      this.#copy(from, to);
+      onCopied(from, to);
+      numbers[from - end] = to;
+    }
+    this.#expiry.truncate(end);
+    this.#endAt(end);
+    return numbers;
+  }
+
+  #copy(from: number, to: number): void {
+    const base = this.baseOf(from);
+    const record = this.chunkOf(from).subarray(base, base + RECORD_WORDS);
+    this.chunkOf(to).set(record, this.baseOf(to));
+    this.#expiry.set(to, this.expiryOf(from));
+    if (this.keyLength(to) > 16) this.#suffixes.setOwner(record[9] as number, to);
+  }
+
+  /** For when no record below `end` is free. */
+  #endAt(end: number): void {
+    this.#chunks.truncate(end);
+    this.#next = end;
+    this.#freeHead = 0;
+    this.#freeCount = 0;
+  }
+
+  /** Puts all records into an image. */
+  save(image: TableWriter): void {
+    image.number(this.#next, this.#freeHead, this.#freeCount);
+    this.#chunks.save(image, this.#next);
+    this.#expiry.save(image);
+    this.#suffixes.save(image);
+  }
+
+  /** Makes an empty table the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  restore(image: TableReader): void {
+    const next = image.count(MAX_RECORDS, 1);
+    this.#next = next;
+    this.#freeHead = image.count(next - 1);
+    this.#freeCount = image.count(next - 1);
+    this.#chunks.restore(image, next);
+    this.#expiry.restore(image);
+    this.#suffixes.restore(image);
+  }
+
+  /** Reads what is still in the image, in steps. */
+  *readRest(): Generator<void> {
+    yield* this.#chunks.readRest();
+    yield* this.#expiry.readRest();
+    yield* this.#suffixes.readRest();
+  }
+
+  /** Whether `count` more records with `keyBytes` in all keep within the tables' limits. */
+  canHold(count: number, keyBytes: number): boolean {
+    return this.#next + count <= MAX_RECORDS && this.#suffixes.canHold(count, keyBytes);
+  }
+}
+
+function suffixWords(keyBytes: number): number {
+  return ((keyBytes + 3) >>> 2) - 3;
+}

@@ -1,0 +1,60 @@
+/** The bounds of a scan as key words. */
+import type { CursorOptions } from "../../key-index.js";
+import type { KeyProbe } from "./key-probe.js";
+import { compareKeyWords, type KeyWords, prefixOf } from "./key-words.js";
+
+export interface RangeEnd {
+  readonly key: KeyWords;
+  /** Whether the key itself belongs to the range. */
+  readonly inclusive: boolean;
+}
+
+/** The ends of the range; one that is `undefined` is open. It overwrites `probe`. */
+export function toKeyRange(
+  options: CursorOptions,
+  probe: KeyProbe,
+): Record<"lower" | "upper", RangeEnd | undefined> {
+  const end = (key: string | Uint8Array | undefined, inclusive: boolean): RangeEnd | undefined =>
+    key === undefined ? undefined : { key: toKeyWords(key, probe), inclusive };
+  let lower = tighter(end(options.gt, false), end(options.gte, true), 1);
+  let upper = tighter(end(options.lt, false), end(options.lte, true), -1);
+  if (options.prefix !== undefined) {
+    const prefix = toKeyWords(options.prefix, probe);
+    const after = afterPrefix(prefix);
+    lower = tighter(lower, { key: prefix, inclusive: true }, 1);
+    if (after !== undefined) upper = tighter(upper, { key: after, inclusive: false }, -1);
+  }
+  return { lower, upper };
+}
+
+/** A key in the tables' own form. */
+function toKeyWords(key: string | Uint8Array, probe: KeyProbe): KeyWords {
+  probe.load(key);
+  const { wordCount, length } = probe;
+  return { words: probe.words.slice(0, wordCount), wordCount, length };
+}
+
+/** The narrower of two ends; `direction` is 1 for lower ends and -1 for upper ones. */
+function tighter(
+  a: RangeEnd | undefined,
+  b: RangeEnd | undefined,
+  direction: 1 | -1,
+): RangeEnd | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  const order = compareKeyWords(a.key, b.key) * direction;
+  if (order !== 0) return order > 0 ? a : b;
+  return a.inclusive ? b : a;
+}
+
+/** The first key after all that begin with `prefix`; none if that is empty or all 0xff. */
+function afterPrefix(prefix: KeyWords): KeyWords | undefined {
+  for (let length = prefix.length; length > 0; length--) {
+    const word = (length - 1) >>> 2;
+    const shift = 24 - ((length - 1) & 3) * 8;
+    if ((((prefix.words[word] as number) >>> shift) & 0xff) === 0xff) continue;
+    const after = prefixOf(prefix, length);
+    after.words[word] = (after.words[word] as number) + (1 << shift);
+    return after;
+  }
+  return undefined;
+}

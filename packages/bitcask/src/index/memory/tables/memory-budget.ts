@@ -1,0 +1,60 @@
+import { BitcaskError } from "../../../model/errors.js";
+import type { FrozenTables } from "./frozen-tables.js";
+
+/** Headroom for one further chunk of each table. */
+const SLACK_BYTES = 4 * 1024 * 1024;
+
+/**
+ * Counts what the tables allocate. While it is enforced an allocation that would pass the limit is
+ * refused; structures ask before they change anything, so a refusal leaves them as they were.
+ *
+ * It is enforced during a load only. A write that the keydir is told about is on disk already, so
+ * it must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
+ */
+export class MemoryBudget {
+  /** Set while the tables that share this budget are being saved in the background. */
+  frozen: FrozenTables | undefined = undefined;
+  readonly maxBytes: number;
+  #taken = 0;
+  isEnforced = false;
+  /** What a load may take on top, for keys that are deleted or may have expired. */
+  transientBytes = 0;
+
+  constructor(maxBytes: number) {
+    this.maxBytes = maxBytes;
+  }
+
+  /**
+   * Counts `bytes` as allocated. A load may pass the limit by a quarter, because a store that
+   * writes filled to the limit must open again.
+   * @throws BitcaskError `BITCASK_INDEX_FULL` when the budget is enforced and even that is exceeded
+   */
+  take(bytes: number): void {
+    const limit = (this.maxBytes + this.transientBytes) * 1.25 + SLACK_BYTES;
+    if (this.isEnforced && this.#taken + bytes > limit) {
+      throw indexFull(
+        `the key index uses ${this.#taken} bytes, needs ${bytes} more and is limited to ` +
+          `${this.maxBytes}; raise maxKeydirBytes`,
+      );
+    }
+    this.#taken += bytes;
+  }
+
+  allows(bytes: number): boolean {
+    return this.#taken + bytes <= this.maxBytes;
+  }
+
+  give(bytes: number): void {
+    this.#taken -= bytes;
+  }
+
+  /** Bytes allocated now. Untouched pages of an allocation may not be resident yet. */
+  get bytes(): number {
+    return this.#taken;
+  }
+}
+
+export function indexFull(reason: string): BitcaskError {
+  const message = `${reason} (a store opened with index: "disk" has no such limit)`;
+  return new BitcaskError({ code: "BITCASK_INDEX_FULL", message });
+}

@@ -1,0 +1,455 @@
+/**
+ * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
+ * that no inner code meets an optional or a nonsense value.
+ */
+import {
+  type Clock,
+  checkOptions,
+  type FileSystem,
+  guardRejection,
+  NodeFileSystem,
+  NodeProcessTable,
+  type ProcessTable,
+  type Random,
+  SystemClock,
+  SystemRandom,
+  unknownOption,
+} from "@titan/platform";
+import type { Codec } from "../files/compression/codec.js";
+import {
+  type CompressionOptions,
+  checkCodec,
+  ValuePacker,
+  ValueUnpacker,
+} from "../files/compression/value-packer.js";
+import { checkEncryption, type EncryptionOptions } from "../files/encryption/key-ring.js";
+import { checkIndexMemory, IndexMemory } from "../index/disk/index-memory.js";
+import type { BitcaskError } from "./errors.js";
+import type { BitcaskObserver } from "./events.js";
+import type { OpenProgress } from "./stats.js";
+
+/**
+ * When a write is acknowledged.
+ * - `"always"`: after an fdatasync, shared by concurrent writers. Survives a power cut.
+ * - `"interval"`: once in the page cache; synced within `syncIntervalMs`. Survives `kill -9`.
+ * - `"never"`: once in the page cache; synced by {@link Bitcask.sync}, file rotation and `close()`.
+ */
+export type SyncMode = "always" | "interval" | "never";
+
+/** Where the index of keys is kept. */
+export type IndexMode = "memory" | "disk";
+
+/** The store's access to the outside world. Each port defaults to the real one. */
+export interface BitcaskPorts {
+  readonly fileSystem: FileSystem;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly processes: ProcessTable;
+}
+
+/** Replacements for some of the ports. */
+export type OptionalPorts = {
+  readonly [Name in keyof BitcaskPorts]?: BitcaskPorts[Name] | undefined;
+};
+
+export interface BitcaskOptions {
+  /** When writes are acknowledged, unless a write says otherwise. @default "always" */
+  readonly sync?: SyncMode | undefined;
+  /** Longest time that an `"interval"` write stays unsynced, in ms. @default 100 */
+  readonly syncIntervalMs?: number | undefined;
+  /** Creates directory and store when they are missing. @default true */
+  readonly createIfMissing?: boolean | undefined;
+  /** Opens without a lock and changes nothing; writes are refused with `BITCASK_READ_ONLY`. See
+   *  {@link Bitcask.openReadOnly}. @default false */
+  readonly readOnly?: boolean | undefined;
+  /** Bytes at which the active data file is sealed and a new one begun. A larger batch or value
+   *  gets a file of its own. Smaller files make finer merges. @default 268_435_456 (256 MiB) */
+  readonly dataFileMaxBytes?: number | undefined;
+  /** Largest key in bytes, at most 131,071. @default 65_535 */
+  readonly maxKeyBytes?: number | undefined;
+  /** Largest value in bytes, at most 1 GiB. @default 67_108_864 (64 MiB) */
+  readonly maxValueBytes?: number | undefined;
+  /** Largest batch in bytes on disk, at most 1.5 GiB. @default 134_217_728 (128 MiB) */
+  readonly maxBatchBytes?: number | undefined;
+  /** Bytes of unwritten records above which further writes wait. A larger write is let in alone.
+   *  @default 67_108_864 (64 MiB) */
+  readonly maxQueuedBytes?: number | undefined;
+  /** Most bytes of writes that wait beyond `maxQueuedBytes`; more are refused with
+   *  `BITCASK_OVERLOADED`. A larger write waits alone. @default 268_435_456 (256 MiB) */
+  readonly maxWaitingBytes?: number | undefined;
+  /** Most unanswered writes; more are refused with `BITCASK_OVERLOADED`. @default 1_000_000 */
+  readonly maxQueuedWrites?: number | undefined;
+  /** Most descriptors of a writable store; the file read least recently is closed. A limit below 16
+   *  may be exceeded by the files being written. @default 256 */
+  readonly maxOpenFiles?: number | undefined;
+  /**
+   * `"memory"` is fastest and takes about 64 bytes per key. `"disk"` holds any number of keys within
+   * `indexMemoryBytes`. A store in the other mode is converted, unless it is opened read-only.
+   * @default the store's current mode; `"memory"` for a new store
+   */
+  readonly index?: IndexMode | undefined;
+  /** Memory for the memtables and block cache of a disk index, 4 MiB or more. Lookups are fastest
+   *  with at least 3 bytes per key. @default 134_217_728 (128 MiB) */
+  readonly indexMemoryBytes?: number | undefined;
+  /** A resizable budget shared with other stores, instead of `indexMemoryBytes`. @default none */
+  readonly indexMemory?: IndexMemory | undefined;
+  /** Called once when a writable store finds its disk index damaged. Reopening rebuilds it. */
+  readonly onIndexDamage?: ((error: BitcaskError) => void) | undefined;
+  /** Keeps keys in order, for scans. Without it scans are refused, fresh keys and deletions are
+   *  faster, and each key takes 6 bytes less. @default true */
+  readonly ordered?: boolean | undefined;
+  /**
+   * Bytes of memory that the memory index may take, 4 MiB or more: some 64 per key, and its own
+   * bytes beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store
+   * that needs a quarter more. It counts memory in use; after deletions, the tables may allocate
+   * a quarter more, plus 2 MiB. @default Infinity
+   */
+  readonly maxKeydirBytes?: number | undefined;
+  /**
+   * Memory for recently read values of up to 64 KiB, at most 4 GiB; 0 turns the cache off. Each
+   * value counts with its key and 4 bytes; 10 to 20 more bytes come on top. A scan evicts nothing.
+   * @default one budget shared with other stores: a sixteenth of the memory of the machine or
+   * container, at most 1 GiB, allocated as values are read. With a disk index, a quarter of its
+   * memory in addition
+   */
+  readonly valueCacheBytes?: number | undefined;
+  /**
+   * Makes glibc retain up to 62 MiB of freed memory, which can double the read rate for values of
+   * 2 to 16 KiB. It affects the whole process, even after `close()`. @default false
+   */
+  readonly keepFreedMemory?: boolean | undefined;
+  /** Saves an image of the index (about 60 bytes per key) of a store of 16,384 keys or more, in the
+   *  background and on closing. Opening then replays only the later writes. @default true */
+  readonly indexImage?: boolean | undefined;
+  /** Called while opening, after each data file or half megabyte of an image. */
+  readonly onOpenProgress?: ((progress: OpenProgress) => void) | undefined;
+  /** Checks the CRC of every record read. @default true */
+  readonly verifyChecksums?: boolean | undefined;
+  /** Merges in the background when a file crosses `mergeDeadFraction`. @default true */
+  readonly autoMerge?: boolean | undefined;
+  /** Share of dead bytes, in (0, 1], at which a sealed file is merged in the background. Files
+   *  with half as much go along. @default 0.5 */
+  readonly mergeDeadFraction?: number | undefined;
+  /** Dead bytes at which a sealed file is merged whatever their share. @default 128 MiB */
+  readonly mergeDeadBytes?: number | undefined;
+  /** Eight sealed files smaller than this, and than an eighth of `dataFileMaxBytes`, are merged
+   *  into one; 0: never. @default 10_485_760 (10 MiB) */
+  readonly mergeSmallFileBytes?: number | undefined;
+  /** Bytes per second that background merges read; a quarter of it while writes go on. The limit
+   *  is lifted while there is much to reclaim. @default 67_108_864 (64 MiB) */
+  readonly mergeBytesPerSecond?: number | undefined;
+  /** Called for merges and warnings; see {@link BitcaskEvent}. */
+  readonly onEvent?: BitcaskObserver | undefined;
+  /** Encrypts keys and values. Files written before stay as they are until a merge rewrites them.
+   *  @default nothing is encrypted */
+  readonly encryption?: EncryptionOptions | undefined;
+  /** Compresses values where it pays; those written earlier stay as they are. @default off */
+  readonly compression?: CompressionOptions | undefined;
+  /** Codecs of your own that values in the store may have been compressed with. Those of this
+   *  package and the one in `compression` need not be named. @default none */
+  readonly codecs?: readonly Codec[] | undefined;
+  /** Replacements for disk, clock, random numbers and process table. @default the real ones */
+  readonly ports?: OptionalPorts | undefined;
+}
+
+/** Settings that only this package's own tests and Titan's server change. */
+export interface InternalOptions extends BitcaskOptions {
+  /** Fewest keys for which an image is written; fewer load as fast without. @default 16_384 */
+  readonly minImagedKeys?: number | undefined;
+  /** Fewest records between two images of a busy store. @default 8_192 */
+  readonly imageTailRecords?: number | undefined;
+  /** Interval between checks whether an image is due. @default 1_000 */
+  readonly imageCheckMs?: number | undefined;
+  /** Whether small writes may be synced on the event loop. @default true */
+  readonly blockingSyncs?: boolean | undefined;
+  /** The least size of the spare file. @default 65_536 (64 KiB) */
+  readonly minSpareBytes?: number | undefined;
+  /** Most keys that `take` holds at once. @default 100_000 */
+  readonly maxHolds?: number | undefined;
+  /** Entries at which a memtable is flushed. Below 256, runs are tiny too. @default 32_768 */
+  readonly memtableEntries?: number | undefined;
+  /** Whether a disk index may count replayed keys after opening; `stats()` then blocks. @default true */
+  readonly deferCounts?: boolean | undefined;
+  /** A disk index up to this size is counted while opening, which rebuilds it if that finds damage.
+   *  @default 8 MiB */
+  readonly countedIndexBytes?: number | undefined;
+  /** Stores that are given the same object share their `valueCacheBytes`. @default none */
+  readonly cacheGroup?: object | undefined;
+}
+
+export interface WriteOptions {
+  /** @default the store's `sync` */
+  readonly sync?: SyncMode | undefined;
+}
+
+export interface PutOptions extends WriteOptions {
+  /** Milliseconds until the key counts as absent; a positive integer. @default never */
+  readonly ttlMs?: number | undefined;
+  /** As `ttlMs`, but in ms since the Unix epoch, by the wall clock at the call; give only one of
+   *  the two. A time that has passed stores a key that is already absent. @default never */
+  readonly expiresAtMs?: number | undefined;
+}
+
+/** Bounds and order of a scan. Bounds may be combined; all must hold. */
+export interface ScanOptions {
+  readonly prefix?: Uint8Array | string | undefined;
+  readonly gt?: Uint8Array | string | undefined;
+  readonly gte?: Uint8Array | string | undefined;
+  readonly lt?: Uint8Array | string | undefined;
+  readonly lte?: Uint8Array | string | undefined;
+  /** Descending instead of ascending byte order. @default false */
+  readonly reverse?: boolean | undefined;
+  /** Most entries yielded, 0 or more. @default no limit */
+  readonly limit?: number | undefined;
+  /** Called for each entry whose value cannot be read; the scan leaves it out. @default such an
+   *  entry ends the scan with an error that names its `key` */
+  readonly onDamage?: ((error: BitcaskError) => void) | undefined;
+}
+
+export interface MergeOptions {
+  /** Rewrites every file, whatever it holds. @default false */
+  readonly all?: boolean | undefined;
+}
+
+/** What is done to records on their way to disk. */
+export interface RecordEncoding {
+  readonly packer: ValuePacker | undefined;
+  readonly isEncrypted: boolean;
+}
+
+/** Options of reads of many keys. */
+export interface ReadOptions {
+  /**
+   * Also judges the expiry of all keys at one moment. Writes never come between the keys of a call,
+   * even without this. @default false
+   */
+  readonly consistent?: boolean | undefined;
+  /**
+   * Called for each value that cannot be read, with an error that names `key`, `file` and `offset`.
+   * That value comes as `undefined`. @default the call fails with the first such error
+   */
+  readonly onDamage?: ((error: BitcaskError) => void) | undefined;
+}
+
+/** @throws TypeError when it is no function */
+export function checkOnDamage({ onDamage }: ReadOptions): ReadOptions["onDamage"] {
+  if (onDamage === undefined) return undefined;
+  if (typeof onDamage === "function") return guardRejection("onDamage", onDamage);
+  throw new TypeError(`onDamage must be a function, got ${typeof onDamage}`);
+}
+
+export type BatchOperation =
+  | {
+      readonly type: "put";
+      readonly key: Uint8Array | string;
+      readonly value: Uint8Array | string;
+      /** As {@link PutOptions.ttlMs}. */
+      readonly ttlMs?: number | undefined;
+      /** As {@link PutOptions.expiresAtMs}. */
+      readonly expiresAtMs?: number | undefined;
+    }
+  | { readonly type: "delete"; readonly key: Uint8Array | string };
+
+export interface ResolvedOptions
+  extends BitcaskPorts,
+    Readonly<Omit<typeof DEFAULTS, "valueCacheBytes">>,
+    Pick<InternalOptions, "valueCacheBytes" | "cacheGroup" | "onEvent" | "encryption" | "index"> {
+  readonly indexMemory: IndexMemory;
+  readonly encoding: RecordEncoding;
+  readonly unpacker: ValueUnpacker;
+}
+
+const MIB = 1024 * 1024;
+const MIN_KEYDIR_BYTES = 4 * MIB;
+
+const PUBLIC_DEFAULTS = {
+  sync: "always" as SyncMode,
+  syncIntervalMs: 100,
+  createIfMissing: true,
+  readOnly: false,
+  dataFileMaxBytes: 256 * MIB,
+  maxKeyBytes: 65_535,
+  maxValueBytes: 64 * MIB,
+  maxBatchBytes: 128 * MIB,
+  maxQueuedBytes: 64 * MIB,
+  maxWaitingBytes: 256 * MIB,
+  maxQueuedWrites: 1_000_000,
+  maxOpenFiles: 256,
+  indexMemoryBytes: 128 * MIB,
+  onIndexDamage: (_error: BitcaskError): void => undefined,
+  ordered: true,
+  maxKeydirBytes: Number.POSITIVE_INFINITY,
+  // Only the type counts: a store without this option uses the shared budget.
+  valueCacheBytes: 0,
+  keepFreedMemory: false,
+  indexImage: true,
+  onOpenProgress: (_progress: OpenProgress): void => undefined,
+  verifyChecksums: true,
+  autoMerge: true,
+  mergeDeadFraction: 0.5,
+  mergeDeadBytes: 128 * MIB,
+  mergeSmallFileBytes: 10 * MIB,
+  mergeBytesPerSecond: 64 * MIB,
+};
+
+const DEFAULTS = {
+  ...PUBLIC_DEFAULTS,
+  minImagedKeys: 16_384,
+  imageTailRecords: 8_192,
+  imageCheckMs: 1_000,
+  blockingSyncs: true,
+  minSpareBytes: 65_536,
+  maxHolds: 100_000,
+  memtableEntries: 32_768,
+  deferCounts: true,
+  countedIndexBytes: 8 * MIB,
+};
+
+/** Options with checks of their own. */
+const SEPARATE = {
+  ports: true,
+  encryption: true,
+  compression: true,
+  codecs: true,
+  onEvent: true,
+  index: true,
+  indexMemory: true,
+};
+
+/** Its keys are the options that a store takes. */
+export const STORE_OPTIONS: Readonly<Record<keyof BitcaskOptions, unknown>> = {
+  ...PUBLIC_DEFAULTS,
+  ...SEPARATE,
+};
+
+/** For each port, what else people call it, and a method by which it is recognised. */
+const PORT_SIGNS = [
+  { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "syncDirectory" },
+  { port: "clock", alias: /^(cl|time)/i, method: "monotonicMs" },
+  { port: "random", alias: /^(ran|rng|dice)/i, method: "nextInt" },
+  { port: "processes", alias: /^proc/i, method: "isAlive" },
+] as const;
+
+const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
+  syncIntervalMs: [1, 86_400_000],
+  dataFileMaxBytes: [256, 2 ** 40],
+  maxKeyBytes: [1, 131_071],
+  maxValueBytes: [0, 1024 * MIB],
+  maxBatchBytes: [1, 1536 * MIB],
+  maxQueuedBytes: [1, 1024 * MIB],
+  maxWaitingBytes: [1, 2 ** 40],
+  maxQueuedWrites: [1, 2 ** 31],
+  maxOpenFiles: [1, 1_000_000],
+  minImagedKeys: [0, 2 ** 31],
+  imageTailRecords: [1, 2 ** 31],
+  imageCheckMs: [1, 3_600_000],
+  minSpareBytes: [0, 2 ** 31],
+  memtableEntries: [1, 2 ** 24],
+  maxHolds: [1, 1_000_000],
+  valueCacheBytes: [0, 4096 * MIB],
+  mergeDeadBytes: [1, 2 ** 50],
+  mergeSmallFileBytes: [0, 2 ** 40],
+  mergeBytesPerSecond: [1024, 2 ** 40],
+};
+
+/**
+ * Fills in defaults and refuses what makes no sense.
+ * @throws TypeError for an unknown option or a wrong type, RangeError for a number out of range
+ */
+export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
+  const merged: Record<string, unknown> = { ...DEFAULTS };
+  for (const [name, value] of Object.entries(options)) {
+    if (Object.hasOwn(SEPARATE, name) || name === "cacheGroup" || value === undefined) continue;
+    if (!(name in DEFAULTS)) throw unknownOption(name, STORE_OPTIONS, "a store");
+    const expected = typeof DEFAULTS[name as keyof typeof DEFAULTS];
+    if (typeof value !== expected) {
+      throw new TypeError(`option ${name} must be a ${expected}, got ${typeof value}`);
+    }
+    merged[name] = value;
+  }
+  for (const [name, [lowest, highest]] of Object.entries(INTEGER_RANGES)) {
+    const value = merged[name] as number;
+    if (!Number.isSafeInteger(value) || value < lowest || value > highest) {
+      throw outOfRange(name, `an integer from ${lowest} to ${highest}`, value);
+    }
+  }
+  const resolved = merged as typeof DEFAULTS;
+  resolved.onOpenProgress = guardRejection("onOpenProgress", resolved.onOpenProgress);
+  checkSyncMode(resolved.sync);
+  if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
+    throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
+  }
+  if (!(resolved.mergeDeadFraction > 0 && resolved.mergeDeadFraction <= 1)) {
+    throw outOfRange("mergeDeadFraction", "in (0, 1]", resolved.mergeDeadFraction);
+  }
+  const { onEvent, valueCacheBytes, cacheGroup } = options;
+  if (onEvent !== undefined && typeof onEvent !== "function") {
+    throw new TypeError(`option onEvent must be a function, got ${typeof onEvent}`);
+  }
+  const encoding = resolveEncoding(options);
+  const ports = resolvePorts(options.ports);
+  const index = resolveIndex(options, resolved.indexMemoryBytes);
+  return { ...resolved, ...encoding, ...ports, ...index, onEvent, valueCacheBytes, cacheGroup };
+}
+
+function resolveIndex({ index, indexMemory, indexMemoryBytes }: BitcaskOptions, bytes: number) {
+  if (index !== undefined && index !== "memory" && index !== "disk") {
+    throw new TypeError(`option index must be "memory" or "disk": ${String(index)}`);
+  }
+  checkIndexMemory(bytes, "option indexMemoryBytes");
+  if (indexMemory === undefined) return { index, indexMemory: new IndexMemory(bytes) };
+  if (typeof indexMemory?.resize !== "function") {
+    throw new TypeError(
+      "option indexMemory must be an IndexMemory; for a size use indexMemoryBytes",
+    );
+  }
+  if (indexMemoryBytes === undefined) return { index, indexMemory };
+  throw new TypeError("the options indexMemory and indexMemoryBytes cannot be combined");
+}
+
+function outOfRange(name: string, range: string, value: number): RangeError {
+  return new RangeError(`option ${name} must be ${range}: ${value}`);
+}
+
+function resolveEncoding({ encryption, compression, codecs = [] }: BitcaskOptions) {
+  if (encryption !== undefined) checkEncryption(encryption);
+  if (compression !== undefined) {
+    checkCodec(compression?.codec, "compression.codec");
+    checkOptions(compression, { codec: true, minBytes: true, minGain: true }, "compression");
+  }
+  if (!Array.isArray(codecs)) throw new TypeError("option codecs must be an array");
+  for (const codec of codecs) checkCodec(codec, "an entry of codecs");
+  const packer = compression && new ValuePacker(compression);
+  return {
+    encryption,
+    encoding: { packer, isEncrypted: encryption !== undefined },
+    unpacker: new ValueUnpacker(compression ? [...codecs, compression.codec] : codecs),
+  };
+}
+
+/** @throws TypeError when `mode` is not a {@link SyncMode} */
+export function checkSyncMode(mode: unknown): asserts mode is SyncMode {
+  if (mode !== "always" && mode !== "interval" && mode !== "never") {
+    throw new TypeError(`sync must be "always", "interval" or "never": ${String(mode)}`);
+  }
+}
+
+/**
+ * Programs share one object of ports among their parts, so it may have further members. Only a
+ * misnamed port is refused, because the real one would silently take its place.
+ */
+function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
+  for (const { port, alias, method } of PORT_SIGNS) {
+    if (ports[port] !== undefined) continue;
+    for (const [name, member] of Object.entries(ports)) {
+      if (alias.test(name) && method in Object(member))
+        throw new TypeError(`ports has no option "${name}": use ${port}`);
+    }
+  }
+  return {
+    fileSystem: ports.fileSystem ?? new NodeFileSystem(),
+    clock: ports.clock ?? new SystemClock(),
+    random: ports.random ?? new SystemRandom(),
+    processes: ports.processes ?? new NodeProcessTable(),
+  };
+}

@@ -1,0 +1,176 @@
+import { describe, expect, test } from "vitest";
+import { ManualClock } from "../../testing/index.js";
+import { SETTLED_MS, StoreTime } from "./store-time.js";
+import type { TimeRecord } from "./time-record.js";
+
+const YEAR = 365 * 86_400_000;
+const HOUR = 3_600_000;
+
+/** A clock on a machine that does not tell for how long it has run. */
+class LoneClock extends ManualClock {
+  override uptime(): undefined {
+    return undefined;
+  }
+}
+
+/** The store is closed, and opened again once `meanwhile` has passed. */
+function reopened(clock: ManualClock, time: StoreTime, meanwhile: () => void): StoreTime {
+  const record: TimeRecord = JSON.parse(JSON.stringify(time.record())) as TimeRecord;
+  const { floor } = time;
+  meanwhile();
+  return new StoreTime(clock, { floor, record });
+}
+
+describe("while the store is open", () => {
+  test.each([-10 * YEAR, -HOUR, HOUR, 10 * YEAR])(
+    "a wall clock that is set by %i ms changes nothing, and times are shown as it has them",
+    (jump) => {
+      const clock = new ManualClock();
+      const time = new StoreTime(clock, { floor: 0, isEmpty: true });
+      const expiresAt = time.now() + HOUR;
+      clock.jumpWall(jump);
+      clock.advance(HOUR - 1);
+      expect(time.hasExpired(expiresAt)).toBe(false);
+      expect(time.shown(expiresAt)).toBe(clock.wallMs() + 1);
+      expect(time.fromWall(clock.wallMs() + 1)).toBe(expiresAt);
+      clock.advance(1);
+      expect(time.hasExpired(expiresAt)).toBe(true);
+    },
+  );
+
+  test("time passes while the machine sleeps, although the monotonic clock stands still", () => {
+    const clock = new ManualClock();
+    const time = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const expiresAt = time.now() + HOUR;
+    clock.sleep(HOUR);
+    clock.advance(1000);
+    expect(time.hasExpired(expiresAt)).toBe(true);
+    expect(time.shown(expiresAt)).toBe(clock.wallMs() - 1000);
+  });
+});
+
+describe("between two openings", () => {
+  test.each([-10 * YEAR, 10 * YEAR])(
+    "a machine that has run on knows how long it was, though its clock was set by %i ms",
+    (jump) => {
+      const clock = new ManualClock();
+      const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+      const expiresAt = before.now() + HOUR;
+      const time = reopened(clock, before, () => {
+        clock.jumpWall(jump);
+        clock.advance(HOUR - 1);
+      });
+      expect(time.hasExpired(expiresAt)).toBe(false);
+      expect(time.certainNow()).toBe(expiresAt - 1);
+      clock.advance(1);
+      expect(time.hasExpired(expiresAt)).toBe(true);
+    },
+  );
+
+  test("expiries are shown to the millisecond as they were given, however often it is opened", () => {
+    const clock = new ManualClock();
+    let time = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const given = clock.wallMs() + YEAR;
+    const expiresAt = time.fromWall(given);
+    for (let opening = 0; opening < 100; opening++) {
+      time = reopened(clock, time, () => clock.advance(17.3));
+      expect(time.shown(expiresAt)).toBe(given);
+    }
+  });
+
+  test("a machine started anew believes its wall clock; for good only after a while", () => {
+    const clock = new ManualClock();
+    const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const [soon, late] = [before.now() + HOUR, before.now() + 3 * HOUR];
+    const time = reopened(clock, before, () => clock.restart(2 * HOUR));
+    expect([time.hasExpired(soon), time.hasExpired(late)]).toEqual([true, false]);
+    expect(time.certainNow()).toBeLessThan(soon);
+    // Nothing goes on record that the clock may take back.
+    expect(time.floor).toBe(0);
+    clock.advance(SETTLED_MS);
+    expect(time.hasExpired(soon)).toBe(true);
+    expect(time.certainNow()).toBeGreaterThan(soon);
+    expect(time.floor).toBe(soon);
+  });
+
+  test("a clock that was years ahead at the opening hides keys until it is put right", () => {
+    const clock = new LoneClock();
+    const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const old = before.now() + HOUR;
+    const time = reopened(clock, before, () => clock.jumpWall(10 * YEAR));
+    const corrections: number[] = [];
+    time.onClaimCorrected = (byMs) => corrections.push(byMs);
+    expect(time.hasExpired(old)).toBe(true);
+    clock.jumpWall(-10 * YEAR);
+    expect(time.hasExpired(old)).toBe(false);
+    expect(corrections).toEqual([-10 * YEAR]);
+    clock.advance(HOUR);
+    expect(time.hasExpired(old)).toBe(true);
+  });
+
+  test("a clock that begins in 1970 counts the time of the pause once it is put right", () => {
+    const clock = new LoneClock();
+    const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const old = before.now() + HOUR;
+    const time = reopened(clock, before, () => clock.jumpWall(-50 * YEAR));
+    expect(time.hasExpired(old)).toBe(false);
+    clock.jumpWall(50 * YEAR + 2 * HOUR);
+    expect(time.hasExpired(old)).toBe(true);
+  });
+
+  test.each([SETTLED_MS / 10, 24 * HOUR])(
+    "without an uptime, short openings %i ms apart settle what was claimed, but no new jump",
+    (pauseMs) => {
+      const clock = new LoneClock();
+      const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+      const [soon, late] = [before.now() + HOUR, before.now() + YEAR];
+      let time = reopened(clock, before, () => clock.advance(2 * HOUR));
+      for (let opening = 0; opening < 15; opening++) {
+        time = reopened(clock, time, () => clock.advance(pauseMs));
+      }
+      expect(time.certainNow()).toBeGreaterThan(soon);
+      time = reopened(clock, time, () => clock.jumpWall(10 * YEAR));
+      clock.advance(SETTLED_MS - 1);
+      expect(time.certainNow()).toBeLessThan(late);
+    },
+  );
+
+  test("a store without a record of time that is opened in 1970 takes the time once it is set", () => {
+    const clock = new ManualClock(30_000);
+    const time = new StoreTime(clock, { floor: 0 });
+    clock.jumpWall(56 * YEAR);
+    expect(time.now()).toBe(clock.wallMs());
+  });
+
+  test("a claim that stands over short openings is settled in the end", () => {
+    const clock = new ManualClock();
+    const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+    const old = before.now() + HOUR;
+    let time = reopened(clock, before, () => clock.restart(2 * HOUR));
+    for (let opening = 0; opening < 20; opening++) {
+      time = reopened(clock, time, () => clock.advance(SETTLED_MS / 10));
+    }
+    expect(time.certainNow()).toBeGreaterThan(old);
+  });
+});
+
+test("an expiry is judged once and wants to be recorded once", () => {
+  const clock = new ManualClock(1000);
+  const time = new StoreTime(clock, { floor: 0, isEmpty: true });
+  let wanted = 0;
+  time.onFloorWanted = () => {
+    wanted += 1;
+  };
+  expect(time.hasExpired(0)).toBe(false);
+  expect(time.hasExpired(1001)).toBe(false);
+  expect(time.wantsFloor).toBe(false);
+  expect(time.hasExpired(1000)).toBe(true);
+  expect(time.hasExpired(900)).toBe(true);
+  expect([time.floor, time.wantsFloor, wanted]).toEqual([1000, true, 1]);
+  time.markRecorded(1000);
+  expect(time.wantsFloor).toBe(false);
+  expect(time.hasExpired(950)).toBe(true);
+  expect(time.wantsFloor).toBe(false);
+  time.markRefused();
+  expect(time.wantsFloor).toBe(true);
+});
