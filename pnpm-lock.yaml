@@ -271,6 +271,9 @@ importers:
       '@titan/node':
         specifier: workspace:^
         version: link:../node
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../../packages/kv-common
       '@titan/platform':
         specifier: workspace:^
         version: link:../../packages/platform
@@ -416,6 +419,9 @@ importers:
       '@titan/console':
         specifier: workspace:^
         version: link:../console
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../../packages/kv-common
       '@titan/platform':
         specifier: workspace:^
         version: link:../../packages/platform
@@ -521,6 +527,9 @@ importers:
       '@keyv/test-suite':
         specifier: 'catalog:'
         version: 2.1.2(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(keyv@5.6.0)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../kv-common
       '@titan/platform':
         specifier: workspace:^
         version: link:../platform
@@ -573,6 +582,9 @@ importers:
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.10.0
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../kv-common
       '@titan/platform':
         specifier: workspace:^
         version: link:../platform
@@ -594,6 +606,21 @@ importers:
       unstorage:
         specifier: 'catalog:'
         version: 1.17.6
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+
+  packages/kv-common:
+    devDependencies:
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      typescript:
+        specifier: 'catalog:'
+        version: 5.9.3
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
@@ -658,6 +685,9 @@ importers:
       '@titan/bitcask':
         specifier: workspace:^
         version: link:../bitcask
+      '@titan/kv-common':
+        specifier: workspace:^
+        version: link:../kv-common
       '@titan/platform':
         specifier: workspace:^
         version: link:../platform

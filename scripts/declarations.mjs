@@ -12,8 +12,9 @@ import { ROOT, TSC } from "./toolchain.mjs";
 
 // Not below node_modules: what is there, tsup takes for somebody else's and does not join.
 const PER_FILE = ".declarations";
-/** The entry points of the private package that is bundled into the published ones. */
-const PLATFORM = Object.entries({
+/** The entry points of the private packages that are bundled into the published ones. */
+const BUNDLED = Object.entries({
+  "@titan/kv-common": "packages/kv-common/src/index",
   "@titan/platform": "packages/platform/src/index",
   "@titan/platform/testing": "packages/platform/src/testing/index",
 });
@@ -38,7 +39,7 @@ function declareFiles(names) {
       outDir: ".",
       // The compiler declares nothing that it finds through node_modules.
       paths: Object.fromEntries(
-        PLATFORM.map(([name, entry]) => [name, [join(ROOT, `${entry}.ts`)]]),
+        BUNDLED.map(([name, entry]) => [name, [join(ROOT, `${entry}.ts`)]]),
       ),
     },
     files: names.map((name) => `../src/${name}.ts`),
@@ -50,7 +51,7 @@ function declareFiles(names) {
 }
 
 /**
- * Makes imports of @titan/platform relative, so that tsup inlines the types that they name, and
+ * Makes imports of bundled packages relative, so that tsup inlines the types that they name, and
  * drops the default type argument of typed arrays, which TypeScript before 5.7 cannot read.
  */
 function makePortable() {
@@ -58,7 +59,7 @@ function makePortable() {
     if (!file.endsWith(".d.ts")) continue;
     const path = join(PER_FILE, file);
     let text = readFileSync(path, "utf8").replaceAll("Array<ArrayBufferLike>", "Array");
-    for (const [name, entry] of PLATFORM) {
+    for (const [name, entry] of BUNDLED) {
       const target = relative(dirname(file), `${entry}.js`).replaceAll("\\", "/");
       text = text.replaceAll(`"${name}"`, `"./${target}"`);
     }

@@ -7,7 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { decodeBytes, excerpt } from "@titan/platform/import";
+import { decodeBytes, excerpt } from "@titan/kv-common/import";
 import { UsageError } from "./errors.js";
 
 export const ENCODINGS = Object.freeze(["utf8", "hex", "base64"] as const);

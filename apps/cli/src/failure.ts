@@ -1,7 +1,7 @@
 /** Turns an error into what users see: what happened, what to do next, and the exit code. */
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
-import { InputError } from "@titan/platform/import";
+import { InputError } from "@titan/kv-common/import";
 import {
   Interrupted,
   LockFailure,

@@ -1,7 +1,7 @@
 /** Runs parsed commands, and turns whatever they throw into a message and an exit code. */
 
 import { setMaxListeners } from "node:events";
-import { InputError } from "@titan/platform/import";
+import { InputError } from "@titan/kv-common/import";
 import { Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import { failureOf } from "./failure.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
-import { EntryReader, InputError } from "@titan/platform/import";
+import { EntryReader, InputError } from "@titan/kv-common/import";
 import { SeededRandom, seedFrom, VirtualClock } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
 import { tableEntries } from "../src/input/table.js";

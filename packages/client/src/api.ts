@@ -7,7 +7,7 @@ import type {
   TransactionOptions,
   ValueOf,
   ValuesOption,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import type { AccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";

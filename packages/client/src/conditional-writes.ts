@@ -3,7 +3,7 @@
  * codec, or on JSON in a cluster below feature level 4, is evaluated here on values that were read.
  * The chosen operations are then guarded by what was read, and all is repeated after a conflict.
  */
-import { type ComparedEntry, conditionHolds, isOrdering } from "@titan/platform";
+import { type ComparedEntry, conditionHolds, isOrdering } from "@titan/kv-common";
 import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
 import { isClientError, notApplied } from "./errors.js";
 import { type Key, toLatin1 } from "./keys.js";

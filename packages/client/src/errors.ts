@@ -1,6 +1,6 @@
 /** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
-import type { RawEntry } from "@titan/platform";
+import type { RawEntry } from "@titan/kv-common";
 import type { TxnResult } from "./requests.js";
 
 /** Codes may be added, but never change. */

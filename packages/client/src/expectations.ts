@@ -2,7 +2,8 @@
  * Lets entries, results, watch events and callers' own records serve as conditions. They are
  * recognised by their fields, so a copy behaves like the original.
  */
-import { constrainsCounters, isRecord, type ResolvedCodec } from "@titan/platform";
+import { constrainsCounters, type ResolvedCodec } from "@titan/kv-common";
+import { isRecord } from "@titan/platform";
 
 type Fields = Record<string, unknown>;
 

@@ -14,8 +14,8 @@ export type {
   TransactionPutOptions,
   TransactionRange,
   ValueCodec,
-} from "@titan/platform";
-export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/platform";
+} from "@titan/kv-common";
+export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/kv-common";
 export type {
   AccessAdmin,
   AccessInfo,

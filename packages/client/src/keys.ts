@@ -1,7 +1,8 @@
 /** Converts keys and ranges of keys between what callers say and what the contract carries. */
 
 import { TextDecoder } from "node:util";
-import { isBytes, utf8ToBytes } from "@titan/platform";
+import { utf8ToBytes } from "@titan/kv-common";
+import { isBytes } from "@titan/platform";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
 import type { Key } from "./requests.js";

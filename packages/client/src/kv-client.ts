@@ -3,8 +3,6 @@
 import {
   type ActiveTransactionCallback,
   type Change,
-  checkOptions,
-  type OptionNames,
   type RawEntry,
   type ResolvedCodec,
   resolveValues,
@@ -12,7 +10,8 @@ import {
   skippingErrors,
   type TransactionOptions,
   type ValuesOption,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
 import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";

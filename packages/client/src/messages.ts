@@ -4,13 +4,10 @@ import {
   type Condition,
   type ConditionContext,
   casCondition,
-  checkOptions,
-  isBytes,
-  type OptionNames,
   parseCondition,
   type ResolvedCodec,
-  reasonOf,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { checkOptions, isBytes, type OptionNames, reasonOf } from "@titan/platform";
 import {
   type BatchRequest,
   type Compare,

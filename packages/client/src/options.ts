@@ -1,6 +1,7 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
-import { checkOptions, guardListener, type OptionNames, type ValuesOption } from "@titan/platform";
+import { type ValuesOption } from "@titan/kv-common";
+import { checkOptions, guardListener, type OptionNames } from "@titan/platform";
 import type { Interceptor } from "./call/interceptors.js";
 import { checkKeysOption, type KeysOption } from "./keys.js";
 import type { Endpoint, Logger } from "./ports.js";

@@ -1,11 +1,6 @@
 /** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
-import {
-  checkOptions,
-  type OptionNames,
-  SKIPPED,
-  skippingErrors,
-  takeDecodable,
-} from "@titan/platform";
+import { SKIPPED, skippingErrors, takeDecodable } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { afterCall, type DecodeOptions } from "./errors.js";
 import {

@@ -1,6 +1,6 @@
 /** Puts a client together from its options and ports. */
 
-import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/platform";
+import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/kv-common";
 import { createClusterAdmin } from "./admin/cluster-admin.js";
 import { createLogAdmin } from "./admin/log-admin.js";
 import { createQuotaAdmin } from "./admin/quota-admin.js";

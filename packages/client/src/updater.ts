@@ -9,7 +9,8 @@
  */
 
 import { AsyncResource } from "node:async_hooks";
-import { ChurnMap, REMOVE, type Remove } from "@titan/platform";
+import { REMOVE, type Remove } from "@titan/kv-common";
+import { ChurnMap } from "@titan/platform";
 import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
 import type { Caller } from "./call/caller.js";
 import {

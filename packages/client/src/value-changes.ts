@@ -7,7 +7,7 @@ import {
   constrainsCounters,
   counterSum,
   REMOVE,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import { sharedDeadline } from "./conditional-writes.js";
 import { afterCall, notApplied } from "./errors.js";
 import { type Key, keyToBytes } from "./keys.js";

@@ -1,4 +1,4 @@
-import { bytesValues, jsonValues, stringValues } from "@titan/platform";
+import { bytesValues, jsonValues, stringValues } from "@titan/kv-common";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ClientError, isClientError } from "./errors.js";

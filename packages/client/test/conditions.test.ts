@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { conditionHolds } from "@titan/platform";
+import { conditionHolds } from "@titan/kv-common";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { type StandardSchema, stringValues, type TitanClient } from "../src/index.js";

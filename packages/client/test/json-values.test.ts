@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
-import { jsonValues } from "@titan/platform";
+import { jsonValues } from "@titan/kv-common";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 

@@ -1,6 +1,6 @@
 /** Keeps failures of users' listeners away from the work that they observe. */
 import { reasonOf } from "./any-realm.js";
-import { outsideTransactions } from "./transaction/nesting.js";
+import { outsideTransactions } from "./nesting.js";
 
 type Listener<Args extends unknown[]> = (...args: Args) => unknown;
 

@@ -1,7 +1,7 @@
 /** The server's limits, for `import --dry-run` and for bounding the records that are read. */
 
 import type { NodeStatus } from "@titan/client";
-import { type ImportEntry, InputError } from "@titan/platform/import";
+import { type ImportEntry, InputError } from "@titan/kv-common/import";
 import { messageOf } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { MAX_VALUE_BYTES } from "../input/read.js";

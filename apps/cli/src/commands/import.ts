@@ -10,7 +10,7 @@ import {
   JSON_FORMATS,
   lastCompleteLine,
   positionText,
-} from "@titan/platform/import";
+} from "@titan/kv-common/import";
 import { Option } from "commander";
 import { checkKey } from "../encoding.js";
 import { messageOf, StoppedMidway, UsageError } from "../errors.js";

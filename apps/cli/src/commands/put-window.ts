@@ -7,7 +7,7 @@
  */
 
 import type { QuorumOptions } from "@titan/client";
-import type { ImportEntry, Position } from "@titan/platform/import";
+import type { ImportEntry, Position } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";

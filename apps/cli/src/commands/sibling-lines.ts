@@ -1,7 +1,7 @@
 /** An export has one line for each sibling of a key, oldest first. All but the first are marked. */
 
 import type { QuorumPutOptions } from "@titan/client";
-import type { ImportEntry } from "@titan/platform/import";
+import type { ImportEntry } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 

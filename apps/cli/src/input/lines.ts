@@ -1,7 +1,7 @@
 /** Lines of a byte stream, with a bound on how long one may be. */
 
 import { Buffer } from "node:buffer";
-import { decodeText, MAX_RECORD_LENGTH } from "@titan/platform/import";
+import { decodeText, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import { UsageError } from "../errors.js";
 
 /** One line without its end, `\n` or `\r\n`. `number` counts from 1. */

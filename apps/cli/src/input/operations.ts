@@ -9,7 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
-import { checkJson } from "@titan/platform/import";
+import { checkJson } from "@titan/kv-common/import";
 import { checkKey, decodeArgument } from "../encoding.js";
 import { messageOf, UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
-import { decodeText } from "@titan/platform/import";
+import { decodeText } from "@titan/kv-common/import";
 import { messageOf, UsageError } from "../errors.js";
 
 /** The largest value that any server can be set to take. */

@@ -9,7 +9,7 @@ import {
   normalizeName,
   peek,
   type RecordDecoder,
-} from "@titan/platform/import";
+} from "@titan/kv-common/import";
 import { CsvError, type Options, Parser } from "csv-parse";
 import { parse } from "csv-parse/sync";
 

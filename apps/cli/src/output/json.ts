@@ -1,6 +1,6 @@
 /** Keys and values in JSON output. */
 import { Buffer, isUtf8 } from "node:buffer";
-import { MAX_RECORD_LENGTH } from "@titan/platform/import";
+import { MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import type { Encoding, Encodings } from "../encoding.js";
 import { bufferOf } from "./printable.js";
 

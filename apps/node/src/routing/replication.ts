@@ -1,6 +1,6 @@
 /** The boundary between request validation and the protocol that replicates a keyspace. */
 
-import type { KeyBounds, TxnStepResult } from "@titan/platform";
+import type { KeyBounds, TxnStepResult } from "@titan/kv-common";
 import type { Commit, ConsistentRead } from "../model/kv/commit.js";
 import type { Entry, Revision, ScanRequest, WriteOperation } from "../model/kv/requests.js";
 import type { MapKeyspace, QuorumLevel } from "../model/map/cluster-map.js";

@@ -3,7 +3,7 @@
  * direction (0 forward, 1 reverse), and the last key of the page.
  */
 
-import { isWithin, type KeyBounds, type KeySpan, spanOf } from "@titan/platform";
+import { isWithin, type KeyBounds, type KeySpan, spanOf } from "@titan/kv-common";
 import { invalidField } from "../model/kv/kv-error.js";
 import { MAX_KEY_BYTES } from "../model/kv/limits.js";
 import type { ScanRequest } from "../model/kv/requests.js";

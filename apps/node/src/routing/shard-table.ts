@@ -1,6 +1,6 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
 
-import type { KeyBounds } from "@titan/platform";
+import type { KeyBounds } from "@titan/kv-common";
 import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
 import { KvError, shownName } from "../model/kv/kv-error.js";

@@ -4,7 +4,7 @@
  * too, so the read ignores it and cannot starve.
  */
 
-import { AFTER_ALL_KEYS } from "@titan/platform";
+import { AFTER_ALL_KEYS } from "@titan/kv-common";
 import type { RaftGroup } from "@titan/raft";
 import { toMapKey } from "../model/kv/keyspace.js";
 import { isStepFull } from "../model/kv/limits.js";

@@ -3,7 +3,7 @@
  * part. The last, the home, decides and applies its own part in one command. The others then finish.
  */
 
-import type { TxnStepResult } from "@titan/platform";
+import type { TxnStepResult } from "@titan/kv-common";
 import type { Entry, Revision, Txn } from "../model/kv/requests.js";
 
 type Usage = Readonly<Record<"keys" | "bytes", number>>;

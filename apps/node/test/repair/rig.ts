@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
-import { SortedMap } from "@titan/platform";
+import { SortedMap } from "@titan/kv-common";
 import { SeededRandom, VirtualClock } from "@titan/platform/testing";
 import { EMPTY, EMPTY_CONTEXT, remove, write } from "@titan/versions";
 import { KvError } from "../../src/model/kv/kv-error.js";

@@ -1,5 +1,5 @@
 /** The overloads that work out the types of keys and values from the options. */
-import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
+import type { InputOf, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { KeyOf, KeysOption } from "../model/coding.js";
 import type { Key } from "../model/entries.js";
 import type { BitcaskOptions } from "../model/options.js";

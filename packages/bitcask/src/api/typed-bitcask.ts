@@ -1,10 +1,5 @@
-import {
-  checkOptions,
-  type OptionNames,
-  type RawEntry,
-  SKIPPED,
-  skippingErrors,
-} from "@titan/platform";
+import { type RawEntry, SKIPPED, skippingErrors } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import type { MergeResult } from "../engine/merge/merge.js";
 import type { Snapshot } from "../engine/read/snapshot.js";
 import { toBytes } from "../model/bytes.js";

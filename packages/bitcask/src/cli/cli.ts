@@ -1,6 +1,7 @@
 /** Runs one command line. Commands that only read work beside a process that has the store open. */
+
+import { EntryReader, type ImportEntry } from "@titan/kv-common/import";
 import { reasonOf, SystemClock } from "@titan/platform";
-import { EntryReader, type ImportEntry } from "@titan/platform/import";
 import { Bitcask } from "../api/bitcask.js";
 import { repair } from "../api/maintenance/repair.js";
 import { restore } from "../api/maintenance/restore.js";

@@ -1,12 +1,13 @@
 /** `bitcask load`: stores the entries of a file in atomic batches. */
-import { type Clock, reasonOf } from "@titan/platform";
+
 import {
   type ImportEntry,
   InputError,
   lastCompleteLine,
   type Position,
   positionText,
-} from "@titan/platform/import";
+} from "@titan/kv-common/import";
+import { type Clock, reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
 import { BitcaskError } from "../model/errors.js";
 import type { BatchOperation } from "../model/options.js";

@@ -1,6 +1,6 @@
 /** Writes entries as lines of JSON. Bytes that are not UTF-8 are written as base64. */
 import { isUtf8 } from "node:buffer";
-import { MAX_RECORD_LENGTH } from "@titan/platform/import";
+import { MAX_RECORD_LENGTH } from "@titan/kv-common/import";
 import { asBuffer } from "../model/bytes.js";
 
 export interface LineEntry {

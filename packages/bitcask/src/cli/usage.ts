@@ -1,7 +1,7 @@
 /** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
-import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/platform/import";
 import { MIN_INDEX_MEMORY_BYTES } from "../index/disk/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]

@@ -1,5 +1,5 @@
 /** Hands visible changes to the buffers of watches. It runs no user code and never delays writes. */
-import { SpanTree, type TextSpan } from "@titan/platform";
+import { SpanTree, type TextSpan } from "@titan/kv-common";
 import { BitcaskError } from "../model/errors.js";
 
 const MAX_WATCHES = 100_000;

@@ -4,8 +4,8 @@
  * there.
  */
 import { EventEmitter } from "node:events";
+import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
-import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
 import type { Bitcask } from "../api/bitcask.js";
 import { deleteRange, partlyDeleted } from "../level/delete-range.js";
 import { asBuffer } from "../model/bytes.js";

@@ -1,11 +1,11 @@
 /** How a store or a view converts keys and values, and how it reports those that do not fit. */
 import {
   type ResolvedCodec,
-  reasonOf,
   resolveValues,
   stringValues,
   type ValuesOption,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { reasonOf } from "@titan/platform";
 import { asBuffer, toBytes } from "./bytes.js";
 import type { Key, StoredEntry } from "./entries.js";
 import { BitcaskError, type BitcaskErrorInit } from "./errors.js";

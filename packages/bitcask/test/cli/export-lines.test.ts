@@ -1,6 +1,6 @@
 /** `bitcask load` reads every kind of line that `titan import` reads. */
 import { Readable } from "node:stream";
-import { EntryReader } from "@titan/platform/import";
+import { EntryReader } from "@titan/kv-common/import";
 import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { load } from "../../src/cli/load.js";

@@ -1,6 +1,6 @@
 /** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
-import { KeyvNamespaces, toPut } from "@titan/platform/keyv";
+import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import type { TitanClient as Api } from "../api.js";
 import { clearRanges } from "../clear-range.js";
 import { isClientError } from "../errors.js";

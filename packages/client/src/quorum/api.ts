@@ -1,6 +1,6 @@
 /** The public interface to the siblings and contexts of a quorum keyspace. */
 
-import type { Change } from "@titan/platform";
+import type { Change } from "@titan/kv-common";
 import type { RangeOptions } from "../range-calls.js";
 import type { CallOptions, Key, QuorumOptions, WriteOptions } from "../requests.js";
 

@@ -1,6 +1,7 @@
 /** Implements {@link api.QuorumKeyspace} with the quorum options of the ordinary calls. */
 
-import { type Change, checkOptions, completeUpdate } from "@titan/platform";
+import { type Change, completeUpdate } from "@titan/kv-common";
+import { checkOptions } from "@titan/platform";
 import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
 import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../call/caller.js";
 import { notQuorumKeyspace } from "../call/keyspace-kinds.js";

@@ -1,5 +1,11 @@
 /** The entries of one keyspace, in key order. */
-import { AFTER_ALL_KEYS, HoldIndex, type KeySpan, SortedMap, type TextSpan } from "@titan/platform";
+import {
+  AFTER_ALL_KEYS,
+  HoldIndex,
+  type KeySpan,
+  SortedMap,
+  type TextSpan,
+} from "@titan/kv-common";
 import { toLatin1 } from "../keys.js";
 
 export interface StoredEntry {

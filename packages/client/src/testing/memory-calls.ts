@@ -1,7 +1,7 @@
 /** The test server's handlers of unary calls. They are synchronous, and refuse by throwing. */
 
 import { randomBytes } from "node:crypto";
-import { conditionHolds, counterSum, fromEntry, fromRead } from "@titan/platform";
+import { conditionHolds, counterSum, fromEntry, fromRead } from "@titan/kv-common";
 import {
   type BatchRequest,
   type BatchResponse,

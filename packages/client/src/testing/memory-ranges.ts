@@ -1,6 +1,6 @@
 /** Takes, deletes and scans ranges. The answers are bounded as those of a node are. */
 
-import { fromEntry, type KeySpan, spanOf } from "@titan/platform";
+import { fromEntry, type KeySpan, spanOf } from "@titan/kv-common";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,

@@ -3,7 +3,7 @@
  *
  * Keys are sharded as in a cluster, so revisions and watch positions are per shard.
  */
-import { SortedMap } from "@titan/platform";
+import { SortedMap } from "@titan/kv-common";
 import { ChangeKind, type WriteId } from "@titan/proto";
 import { TokenRanges } from "@titan/ring";
 import { NO_BYTES } from "../keys.js";

@@ -7,7 +7,7 @@ import {
   spanOf,
   type TxnStepResult,
   toCondition,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import type {
   CommitRequest,
   CommitResponse,

@@ -5,7 +5,7 @@
  * a node's order, a later progress waits for the changes that were made before it.
  */
 
-import { fromEntry, isWithin, spanOf } from "@titan/platform";
+import { fromEntry, isWithin, spanOf } from "@titan/kv-common";
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { NO_BYTES } from "../keys.js";
 import { CLUSTER_ID } from "./memory-cluster.js";

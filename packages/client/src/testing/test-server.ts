@@ -1,6 +1,6 @@
 /** A server in memory, for unit tests of programs that use this client. */
 
-import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
+import type { InputOf, ValueOf, ValuesOption } from "@titan/kv-common";
 import type { TitanClient as Client } from "../api.js";
 import type { KeyOf, KeysOption } from "../keys.js";
 import { type ClientOptions, checkInteger } from "../options.js";

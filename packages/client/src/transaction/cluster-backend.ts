@@ -12,7 +12,7 @@ import type {
   TransactionBackend,
   TransactionCall,
   TransactionLimits,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import type { WriteOperation } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
 import type { CallLimiter } from "../call/call-limiter.js";

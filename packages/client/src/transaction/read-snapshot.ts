@@ -4,7 +4,7 @@
  * consistent read, and an attempt that reads nothing else needs no validation. The keys of earlier
  * attempts are fetched too, since a callback may choose among them.
  */
-import { type CommitRequest, isWithin, type PageRequest, type RangePage } from "@titan/platform";
+import { type CommitRequest, isWithin, type PageRequest, type RangePage } from "@titan/kv-common";
 import type { Caller } from "../call/caller.js";
 import { isClientError } from "../errors.js";
 import { toLatin1 } from "../keys.js";

@@ -1,5 +1,5 @@
 /** What a transaction reads from a cluster, and its conversion from and to messages. */
-import type { KeyRead, KeySpan } from "@titan/platform";
+import type { KeyRead, KeySpan } from "@titan/kv-common";
 import type { GetResponse, KeyRange } from "@titan/proto";
 import { NO_BYTES } from "../keys.js";
 

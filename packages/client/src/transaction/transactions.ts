@@ -6,7 +6,7 @@ import {
   type TransactionCoding,
   type TransactionOptions,
   TransactionRunner,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import { CallLimiter } from "../call/call-limiter.js";
 import type { Caller } from "../call/caller.js";
 import { tracerOf } from "../call/interceptors.js";

@@ -1,6 +1,7 @@
 /** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
-import { guardListener, isError, unknownOption, utf8ToBytes } from "@titan/platform";
+import { utf8ToBytes } from "@titan/kv-common";
+import { guardListener, isError, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { clearRanges } from "../clear-range.js";
 import { isClientError } from "../errors.js";

@@ -6,7 +6,8 @@
  * cost as much as the changes, whatever the size of the state.
  */
 
-import { jsonValues, reasonOf } from "@titan/platform";
+import { jsonValues } from "@titan/kv-common";
+import { reasonOf } from "@titan/platform";
 
 type Container = Record<string, unknown>;
 

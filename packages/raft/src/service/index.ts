@@ -1,6 +1,6 @@
 // A replicated object: an initial state and a function that applies commands to it.
 
-export type { ValueCodec } from "@titan/platform";
+export type { ValueCodec } from "@titan/kv-common";
 export type { CallOptions } from "../host/raft-group.js";
 export type { Service, ServiceMember, ServiceStatus } from "./api.js";
 export type { RaftServiceErrorCode } from "./errors.js";

@@ -2,15 +2,12 @@
 
 import { inspect } from "node:util";
 import {
-  checkOptions,
-  isRecord,
-  type OptionNames,
   type ResolvedCodec,
-  reasonOf,
   resolveValues,
   type StandardSchema,
   type ValueCodec,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { checkOptions, isRecord, type OptionNames, reasonOf } from "@titan/platform";
 import {
   type CompactionOptions,
   type RaftHostOptions,

@@ -1,6 +1,6 @@
 /** The requests of optimistic transactions. */
 
-import type { KeyBounds } from "@titan/platform";
+import type { KeyBounds } from "@titan/kv-common";
 import type { WriteOperation } from "./requests.js";
 
 /** A revision of 0 means that the key had no value. */

@@ -1,6 +1,6 @@
 /** Bounds on requests, and the checks that enforce them. */
 
-import type { KeyBounds } from "@titan/platform";
+import type { KeyBounds } from "@titan/kv-common";
 import type { Commit, ConsistentRead } from "./commit.js";
 import { invalidField, KvError } from "./kv-error.js";
 import type { PutOperation, ScanEntry, Txn, WriteOperation } from "./requests.js";

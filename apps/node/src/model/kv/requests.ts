@@ -1,6 +1,6 @@
 /** What a key holds, what may be asked of it, and the answers. */
 
-import type { Condition, KeyBounds, TxnStepResult } from "@titan/platform";
+import type { Condition, KeyBounds, TxnStepResult } from "@titan/kv-common";
 
 declare const brand: unique symbol;
 

@@ -1,6 +1,6 @@
 /** The ordinary calls on a quorum keyspace. Reads show the newest sibling, and revisions are 0. */
 
-import type { KeyBounds } from "@titan/platform";
+import type { KeyBounds } from "@titan/kv-common";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { KvLimits } from "../../model/kv/limits.js";

@@ -1,6 +1,6 @@
 /** Splits a transaction into one part for each of its shards. */
 
-import { isWithin, type KeySpan } from "@titan/platform";
+import { isWithin, type KeySpan } from "@titan/kv-common";
 import type { ConsistentRead, KeyRead, RangeRead } from "../../model/kv/commit.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";

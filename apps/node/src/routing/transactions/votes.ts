@@ -1,6 +1,7 @@
 /** The shards' votes, and the outcome that they add up to. */
 
-import { ByteReader, ByteWriter, type TxnStepResult } from "@titan/platform";
+import { type TxnStepResult } from "@titan/kv-common";
+import { ByteReader, ByteWriter } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, Revision } from "../../model/kv/requests.js";
 import { readList } from "../../shard/commands/fields.js";

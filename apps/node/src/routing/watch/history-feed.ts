@@ -3,7 +3,7 @@
  * becomes a member and is told only of its own keys, so other changes cost it nothing.
  */
 
-import { SpanTree, type TextSpan } from "@titan/platform";
+import { SpanTree, type TextSpan } from "@titan/kv-common";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import { lockName } from "../../shard/state/lock-index.js";
 import type { HistoryReader } from "./history-reader.js";

@@ -4,7 +4,7 @@
  * twice, whoever leads. If a slow reader needs history that is gone, it is told so.
  */
 
-import { isWithin, type KeyBounds } from "@titan/platform";
+import { isWithin, type KeyBounds } from "@titan/kv-common";
 import type { Reservation } from "../../model/memory-budget.js";
 import { endOf, type Timers, waitFor } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";

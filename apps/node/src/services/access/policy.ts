@@ -1,7 +1,7 @@
 /** One version of the users and roles, indexed for checking calls. */
 
 import { createHash } from "node:crypto";
-import type { KeySpan } from "@titan/platform";
+import type { KeySpan } from "@titan/kv-common";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import {
   type AccessState,

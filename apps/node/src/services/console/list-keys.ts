@@ -1,6 +1,6 @@
 /** Lists keys and folders. A folder costs one seek, however many keys it has. */
 
-import { spanOf } from "@titan/platform";
+import { spanOf } from "@titan/kv-common";
 import { Consistency, type KeyValue, type ScanResponse } from "@titan/proto";
 import type { ConsoleApi, ListItem } from "./api.js";
 import { toApiError } from "./api-error.js";

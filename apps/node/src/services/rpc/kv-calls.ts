@@ -1,6 +1,6 @@
 /** Serves the calls on keys that have one request and one answer, alone or in a pipeline. */
 
-import { fromEntry, fromRead } from "@titan/platform";
+import { fromEntry, fromRead } from "@titan/kv-common";
 import type {
   CommitRequest,
   CompareAndSetRequest,

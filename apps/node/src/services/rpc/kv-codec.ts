@@ -1,5 +1,5 @@
 /** Translates between the messages of the contract and the requests of the router. */
-import { fromTxnResult, toCondition } from "@titan/platform";
+import { fromTxnResult, toCondition } from "@titan/kv-common";
 import {
   type CommitRequest,
   type CompareAndSetRequest,

@@ -1,6 +1,6 @@
 /** The gRPC handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
 
-import { fromEntry } from "@titan/platform";
+import { fromEntry } from "@titan/kv-common";
 import {
   ChangeKind,
   type ShardRevision,

@@ -1,6 +1,6 @@
 /** Translates the contract's quorum options and versions. */
 
-import { fromRead } from "@titan/platform";
+import { fromRead } from "@titan/kv-common";
 import {
   Consistency,
   type GetRequest,

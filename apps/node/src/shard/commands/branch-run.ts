@@ -1,6 +1,6 @@
 /** Runs the steps of a transaction's branch without changing the state. */
 
-import type { TxnStepResult } from "@titan/platform";
+import type { TxnStepResult } from "@titan/kv-common";
 import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, TxnOperation } from "../../model/kv/requests.js";

@@ -1,5 +1,5 @@
 /** A counter is a decimal integer as ASCII text, so that any client can read it. */
-import { counterSum } from "@titan/platform";
+import { counterSum } from "@titan/kv-common";
 import { KvError } from "../../model/kv/kv-error.js";
 
 /**

@@ -1,12 +1,7 @@
 /** Encodes the fields that several commands, results and peer calls share. */
 
-import {
-  type ByteReader,
-  type ByteWriter,
-  type Comparison,
-  MalformedBytes,
-  type TxnStepResult,
-} from "@titan/platform";
+import { type Comparison, type TxnStepResult } from "@titan/kv-common";
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../model/kv/keyspace.js";
 import type { KvError } from "../../model/kv/kv-error.js";
 import {

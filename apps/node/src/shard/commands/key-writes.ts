@@ -1,6 +1,7 @@
 /** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
 
-import { type ByteWriter, conditionHolds, MalformedBytes } from "@titan/platform";
+import { conditionHolds } from "@titan/kv-common";
+import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import {
   fromStoreKey,
   KEYSPACE_PREFIX_BYTES,

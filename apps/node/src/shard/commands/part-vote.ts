@@ -1,6 +1,6 @@
 /** Evaluates one shard's part of a transaction without changing the state. */
 
-import { conditionHolds } from "@titan/platform";
+import { conditionHolds } from "@titan/kv-common";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { checkTxn } from "../../model/kv/limits.js";
 import { toRevision } from "../../model/kv/requests.js";

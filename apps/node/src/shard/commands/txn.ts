@@ -1,6 +1,6 @@
 /** The command of a conditional transaction. */
 
-import { conditionHolds } from "@titan/platform";
+import { conditionHolds } from "@titan/kv-common";
 import { toStoreKey } from "../../model/kv/keyspace.js";
 import { checkTxn } from "../../model/kv/limits.js";
 import type { Txn, TxnResult } from "../../model/kv/requests.js";

@@ -6,7 +6,7 @@
  * remove ended holds from it: it changes the cost of a take, never its result.
  */
 
-import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/platform";
+import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/kv-common";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { ShardRange } from "../shard-replica.js";

@@ -1,6 +1,6 @@
 /** Finds the part of a range that a take can use while an overdue transaction blocks the rest. */
 
-import type { TextSpan } from "@titan/platform";
+import type { TextSpan } from "@titan/kv-common";
 import { KEYSPACE_PREFIX_BYTES } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { spanOf } from "./lock-index.js";

@@ -1,6 +1,7 @@
 /** Finds conflicts between the keys and ranges that commands use. */
 
-import { AFTER_ALL_KEYS, ChurnMap, SpanTree, type TextSpan } from "@titan/platform";
+import { AFTER_ALL_KEYS, SpanTree, type TextSpan } from "@titan/kv-common";
+import { ChurnMap } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "./buffered-store.js";

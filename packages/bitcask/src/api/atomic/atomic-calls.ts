@@ -1,15 +1,13 @@
 import {
   type ActiveTransactionCallback,
   type Change,
-  ChurnSet,
   type ConditionContext,
-  checkOptions,
   KeyTurns,
-  type OptionNames,
   type TransactionCoding,
   type TransactionRunner,
   takeDecodable,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { ChurnSet, checkOptions, type OptionNames } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import { type Coding, decodeEntry } from "../../model/coding.js";

@@ -2,7 +2,7 @@
  * The keys that `take` has handed out with `holdMs`, as of the latest queued write. A write to a key
  * ends its hold. Holds live in memory only, because their takers end with the process.
  */
-import { HoldIndex } from "@titan/platform";
+import { HoldIndex } from "@titan/kv-common";
 import type { WriteCohort } from "../../engine/write/write-backlog.js";
 import { notApplied } from "../../model/errors.js";
 import { type LatestState, toKeyText, type Version, type WriteObserver } from "./latest-state.js";

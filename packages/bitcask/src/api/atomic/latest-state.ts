@@ -8,7 +8,8 @@
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
 
-import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
+import { SortedMap } from "@titan/kv-common";
+import { ChurnMap, turnOfEventLoop } from "@titan/platform";
 import type { FrozenView } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
 import type { RecordBuffer } from "../../engine/write/record-buffer.js";

@@ -1,6 +1,7 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 
-import { AFTER_ALL_KEYS, checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
+import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { toSyncMode } from "../../engine/call-arguments.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
 import { FullDiskDeletion } from "../../engine/write/full-disk-deletion.js";

@@ -1,6 +1,6 @@
 /** Arguments and results of atomic changes. They are those of `@titan/client` without revisions. */
 
-import type { RawEntry, TransactionOptions as SharedTransactionOptions } from "@titan/platform";
+import type { RawEntry, TransactionOptions as SharedTransactionOptions } from "@titan/kv-common";
 import type { Key, StoredEntry } from "../../model/entries.js";
 import type { BitcaskError } from "../../model/errors.js";
 import type { PutOptions, ScanOptions, WriteOptions } from "../../model/options.js";

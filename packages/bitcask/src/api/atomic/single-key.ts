@@ -1,11 +1,6 @@
 /** `increment`, `expire` and `persist`. Counters are stored as decimal text, as in a cluster. */
-import {
-  checkCounter,
-  checkOptions,
-  counterSum,
-  type OptionNames,
-  type ResolvedCodec,
-} from "@titan/platform";
+import { checkCounter, counterSum, type ResolvedCodec } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { keyBytes, valueBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";

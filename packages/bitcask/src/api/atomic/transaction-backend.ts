@@ -18,7 +18,7 @@ import {
   type TransactionCoding,
   type TransactionLimits,
   TransactionRunner,
-} from "@titan/platform";
+} from "@titan/kv-common";
 import { FrozenView, toRange } from "../../engine/read/scan.js";
 import { plainBytes } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";

@@ -3,11 +3,10 @@ import {
   type ComparedEntry,
   type ConditionContext,
   casCondition,
-  checkOptions,
   conditionHolds,
-  type OptionNames,
   parseCondition,
-} from "@titan/platform";
+} from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { batchRecords, toList } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";

@@ -6,14 +6,16 @@
  */
 import {
   type Change,
-  type Clock,
-  checkOptions,
   checkUntouched,
   completeUpdate,
   type KeyTurns,
+  REMOVE,
+} from "@titan/kv-common";
+import {
+  type Clock,
+  checkOptions,
   type OptionNames,
   onAbort,
-  REMOVE,
   turnOfEventLoop,
 } from "@titan/platform";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";

@@ -2,7 +2,8 @@
  * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
  * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
  */
-import { type Clock, onAbort, SpanTree } from "@titan/platform";
+import { SpanTree } from "@titan/kv-common";
+import { type Clock, onAbort } from "@titan/platform";
 import { notApplied } from "../../model/errors.js";
 import type { Holds } from "./holds.js";
 import type { ByteEntry, LatestState, WriteObserver } from "./latest-state.js";

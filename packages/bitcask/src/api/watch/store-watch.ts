@@ -1,5 +1,6 @@
 /** Turns the stored entries and the changes of a subscription into events. */
-import { AFTER_ALL_KEYS, guardListener, onAbort } from "@titan/platform";
+import { AFTER_ALL_KEYS } from "@titan/kv-common";
+import { guardListener, onAbort } from "@titan/platform";
 import type { StoredChange, Subscription } from "../../engine/change-feed.js";
 import type { Store } from "../../engine/store.js";
 import { createLocation } from "../../index/key-index.js";

@@ -1,5 +1,6 @@
 /** Checks the options of `watch()`. */
-import { checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
+import { type TextSpan } from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkDuration, checkSignal, toList } from "../../engine/call-arguments.js";
 import type { Interest } from "../../engine/change-feed.js";
 import { keyBytes } from "../../model/bytes.js";

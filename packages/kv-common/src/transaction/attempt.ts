@@ -1,6 +1,6 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
 
-import { checkOptions, type OptionNames } from "../option-names.js";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
 import type {

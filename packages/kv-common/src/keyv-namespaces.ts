@@ -5,7 +5,7 @@
  * prefixes keys only if the adapter has no `namespace` property, so adapters must not define one.
  */
 import type { EventEmitter } from "node:events";
-import { isRecord } from "./json-values.js";
+import { isRecord } from "@titan/platform";
 import { attempt } from "./schema-values.js";
 
 /** Follows the namespace in keys that Keyv did not prefix, so that iteration can restore them. */

@@ -1,5 +1,5 @@
 /** Checks the conditions that callers of the store and the SDK write, and converts them. */
-import { reasonOf } from "./any-realm.js";
+import { checkOptions, isRecord, reasonOf } from "@titan/platform";
 import {
   type Comparison,
   type Condition,
@@ -7,8 +7,7 @@ import {
   isOrdering,
   jsonOperandProblem,
 } from "./conditions.js";
-import { encodeJson, isRecord } from "./json-values.js";
-import { checkOptions } from "./option-names.js";
+import { encodeJson } from "./json-values.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 

@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { pipeline } from "node:stream";
 import { TextDecoder } from "node:util";
 import { createGunzip } from "node:zlib";
-import { posixCode, reasonOf } from "../any-realm.js";
+import { posixCode, reasonOf } from "@titan/platform";
 import { excerpt, InputError } from "./input-error.js";
 
 type Bytes = AsyncIterable<Uint8Array>;

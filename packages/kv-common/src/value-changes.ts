@@ -1,5 +1,5 @@
 /** Keeps `update` and `increment` from damaging the value that they change. */
-import { reasonOf } from "./any-realm.js";
+import { reasonOf } from "@titan/platform";
 import { withHiddenFields } from "./hidden-fields.js";
 import { decodeJson, formatPath, type JsonPath } from "./json-values.js";
 import { attempt } from "./schema-values.js";

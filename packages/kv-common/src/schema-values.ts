@@ -3,7 +3,7 @@
  * settled once. A write may be given an input of the schema, or an output that was read before.
  */
 import { isDeepStrictEqual } from "node:util";
-import { reasonOf } from "./any-realm.js";
+import { reasonOf } from "@titan/platform";
 import { decodeJson, encodeJson } from "./json-values.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 

@@ -4,13 +4,20 @@
  * so its exception is validated like its result. Only a definite conflict is retried.
  */
 
-import { ChurnSet } from "../churn-map.js";
-import { counted } from "../format.js";
+import type { Clock, Random } from "@titan/platform";
+import {
+  ChurnSet,
+  checkOptions,
+  counted,
+  isAbortSignal,
+  isInsideCallback,
+  type OptionNames,
+  onAbort,
+  runCallback,
+  type Settled,
+} from "@titan/platform";
 import { isWithin } from "../key-span.js";
 import { KeyTurns, type Turn } from "../key-turns.js";
-import { checkOptions, type OptionNames } from "../option-names.js";
-import type { Clock, Random } from "../ports.js";
-import { isAbortSignal, onAbort } from "../shared-abort.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
 import { Attempt, type AttemptOwner, checkPositive, nameOf } from "./attempt.js";
 import type {
@@ -21,7 +28,6 @@ import type {
   TransactionCoding,
   TransactionErrorFactory,
 } from "./backend.js";
-import { isInsideCallback, runCallback, type Settled } from "./nesting.js";
 import { Priority } from "./priority.js";
 
 const OPTIONS: OptionNames<TransactionOptions> = {

@@ -1,5 +1,5 @@
 /** Finds the items of an array again after a caller's function has changed, moved or removed some. */
-import { isRecord } from "./json-values.js";
+import { isRecord } from "@titan/platform";
 
 const ID_FIELDS = ["id", "_id", "uuid"];
 

@@ -1,7 +1,8 @@
 /** Keeps the stored fields that a schema hides from the function of an `update`. */
 import { isDeepStrictEqual } from "node:util";
+import { isRecord } from "@titan/platform";
 import { matchItems } from "./array-items.js";
-import { decodeJson, encodeJson, formatPath, isRecord, type JsonPath } from "./json-values.js";
+import { decodeJson, encodeJson, formatPath, type JsonPath } from "./json-values.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 

@@ -1,6 +1,5 @@
 /** Keeps an entry that does not decode from blocking the others of a read or a `take`. */
-import { reasonOf } from "./any-realm.js";
-import { guardListener } from "./listeners.js";
+import { guardListener, reasonOf } from "@titan/platform";
 
 /** An entry as it is stored. `value` is empty in a read of keys only. */
 export interface RawEntry {

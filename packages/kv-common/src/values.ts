@@ -1,6 +1,6 @@
 /** How values are turned into bytes and back. */
 import { isDeepStrictEqual, TextDecoder } from "node:util";
-import { isBytes } from "./any-realm.js";
+import { isBytes } from "@titan/platform";
 import { decodeJson, encodeJson } from "./json-values.js";
 import { decodeWithSchema, encodeWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { SeededRandom } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { AFTER_ALL_KEYS, type TextSpan } from "./sorted-map.js";
 import { SpanTree } from "./span-tree.js";
-import { SeededRandom } from "./testing/seeded-random.js";
 
 const itemsAt = (tree: SpanTree<number>, key: string): number[] =>
   tree

@@ -3,7 +3,7 @@
  * a large array or object is never in memory at once.
  */
 import { Buffer } from "node:buffer";
-import { reasonOf } from "../any-realm.js";
+import { reasonOf } from "@titan/platform";
 import { excerpt, InputError } from "./input-error.js";
 import { checkJson } from "./json-syntax.js";
 import type { RecordLimit } from "./record-limit.js";

@@ -53,10 +53,6 @@ export function formatPath(path: JsonPath): string {
   return steps.join("").replace(/^\./, "");
 }
 
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** The fast path: whether `value` is plain JSON data. Anything else needs a {@link JsonCheck}. */
 function isPlain(value: unknown, depth: number): boolean {
   if (typeof value === "string" || typeof value === "boolean" || value === null) return true;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
+import { SeededRandom, seedFrom } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
-import { SeededRandom, seedFrom } from "../testing/seeded-random.js";
 import { checkJson, EntryReader, type ImportOptions, InputError } from "./index.js";
 import { JsonScanner } from "./json-scanner.js";
 

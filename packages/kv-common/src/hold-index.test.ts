@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { SeededRandom } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { HoldIndex } from "./hold-index.js";
 import { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
-import { SeededRandom } from "./testing/seeded-random.js";
 
 const { TITAN_SEED = "1" } = process.env;
 const ALL = { from: "", to: AFTER_ALL_KEYS };

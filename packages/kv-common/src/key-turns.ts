@@ -3,8 +3,9 @@
  * 2n attempts instead of n²/2. A turn joins the queues of all its keys at once, so turns cannot
  * deadlock. Correctness does not depend on them, and one that lasts too long ends by itself.
  */
-import { ChurnMap } from "./churn-map.js";
-import type { Clock } from "./ports.js";
+
+import type { Clock } from "@titan/platform";
+import { ChurnMap } from "@titan/platform";
 
 /** A turn lasts at most this long plus twice its expected duration. */
 const TURN_MS = 50;

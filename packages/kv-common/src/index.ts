@@ -1,0 +1,66 @@
+export { type ConditionContext, casCondition, parseCondition } from "./condition-arguments.js";
+export {
+  type ComparedEntry,
+  type Comparison,
+  type Condition,
+  conditionHolds,
+  isOrdering,
+  jsonOperandProblem,
+} from "./conditions.js";
+export { HoldIndex } from "./hold-index.js";
+export { isWithin, type KeyBounds, type KeySpan, spanOf } from "./key-span.js";
+export { KeyTurns } from "./key-turns.js";
+export {
+  fromEntry,
+  fromRead,
+  fromTxnResult,
+  type TxnStepResult,
+  toCondition,
+} from "./kv-messages.js";
+export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
+export { SpanTree } from "./span-tree.js";
+export type { StandardSchema } from "./standard-schema.js";
+export type {
+  ActiveTransaction,
+  ActiveTransactionCallback,
+  Transaction,
+  TransactionCallback,
+  TransactionEntry,
+  TransactionOptions,
+  TransactionPutOptions,
+  TransactionRange,
+} from "./transaction/api.js";
+export type {
+  BufferedWrite,
+  CommitRequest,
+  CommitResult,
+  KeyRead,
+  PageRequest,
+  RangePage,
+  RangeRead,
+  TransactionBackend,
+  TransactionCall,
+  TransactionCoding,
+  TransactionLimits,
+} from "./transaction/backend.js";
+export { TransactionRunner } from "./transaction/runner.js";
+export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
+export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";
+export {
+  bytesValues,
+  type Change,
+  checkUntouched,
+  type InputOf,
+  type JsonInput,
+  type JsonValue,
+  jsonValues,
+  REMOVE,
+  type Remove,
+  type ResolvedCodec,
+  resolveValues,
+  stringValues,
+  utf8ToBytes,
+  type ValueCodec,
+  type ValueOf,
+  type ValuesOption,
+} from "./values.js";
