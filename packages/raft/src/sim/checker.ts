@@ -24,9 +24,6 @@ export type Invariant =
   | "refused-not-applied"
   | "linearizable-reads"
   | "log-recovery"
-  | "histories-apart"
-  | "stray-stops"
-  | "no-false-alarm"
   | "no-failure"
   | "liveness";
 

@@ -279,9 +279,9 @@ export class SimNode {
       },
       // Injected disk faults cause these, and the host tries again.
       onSnapshotFailed: () => undefined,
-      onDropped: (from, reason) => {
-        if (reason !== "other-history") return;
-        checker.report("no-false-alarm", `node ${this.id} refuses node ${from} of its own history`);
+      onDropped: (from, _reason, detail) => {
+        if (!detail.includes("RAFT_HOST_OTHER_HISTORY")) return;
+        checker.report("no-failure", `node ${this.id} refuses node ${from} of its own history`);
       },
       onCompacted: () => coverage.hit("snapshot-taken"),
       onSpace: (isShort) => isShort && coverage.hit("log-short-of-space"),

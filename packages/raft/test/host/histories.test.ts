@@ -38,7 +38,8 @@ async function start(
   await world.start(id, more.disk, {
     observer: {
       onGroupFailed: (_group, error) => failures.push(error),
-      onDropped: (from, reason) => reason === "other-history" && refused.add(from),
+      onDropped: (from, _reason, detail) =>
+        detail.includes(OTHER_HISTORY.code) && refused.add(from),
       onLogFailed: () => undefined,
     },
   });

@@ -94,8 +94,8 @@ export class GroupHistory {
     const hasOtherFounders = haveOtherFounders(this.own, theirs);
     if (verdict === "ignore" && !hasOtherFounders) return undefined;
     const difference = hasOtherFounders ? "other founders" : `history ${hex(theirs)}`;
-    const detail = `group ${id}: ${message.type} from another founding (${difference})`;
-    host.observer.onDropped?.(message.from, "other-history", detail);
+    const detail = `${message.type}: RAFT_HOST_OTHER_HISTORY (group ${id}, ${difference})`;
+    host.observer.onDropped?.(message.from, "refused", detail);
     if (verdict === "ignore") return undefined;
     this.#conflict ??= new Conflict(this.#group);
     const reason =

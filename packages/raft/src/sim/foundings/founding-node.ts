@@ -153,7 +153,9 @@ export class FoundingNode {
       onGroupEvent: (_group, event) => {
         if (event.type === "became" && event.role === "leader") this.#world.onElected(this);
       },
-      onDropped: (from, reason) => reason === "other-history" && this.#world.onAlarm(this, from),
+      onDropped: (from, _reason, detail) => {
+        if (detail.includes("RAFT_HOST_OTHER_HISTORY")) this.#world.onAlarm(this, from);
+      },
       onFrameReceived: (_from, bytes) => {
         this.#world.frameBytes += bytes;
       },

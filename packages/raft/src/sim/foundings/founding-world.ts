@@ -149,13 +149,13 @@ export class FoundingWorld {
     this.#predecessors.set(command, elsewhere);
     if (elsewhere === before) return;
     const message = `node ${node.id} applies command ${command} after ${before}, another after ${elsewhere}`;
-    this.base.checker.report("histories-apart", message);
+    this.base.checker.report("state-machine-safety", message);
   }
 
   onAlarm(node: FoundingNode, from: number): void {
     if (this.mayStop !== undefined) return;
     this.base.checker.report(
-      "no-false-alarm",
+      "no-failure",
       `node ${node.id} refuses node ${from} of its own history`,
     );
   }
@@ -164,8 +164,9 @@ export class FoundingWorld {
     const message = `node ${node.id} has stopped: ${reason}`;
     this.log(message);
     if (this.allowsAnyFailure) return;
-    if (node.failure !== "RAFT_HOST_OTHER_HISTORY") this.base.checker.report("no-failure", message);
-    else if (this.mayStop?.has(node) !== true) this.base.checker.report("no-false-alarm", message);
+    const isExpected =
+      node.failure === "RAFT_HOST_OTHER_HISTORY" && this.mayStop?.has(node) === true;
+    if (!isExpected) this.base.checker.report("no-failure", message);
   }
 
   // ── inside ───────────────────────────────────────────────────────────────
@@ -176,7 +177,7 @@ export class FoundingWorld {
       const first = this.#firstCommands.get(disk);
       if (first === undefined || !chain?.first || chain.first === first) continue;
       const message = `the state of node ${id} began with command ${first}, and now with ${chain.first}`;
-      this.base.checker.report("histories-apart", message);
+      this.base.checker.report("state-machine-safety", message);
     }
   }
 

@@ -129,7 +129,7 @@ async function mixReleases(world: FoundingWorld): Promise<void> {
     await world.run(world.random.nextInt(300));
   }
   await world.expectWorking(nodes);
-  await world.expect("histories-apart", "all members store the same ID", () =>
+  await world.expect("state-machine-safety", "all members store the same ID", () =>
     nodes.every(({ storedId }) => storedId !== undefined && storedId === world.node(1).storedId),
   );
 }
@@ -156,8 +156,6 @@ async function meet(
   await world.run(400);
   network.heal();
   const what = `nodes ${strays.map(({ id }) => id).join(", ")} stop`;
-  await world.expect("stray-stops", what, () =>
-    strays.every(({ failure }) => failure !== undefined),
-  );
+  await world.expect("liveness", what, () => strays.every(({ failure }) => failure !== undefined));
   await world.expectWorking(others);
 }
