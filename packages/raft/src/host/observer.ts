@@ -13,11 +13,9 @@ export type DropReason =
   | "no-member"
   /** The group has stopped on this host. */
   | "group-failed"
-  /** The sender comes from another founding of the group. */
-  | "other-history"
   /** The inbox is full. */
   | "inbox-full"
-  /** The core refused the message; the code is in `detail`. */
+  /** The core or the host refused the message; the code is in `detail`. */
   | "refused";
 
 /** One write to the log, with the updates of all groups. */
