@@ -3,7 +3,7 @@
  * All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
 
-import type { Random } from "@titan/platform";
+import type { BasicClock } from "@titan/platform";
 import type { Commit, ConsistentRead } from "../model/kv/commit.js";
 import { invalidField, started } from "../model/kv/kv-error.js";
 import {
@@ -27,7 +27,6 @@ import type {
 } from "../model/kv/requests.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
-import { randomBytes } from "../model/random-hex.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
@@ -50,6 +49,7 @@ import type {
   WriteCall,
   Written,
 } from "./replication.js";
+import { type OpenedSession, Sessions } from "./sessions.js";
 import { ShardAccess } from "./shard-access.js";
 import { ShardRequests } from "./shard-requests.js";
 import { ShardRoutes } from "./shard-routes.js";
@@ -59,10 +59,6 @@ import { TransactionRecovery } from "./transactions/recovery.js";
 import { TransactionStats } from "./transactions/transaction-stats.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
-const SESSION_ID_BYTES = 16;
-/** How long the opening of a partial session waits for each shard. */
-const PARTIAL_SESSION_MS = 250;
-
 export class Router {
   /** Programs reach this through `RunningNode.router`. */
   readonly ranges: Pick<Replication, "take" | "deleteRange"> = this;
@@ -70,7 +66,7 @@ export class Router {
   readonly transactionStats = new TransactionStats();
   readonly recovery: TransactionRecovery;
   readonly #features: FeatureGate;
-  readonly #random: Random;
+  readonly #sessions: Sessions;
   readonly #table: ShardTable;
   readonly #routes: ShardRoutes;
   readonly #requests: ShardRequests;
@@ -78,11 +74,10 @@ export class Router {
   readonly #replicationOf: (keyspace: number) => Replication;
 
   constructor(
-    { view, clock, random }: Pick<RoutingDeps, "view" | "clock" | "random">,
+    { view, clock, random }: Pick<RoutingDeps, "view" | "random"> & { readonly clock: BasicClock },
     limits: KvLimits,
     quorum?: QuorumParts,
   ) {
-    this.#random = random;
     this.limits = limits;
     this.#table = new ShardTable(view);
     this.#routes = new ShardRoutes(view);
@@ -98,6 +93,7 @@ export class Router {
       finisher: new Finisher(requests, this.#features),
       stats: this.transactionStats,
     };
+    this.#sessions = new Sessions(shared);
     this.recovery = new TransactionRecovery(shared);
     const raft = raftReplication(shared, limits);
     this.#replicationOf = () => raft;
@@ -269,36 +265,22 @@ export class Router {
 
   /** Opens a session on all shards. @returns its id */
   async openSession(idleTimeoutMs: number, limits: RequestScope): Promise<Uint8Array> {
-    const sessionId = randomBytes(this.#random, SESSION_ID_BYTES);
-    await this.#onAllShards((shard) => this.extendSession(sessionId, shard, idleTimeoutMs, limits));
-    return sessionId;
+    return (await this.#sessions.open(() => true, idleTimeoutMs, limits)).sessionId;
   }
 
   /** Opens a session on the shards that answer promptly. */
-  async openPartialSession(idleTimeoutMs: number, limits: RequestScope) {
-    const sessionId = randomBytes(this.#random, SESSION_ID_BYTES);
-    const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
-    const shards = await Promise.all(
-      this.#table.starts.map((start, shard) =>
-        this.extendSession(sessionId, shard, idleTimeoutMs, { ...limits, timeoutMs }).then(
-          () => ({ start, open: true }),
-          // A write that needs the shard meets the error again when it extends the session.
-          () => ({ start, open: false }),
-        ),
-      ),
-    );
-    return { sessionId, partial: shards.every(({ open }) => open) ? undefined : { shards } };
+  openPartialSession(idleTimeoutMs: number, limits: RequestScope): Promise<OpenedSession> {
+    return this.#sessions.open(() => false, idleTimeoutMs, limits);
   }
 
-  /** Opens a session on one shard. */
-  async extendSession(
+  /** Adds a shard to a session. @returns that session, or a new one that replaces it */
+  extendSession(
     sessionId: Uint8Array,
     shard: number,
     idleTimeoutMs: number,
     limits: RequestScope,
-  ): Promise<void> {
-    const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
-    await this.#requests.write(shard, body, undefined, limits);
+  ): Promise<OpenedSession> {
+    return this.#sessions.extend(sessionId, shard, idleTimeoutMs, limits);
   }
 
   /** Closes a session on all shards. An unknown session is ignored. */

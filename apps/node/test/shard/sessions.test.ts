@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { decodeResult } from "../../src/shard/commands/command-codec.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
+import { withStamp } from "../../src/shard/commands/session-id.js";
 import {
   MAX_ANSWER_BYTES,
   MAX_SESSIONS,
@@ -123,6 +124,20 @@ test.each([false, true])("the idlest sessions end first (reopened: %s)", async (
     await open(one, IDLE_MS);
     expect(await write(id(1, 0, one), IDLE_MS)).toMatchObject({ value: at + 1 });
   }
+});
+
+test("a stamped session stays closed after a restart and a snapshot", async () => {
+  const stamped = (stamp: number) => Buffer.from(withStamp(Buffer.alloc(16), stamp));
+  await open(stamped(5));
+  await bench.run({ type: "close-session", sessionId: stamped(5) });
+  await bench.machine.close();
+  bench = await bench.reopen();
+  const { index, bytes } = await bench.snapshot();
+  bench = await MachineBench.open();
+  await bench.restore(index, bytes);
+  await expect(open(stamped(5))).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+  await open(stamped(6));
+  expect(await write(id(1, 0, stamped(6)))).toMatchObject({ value: 1 });
 });
 
 test("opening a session again keeps its answers", async () => {

@@ -77,7 +77,7 @@ export class SessionPool {
   async #extend(scope: CallScope, session: WriteSession, shard: number): Promise<void> {
     const answer = await this.#open(scope, { sessionId: session.id, shard });
     if (Buffer.compare(answer.sessionId, session.id) === 0) session.missing.delete(shard);
-    // An older server has opened a complete session instead. This one is left to expire.
+    // The server has opened a new session instead. This one is left to expire.
     else if (this.#sessions.delete(session)) this.#add(answer);
   }
 

@@ -230,8 +230,8 @@ export class KvCalls implements KvCallTable {
         const { sessionId, shard } = request.extend;
         checkSessionId("extend.session_id", sessionId);
         router.checkShards("extend.shard", [shard]);
-        await router.extendSession(sessionId, shard, idleTimeoutMs, limits);
-        return { sessionId, idleTimeoutMs };
+        const session = await router.extendSession(sessionId, shard, idleTimeoutMs, limits);
+        return { ...session, idleTimeoutMs };
       }
       if (request.allowPartial === true) {
         return { ...(await router.openPartialSession(idleTimeoutMs, limits)), idleTimeoutMs };

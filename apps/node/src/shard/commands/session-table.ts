@@ -17,6 +17,7 @@ import {
   ANSWER_PREFIX,
   answerKey,
   answerOf,
+  ENDED_STAMP_KEY,
   SESSION_PREFIX,
   sessionIdOf,
   sessionKey,
@@ -24,6 +25,7 @@ import {
 import type { StoreReader } from "../store/shard-store.js";
 import { refusal, type ShardRefusal, type WriteId } from "./definition.js";
 import { isTakeResult } from "./range-commands.js";
+import { stampOf } from "./session-id.js";
 
 export const MAX_SESSIONS = 4096;
 export const MAX_UNCONFIRMED = 256;
@@ -63,13 +65,15 @@ export class SessionTable {
   #earliestIdleMs = Infinity;
   #answers = 0;
   #answerBytes = 0;
+  /** The highest stamp of a session that has ended; see `session-id.ts`. */
+  #endedStamp = 0;
 
   get size(): number {
     return this.#sessions.size;
   }
 
   get records(): number {
-    return this.#sessions.size + this.#answers;
+    return this.#sessions.size + this.#answers + Math.sign(this.#endedStamp);
   }
 
   /** No session is idle for too long before this. */
@@ -99,6 +103,8 @@ export class SessionTable {
       answerBytes += value.length;
       if (usage.usedIndex > session.usedIndex) Object.assign(session, usage);
     }
+    const ended = db.getSync(ENDED_STAMP_KEY);
+    this.#endedStamp = ended === undefined ? 0 : readerOf(ended).varint();
     this.#sessions = loaded;
     this.#answers = answers;
     this.#answerBytes = answerBytes;
@@ -113,6 +119,14 @@ export class SessionTable {
     }
     const name = toMapKey(sessionId);
     const known = this.#sessions.get(name);
+    if (known === undefined && (stampOf(sessionId) ?? Infinity) <= this.#endedStamp) {
+      const metadata = { ended: String(this.#endedStamp) };
+      throw new KvError({
+        code: "SESSION_EXPIRED",
+        message: "the session may have ended",
+        metadata,
+      });
+    }
     if (known === undefined && this.#sessions.size >= MAX_SESSIONS) this.#evict(state);
     const session: Session = {
       id: Uint8Array.from(sessionId),
@@ -234,6 +248,13 @@ export class SessionTable {
       state.removeRecord(answerKey(session.id, slot));
       this.#forget(answer);
     }
+    const stamp = stampOf(session.id) ?? 0;
+    if (stamp <= this.#endedStamp) return;
+    this.#endedStamp = stamp;
+    const writer = new ByteWriter(16);
+    writer.u8(VERSION);
+    writer.varint(stamp);
+    state.putRecord(ENDED_STAMP_KEY, writer.finish());
   }
 
   #forget(answer: Answer | undefined): void {

@@ -1,0 +1,134 @@
+/** Opens sessions on the shards. Safety does not depend on the clock in their stamps. */
+
+import type { BasicClock, Random } from "@titan/platform";
+import { KvError } from "../model/kv/kv-error.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { randomBytes } from "../model/random-hex.js";
+import { Deadline, type RequestScope } from "../model/request-scope.js";
+import { RANDOM_ID_BYTES, stampOf, withStamp } from "../shard/commands/session-id.js";
+import type { FeatureGate } from "./feature-gate.js";
+import type { ShardRequests } from "./shard-requests.js";
+import type { ShardTable } from "./shard-table.js";
+
+interface SessionsDeps {
+  readonly clock: BasicClock;
+  readonly random: Random;
+  readonly table: ShardTable;
+  readonly features: FeatureGate;
+  readonly requests: ShardRequests;
+}
+
+export interface OpenedSession {
+  readonly sessionId: Uint8Array;
+  /** Present if shards were left out. */
+  readonly partial?: { readonly shards: { start: string; open: boolean }[] } | undefined;
+}
+
+/** How long the opening of a partial session waits for each shard. */
+const PARTIAL_SESSION_MS = 250;
+/** A client's ID with a stamp further ahead is not accepted, since it could use up all stamps. */
+const MAX_AHEAD_MS = 24 * 3_600_000;
+const MAX_ATTEMPTS = 8;
+/** A repeated attempt aims this much higher, doubling, because more sessions end meanwhile. */
+const LEAD_MS = 10;
+
+export class Sessions {
+  readonly #deps: SessionsDeps;
+  /** How far the stamps of other nodes are known to be ahead of the wall clock. */
+  #offsetMs = 0;
+  #lastStamp = 0;
+
+  constructor(deps: SessionsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Opens a new session on the shards that are needed, and on others that answer promptly. */
+  async open(
+    isNeeded: (shard: number) => boolean,
+    idleTimeoutMs: number,
+    limits: RequestScope,
+  ): Promise<OpenedSession> {
+    const deadline = new Deadline(this.#deps.clock, limits);
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+      try {
+        return await this.#openOnce(isNeeded, idleTimeoutMs, deadline.limits());
+      } catch (error) {
+        const ended = endedStampOf(error);
+        if (ended === undefined) throw error;
+        const wanted = ended + 1 + LEAD_MS * (2 ** attempt - 1);
+        this.#offsetMs += Math.max(0, wanted - this.#nowMs());
+      }
+    }
+    const message = "newer sessions ended before this one could be opened; try again";
+    throw new KvError({ code: "OVERLOADED", message });
+  }
+
+  /** Adds a shard to a session, or opens a new one if the shard may have ended that session. */
+  async extend(
+    sessionId: Uint8Array,
+    shard: number,
+    idleTimeoutMs: number,
+    limits: RequestScope,
+  ): Promise<OpenedSession> {
+    const deadline = new Deadline(this.#deps.clock, limits);
+    const stamp = stampOf(sessionId);
+    if (stamp === undefined || (this.#usesStamps && stamp <= this.#nowMs() + MAX_AHEAD_MS)) {
+      try {
+        await this.#openOn(shard, sessionId, idleTimeoutMs, limits);
+        return { sessionId };
+      } catch (error) {
+        if (endedStampOf(error) === undefined) throw error;
+      }
+    }
+    return this.open((other) => other === shard, idleTimeoutMs, deadline.limits());
+  }
+
+  async #openOnce(
+    isNeeded: (shard: number) => boolean,
+    idleTimeoutMs: number,
+    limits: RequestScope,
+  ): Promise<OpenedSession> {
+    const sessionId = this.#newId();
+    const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
+    const shards = await Promise.all(
+      this.#deps.table.starts.map((start, shard) => {
+        const scope = isNeeded(shard) ? limits : { ...limits, timeoutMs };
+        return this.#openOn(shard, sessionId, idleTimeoutMs, scope).then(
+          () => ({ start, open: true }),
+          (error: unknown) => {
+            if (isNeeded(shard) || endedStampOf(error) !== undefined) throw error;
+            // A write that needs the shard meets the error again when it extends the session.
+            return { start, open: false };
+          },
+        );
+      }),
+    );
+    return { sessionId, partial: shards.every(({ open }) => open) ? undefined : { shards } };
+  }
+
+  #openOn(shard: number, sessionId: Uint8Array, idleTimeoutMs: number, limits: RequestScope) {
+    const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
+    return this.#deps.requests.write(shard, body, undefined, limits);
+  }
+
+  #newId(): Uint8Array {
+    const random = randomBytes(this.#deps.random, RANDOM_ID_BYTES);
+    if (!this.#usesStamps) return random;
+    this.#lastStamp = Math.max(this.#lastStamp + 1, this.#nowMs());
+    return withStamp(random, this.#lastStamp);
+  }
+
+  get #usesStamps(): boolean {
+    return this.#deps.features.has(FEATURE_LEVELS.corrections);
+  }
+
+  #nowMs(): number {
+    return Math.floor(this.#deps.clock.wallMs()) + this.#offsetMs;
+  }
+}
+
+/** The stamp that a new session must exceed, if that is why a shard has refused one. */
+function endedStampOf(error: unknown): number | undefined {
+  const ended = error instanceof KvError ? error.metadata["ended"] : undefined;
+  return ended === undefined ? undefined : Number(ended);
+}

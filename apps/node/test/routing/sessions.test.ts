@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
+import { openMachineRouter } from "../support/machine-router.js";
+
+const IDLE_MS = 1_000;
+const KEY = Buffer.from("n");
+
+async function setUp() {
+  const { router, call, controls, clock } = await openMachineRouter();
+  const open = () => router.openSession(IDLE_MS, call.limits);
+  const close = (sessionId: Uint8Array) => router.closeSession(sessionId, call.limits);
+  const extend = (sessionId: Uint8Array) =>
+    router.extendSession(sessionId, router.shardOf(KEY), IDLE_MS, call.limits);
+  const add = (sessionId: Uint8Array) => {
+    const writeId = { sessionId, sequence: 1, acknowledgedBelow: 0 };
+    return router.increment({ key: KEY, delta: 1, ttlMs: 0 }, { ...call, writeId }).then(
+      ({ value }) => value,
+      (error: { code: string }) => error.code,
+    );
+  };
+  return { router, call, controls, clock, open, close, extend, add };
+}
+
+test.each(["closed", "idle"])("a late extension does not reopen a %s session", async (end) => {
+  const { controls, open, close, extend, add } = await setUp();
+  const sessionId = await open();
+  expect(await add(sessionId)).toBe(1);
+  if (end === "closed") await close(sessionId);
+  else controls.nowMs += IDLE_MS;
+  expect(await add(sessionId)).toBe("SESSION_EXPIRED");
+  await extend(sessionId);
+  expect(await add(sessionId)).toBe("SESSION_EXPIRED");
+});
+
+test("a session is extended to a shard, or replaced if a newer one has ended there", async () => {
+  const { router, call, controls, open, close, extend, add } = await setUp();
+  controls.failing = router.shardOf(KEY);
+  const first = await router.openPartialSession(IDLE_MS, call.limits);
+  const second = await router.openPartialSession(IDLE_MS, call.limits);
+  controls.failing = undefined;
+  expect((await extend(first.sessionId)).sessionId).toEqual(first.sessionId);
+  await close(await open());
+  expect((await extend(first.sessionId)).sessionId).toEqual(first.sessionId);
+  const { sessionId } = await extend(second.sessionId);
+  expect([await add(second.sessionId), await add(sessionId)]).toEqual(["SESSION_EXPIRED", 1]);
+});
+
+test("sessions open after one from a node whose clock is ahead has ended", async () => {
+  const { open, close, extend, add } = await setUp();
+  const ahead = Buffer.from(await open());
+  ahead.writeUIntBE(ahead.readUIntBE(16, 6) + 3_600_000, 16, 6);
+  expect((await extend(ahead)).sessionId).toEqual(ahead);
+  await close(ahead);
+  expect(await add(await open())).toBe(1);
+});
+
+test("an ID with an impossible stamp is replaced, so that it cannot block later sessions", async () => {
+  const { open, close, extend, add } = await setUp();
+  const damaged = Buffer.from(await open()).fill(0xff);
+  expect((await extend(damaged)).sessionId).not.toEqual(damaged);
+  await close(damaged);
+  expect(await add(await open())).toBe(1);
+});
+
+test("no stamped ID reaches a log that an older release applies", async () => {
+  const { controls, open, extend } = await setUp();
+  const stamped = await open();
+  controls.level = FEATURE_LEVELS.transactions;
+  expect([(await open()).length, (await extend(stamped)).sessionId.length]).toEqual([16, 16]);
+});
