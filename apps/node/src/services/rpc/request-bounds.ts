@@ -6,6 +6,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { Status } from "nice-grpc";
+import type { Outcome } from "../../model/kv/kv-error.js";
 import {
   type MemoryBudget,
   Reservation,
@@ -70,17 +71,32 @@ export async function boundUploads(
     const base = call as ReturnType<ServerInterceptor>;
     const { decoder, stream } = call as Partial<Internals>;
     if (decoder === undefined || stream === undefined) return base;
+    const mayHaveServed = trackServed(call, requestStream);
     const write = decoder.write.bind(decoder);
     let upload: Upload | undefined;
     decoder.write = (data) => {
       const messages = write(data);
       if (upload === undefined && decoder.readMessageRemaining === 0) return messages;
-      upload ??= new Upload(deps, call, requestStream);
+      upload ??= new Upload(deps, call, requestStream, mayHaveServed);
       upload.onData(messages.length > 0);
       return messages;
     };
     return base;
   };
+}
+
+/** @returns a test of whether a stream has passed on a request, which may be applied by now */
+function trackServed(call: ServerInterceptingCallInterface, isStream: boolean): () => boolean {
+  const { decoder } = call as Partial<Internals>;
+  if (!isStream || decoder === undefined) return () => isStream;
+  const write = decoder.write.bind(decoder);
+  let hasServed = false;
+  decoder.write = (data) => {
+    const messages = write(data);
+    hasServed ||= messages.length > 0;
+    return messages;
+  };
+  return () => hasServed;
 }
 
 /** The requests of one call that arrive in pieces. */
@@ -89,13 +105,20 @@ class Upload implements Stallable {
   readonly #deps: UploadDeps;
   readonly #call: ServerInterceptingCallInterface & Internals;
   readonly #isStream: boolean;
+  readonly #mayHaveServed: () => boolean;
   readonly #memory: Reservation;
   #waiting: AbortController | undefined;
   #isReceiving = false;
   #checks = 0;
   #progress = { checks: 0, missing: 0 };
 
-  constructor(deps: UploadDeps, call: ServerInterceptingCallInterface, isStream: boolean) {
+  constructor(
+    deps: UploadDeps,
+    call: ServerInterceptingCallInterface,
+    isStream: boolean,
+    mayHaveServed: () => boolean,
+  ) {
+    this.#mayHaveServed = mayHaveServed;
     this.#deps = deps;
     this.#call = call as ServerInterceptingCallInterface & Internals;
     this.#isStream = isStream;
@@ -143,7 +166,7 @@ class Upload implements Stallable {
     decoder.readPartialMessage = [];
     decoder.write = () => [];
     // Earlier calls of a pipeline may have been applied, so its status must claim no outcome.
-    if (stream.headersSent) return stream.close(constants.NGHTTP2_CANCEL);
+    if (stream.headersSent || this.#mayHaveServed()) return stream.close(constants.NGHTTP2_CANCEL);
     this.#call.sendStatus(this.#deps.refusal);
     // Otherwise the client sends the rest anyway.
     setImmediate(() => stream.close());
@@ -216,21 +239,27 @@ const IS_OVERSIZED = /^Received message .*larger than/;
  * grpc-js refuses a request beyond `limitBytes` with a bare status. This puts ours in its place.
  */
 export async function explainOversizedRequests(limitBytes: number): Promise<ServerInterceptor> {
-  const message =
-    `the request exceeds the maximum of ${limitBytes} bytes; the request was not applied: ` +
-    "send less at once, or raise --max-value-bytes and --max-batch-bytes";
-  const refusal = await richStatus({
-    status: Status.INVALID_ARGUMENT,
-    message,
-    reason: "REQUEST_TOO_LARGE",
-    metadata: { limit: String(limitBytes), outcome: "not-applied" },
-    retryMs: undefined,
-  });
+  const refusalWith = (outcome: Outcome, effect: string): Promise<Refusal> =>
+    richStatus({
+      status: Status.INVALID_ARGUMENT,
+      message:
+        `the request exceeds the maximum of ${limitBytes} bytes; ${effect}: ` +
+        "send less at once, or raise --max-value-bytes and --max-batch-bytes",
+      reason: "REQUEST_TOO_LARGE",
+      metadata: { limit: String(limitBytes), outcome },
+      retryMs: undefined,
+    });
+  const first = await refusalWith("not-applied", "the request was not applied");
+  const later = await refusalWith("unknown", "earlier ones in its stream may have been applied");
 
-  return (_method, call) => {
+  return ({ requestStream }, call) => {
+    const mayHaveServed = trackServed(call, requestStream);
     const sendStatus = call.sendStatus.bind(call);
     // The innermost call refuses without asking any interceptor, so its method is replaced.
-    call.sendStatus = (sent) => sendStatus(isOversized(sent) ? refusal : sent);
+    call.sendStatus = (sent) => {
+      const refusal = mayHaveServed() ? later : first;
+      sendStatus(isOversized(sent) ? refusal : sent);
+    };
     return call as ReturnType<ServerInterceptor>;
   };
 }
