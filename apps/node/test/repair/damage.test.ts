@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { Deadline } from "../../src/model/request-scope.js";
+import { listQuorum } from "../../src/routing/quorum/quorum-list.js";
 import { AREA } from "../../src/routing/quorum/store-keys.js";
 import { keyOf, PASS_MS, Rig, VALUE } from "./rig.js";
 
@@ -25,6 +27,27 @@ test("a damaged record is not absent after a restart, until it is repaired", asy
   rig.away.clear();
   await rig.run(2 * PASS_MS);
   expect([read(rig), notes(rig)]).toEqual([1, []]);
+});
+
+test("a scan that relies on a damaged record fails, unless its range excludes the key", async () => {
+  const rig = await restarted([1, 2]);
+  const list = async (from: string, to: string, reverse = false) => {
+    const bounds = { from: Buffer.from(from), to: Buffer.from(to), afterFrom: false, reverse };
+    const page = { maxKeys: 10, maxBytes: 1_000, keysOnly: false };
+    const request = { range: { keyspace: 2, ...bounds }, page, shards: [0] };
+    const settings = { r: 2, w: 2, sloppy: false } as never;
+    const deadline = new Deadline(rig.clock, { timeoutMs: 100 });
+    const listed = listQuorum(rig.node(3).quorum.parts, request, settings, deadline).then(
+      ({ records }) => records.length,
+      () => "failed",
+    );
+    await rig.run(200);
+    return listed;
+  };
+  expect([await list("", ""), await list("d", "e", true)]).toEqual(["failed", "failed"]);
+  expect([await list("", "damaged"), await list("e", "")]).toEqual([0, 0]);
+  rig.away.clear();
+  expect(await list("", "")).toBe(1);
 });
 
 test("a damaged record that no other holder has is absent after a minute", async () => {

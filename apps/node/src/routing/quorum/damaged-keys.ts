@@ -3,7 +3,8 @@
 import { EMPTY } from "@titan/versions";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { Timers } from "../../model/waiting.js";
-import { AREA, inArea } from "./store-keys.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
+import { AREA, inArea, keyspaceOfRecord, userKeyOf } from "./store-keys.js";
 import type { Stored, SyncedStore } from "./synced-store.js";
 
 /** A damaged record is reported as absent only after the other holders have had this long to repair it. */
@@ -48,6 +49,16 @@ export class DamagedKeys {
     }
     entry.untilMs = canRepair() ? Math.min(entry.untilMs, nowMs + DAMAGE_MEMORY_MS) : Infinity;
     return true;
+  }
+
+  /** The user keys in a range, in no order. */
+  within({ keyspace, from, afterFrom, to }: ShardRange): Uint8Array[] {
+    this.#load();
+    return [...this.#keys.values()]
+      .filter(({ storeKey }) => keyspaceOfRecord(storeKey) === keyspace)
+      .map(({ storeKey }) => userKeyOf(storeKey))
+      .filter((key) => Buffer.compare(key, from) >= (afterFrom ? 1 : 0))
+      .filter((key) => to.length === 0 || Buffer.compare(key, to) < 0);
   }
 
   #remember(storeKey: Uint8Array): void {

@@ -1,8 +1,10 @@
 /** What this node does for a coordinator, as a holder or as a fallback. Callers check the epoch. */
 
 import { EMPTY } from "@titan/versions";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
+import type { ShardRange } from "../../shard/shard-replica.js";
 import { DamagedKeys } from "./damaged-keys.js";
 import type { HintStore } from "./hint-store.js";
 import type { LocalParts } from "./quorum-parts.js";
@@ -41,6 +43,16 @@ export class LocalReplica {
       this.#disk.failure === undefined &&
       this.#parts.refusal?.(0) === undefined
     );
+  }
+
+  /** The first user keys of a range. Damaged ones are included, so that they do not seem absent. */
+  keys(range: ShardRange, limit: number): Uint8Array[] {
+    const stored = this.#parts.store.userKeys(range, limit);
+    const damaged = this.#damaged.within(range);
+    if (damaged.length === 0) return stored;
+    const all = new Map([...stored, ...damaged].map((key) => [toMapKey(key), key]));
+    const direction = range.reverse ? -1 : 1;
+    return [...all.values()].sort((a, b) => direction * Buffer.compare(a, b)).slice(0, limit);
   }
 
   /** A node that is not a holder answers from its hints. */

@@ -98,12 +98,12 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 }
 
 export function serveLists(parts: QuorumParts): void {
-  const { epochs, local, placement, salvage, self, store } = parts;
+  const { epochs, local, placement, salvage, self } = parts;
   epochs.serve("quorumList", async (_from, body, { memory }) => {
     const { range, page, shards } = decodeRequest(body);
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
-    const keys = store.userKeys(range, MAX_EXAMINED_KEYS);
+    const keys = local.keys(range, MAX_EXAMINED_KEYS);
     const maxBytes = Math.min(page.maxBytes, MAX_CALL_BYTES);
     const writer = new ByteWriter();
     let through = keys[MAX_EXAMINED_KEYS - 1];
