@@ -18,6 +18,7 @@ import {
 import { isLockedResult } from "./commands/command-runner.js";
 import { LockQueue } from "./lock-queue.js";
 import type { LockWaits } from "./lock-waits.js";
+import { LogTail } from "./log-tail.js";
 import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
 import { type ShardClock, waitsForTime } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
@@ -38,6 +39,7 @@ export interface ProposerInit {
       command: Uint8Array,
       limits: RequestScope,
       send: (limits: RequestScope) => Promise<Uint8Array>,
+      log?: LogTail,
     ): Promise<Uint8Array>;
   };
 }
@@ -54,6 +56,7 @@ export class ShardProposer {
   readonly #machine: ShardMachine;
   readonly #clock: ShardClock;
   readonly #queue: LockQueue;
+  readonly #tail: LogTail;
 
   constructor(
     init: ProposerInit,
@@ -66,6 +69,7 @@ export class ShardProposer {
     this.#group = group;
     this.#machine = machine;
     this.#clock = clock;
+    this.#tail = new LogTail(group, init.ports.clock);
     this.#queue = new LockQueue({
       machine,
       waits,
@@ -96,7 +100,13 @@ export class ShardProposer {
     const result =
       quotas === undefined || quotas.isEmpty
         ? this.#submit(command, limits)
-        : quotas.admitWrite(shard, command, limits, (left) => this.#submit(command, left));
+        : quotas.admitWrite(
+            shard,
+            command,
+            limits,
+            (left) => this.#submit(command, left),
+            this.#tail,
+          );
     return traced(limits, "raft.propose", shard, result);
   }
 

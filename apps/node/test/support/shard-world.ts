@@ -21,6 +21,7 @@ import {
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import { type OpenShardReplica, openShardReplica } from "../../src/shard/open-shard-replica.js";
 import type { ShardOptions } from "../../src/shard/shard-options.js";
+import type { ProposerInit } from "../../src/shard/shard-proposer.js";
 
 export interface ShardNode {
   readonly id: number;
@@ -36,6 +37,7 @@ export interface ShardWorldOptions {
   readonly host?: RaftHostOptions;
   readonly compaction?: CompactionOptions;
   readonly droppedKeyspaces?: () => readonly number[];
+  readonly quotas?: (node: number) => NonNullable<ProposerInit["quotas"]>;
   /** @default one that has long been agreed on */
   readonly time?: (clock: ManualClock) => ClusterTime;
 }
@@ -101,7 +103,7 @@ export class ShardWorld {
         { tickMs: 10, quiesceTicks: 1_000_000, ...this.#options.host },
       ),
     );
-    const { shard, compaction, droppedKeyspaces } = this.#options;
+    const { shard, compaction, droppedKeyspaces, quotas } = this.#options;
     const replica = await this.settled(
       openShardReplica(host, {
         shard: 0,
@@ -112,6 +114,7 @@ export class ShardWorld {
         ...(founders && { founders }),
         ...(shard && { options: shard }),
         ...(droppedKeyspaces && { droppedKeyspaces }),
+        ...(quotas && { quotas: quotas(id) }),
         group: { ...GROUP, ...(compaction && { compaction }) },
       }),
     );

@@ -1,8 +1,8 @@
 /**
  * Admits the writes that this node proposes to one keyspace with a limit on keys or bytes.
  *
- * A write reserves its growth until it is answered. It is refused only if applied data leaves no
- * room for it. If reservations are in the way it waits, because those writes may add nothing.
+ * A write reserves its growth until its outcome is known. It is refused only if applied data leaves
+ * no room for it. If reservations are in the way it waits, because those writes may add nothing.
  * An overwrite counts on the room of the old value, so if that shrinks first, it reserves more.
  *
  * Other nodes admit writes at the same time. Between two exchanges of usage, each may admit a small
@@ -12,9 +12,10 @@
  */
 
 import { toMapKey } from "../../model/kv/keyspace.js";
-import type { KvError } from "../../model/kv/kv-error.js";
+import { KvError } from "../../model/kv/kv-error.js";
 import { Deadline, limitsRefusal, type RequestScope } from "../../model/request-scope.js";
 import { sleep, type Timers } from "../../model/waiting.js";
+import type { LogTail } from "../../shard/log-tail.js";
 import type { Usage } from "../../shard/state/shard-usage.js";
 
 /** The share of a quota that all nodes together may admit without asking each other. */
@@ -36,6 +37,8 @@ export interface GatedWrite {
   growth(sizeOf: (key: Uint8Array) => number): Usage;
   /** Another shard may use the room that it frees, so `growth` does not show that. */
   readonly isPartOfMove?: boolean;
+  /** The log that it goes through, unless it is a quorum write. */
+  readonly log?: LogTail | undefined;
   send(limits: RequestScope): Promise<Uint8Array>;
 }
 
@@ -100,7 +103,7 @@ export class QuotaGate {
 
   /** Sends the writes of a shard in order. Rejects with `QUOTA_EXCEEDED` or `TIMED_OUT`. */
   admit(write: GatedWrite): Promise<Uint8Array> {
-    if (!this.#waiting.has(write.shard)) {
+    if (!this.#waiting.has(write.shard) && write.log?.isInheriting !== true) {
       const need = this.#needOf(write);
       if (need.keys + need.bytes > 0) this.#recount(add(need, this.#intent));
       const room = subtract(this.#room(Infinity), this.#intent);
@@ -167,6 +170,7 @@ export class QuotaGate {
 
   /** @returns false if the write has to go on waiting */
   #decide({ write, deadline, round, resolve, reject }: Waiter): boolean {
+    if (write.log?.isInheriting === true) return false;
     const deps = this.#deps;
     const need = this.#needOf(write);
     if (!excess(need, this.#intent) && !excess(need, this.#room(Infinity))) {
@@ -229,12 +233,23 @@ export class QuotaGate {
   async #send(write: GatedWrite, need: Need, limits: RequestScope): Promise<Uint8Array> {
     this.#reserve(need, 1);
     if (need.reused.keys + need.reused.bytes > 0) this.#overwrites.set(need, write);
+    const { log } = write;
+    const term = log?.term ?? 0;
     try {
-      return await write.send(limits);
-    } finally {
-      this.#reserve(need, -1);
-      this.#overwrites.delete(need);
+      const result = await write.send(limits);
+      this.#release(need);
+      return result;
+    } catch (error) {
+      const mayBeApplied = error instanceof KvError && error.outcome === "unknown";
+      if (mayBeApplied && log !== undefined) void log.decided(term).then(() => this.#release(need));
+      else this.#release(need);
+      throw error;
     }
+  }
+
+  #release(need: Need): void {
+    this.#reserve(need, -1);
+    this.#overwrites.delete(need);
   }
 
   #reserve(need: Need, change: 1 | -1): void {

@@ -115,13 +115,14 @@ export class Quotas {
     command: Uint8Array,
     limits: RequestScope,
     send: GatedWrite["send"],
+    log?: GatedWrite["log"],
   ): Promise<Uint8Array> {
     const given = decodeCommand(command).body;
     const body = keyWriteIn(given) ?? given;
     const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
     const limited = this.#byNumber.get(keyspace);
     if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
-    const write = { shard, limits, send, growth: growthOf(body) };
+    const write = { shard, limits, send, log, growth: growthOf(body) };
     if (given.type !== "prepare" && given.type !== "decide") return limited.gate.admit(write);
     const { then, credit } = given;
     const credited = credit && {

@@ -1,0 +1,58 @@
+/** Tells when the entries at the end of a replica's log can no longer change its state unnoticed. */
+
+import type { RaftGroup } from "@titan/raft";
+import type { Timers } from "../model/waiting.js";
+
+const POLL_MS = 20;
+
+interface Waiter {
+  readonly term: number;
+  readonly lastIndex: number;
+  readonly resolve: () => void;
+}
+
+export class LogTail {
+  readonly #group: RaftGroup;
+  readonly #clock: Timers;
+  /** Raft's limit on uncommitted entries bounds them. */
+  readonly #waiters = new Set<Waiter>();
+  #appliedTerm = 0;
+
+  constructor(group: RaftGroup, clock: Timers) {
+    this.#group = group;
+    this.#clock = clock;
+  }
+
+  get term(): number {
+    return this.#group.term;
+  }
+
+  /** Whether this replica leads, but has yet to apply the entries of earlier leaders. */
+  get isInheriting(): boolean {
+    const group = this.#group;
+    if (this.#appliedTerm === group.term || group.role !== "leader") return false;
+    this.#appliedTerm = group.termAt(group.status().appliedIndex) ?? 0;
+    return this.#appliedTerm !== group.term;
+  }
+
+  /** Resolves when all that was proposed here in `term` so far is applied, or never will be. */
+  decided(term: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#waiters.size === 0) this.#clock.schedule(POLL_MS, () => this.#poll());
+      this.#waiters.add({ term, lastIndex: this.#group.status().lastIndex, resolve });
+    });
+  }
+
+  #poll(): void {
+    const { state, term, appliedIndex } = this.#group.status();
+    const appliedTerm = this.#group.termAt(appliedIndex) ?? 0;
+    for (const waiter of this.#waiters) {
+      // In a later term the log may have been cut, and another leader may still have the entry.
+      const isApplied = term === waiter.term && appliedIndex >= waiter.lastIndex;
+      if (state === "running" && !isApplied && appliedTerm <= waiter.term) continue;
+      this.#waiters.delete(waiter);
+      waiter.resolve();
+    }
+    if (this.#waiters.size > 0) this.#clock.schedule(POLL_MS, () => this.#poll());
+  }
+}
