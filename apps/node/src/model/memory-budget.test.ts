@@ -58,6 +58,15 @@ test("one owner leaves half to the others, and small reads pass a full budget", 
   expect(hold("greedy").take(1024)).toBe(true);
 });
 
+test("an owner that holds nothing passes a full budget with one call, but no equal that waits", () => {
+  const { hold } = setUp(32 * MIB);
+  for (const owner of ["a", "b"]) hold(owner, 16 * MIB);
+  void hold("a").reserve(MIB, SOON);
+  expect(["c", "c", "d"].map((owner) => hold(owner).take(MIB))).toEqual([true, false, true]);
+  expect(hold("e").reserve(2 * MIB, SOON)).toBeDefined();
+  expect(hold("f").take(MIB)).toBe(false);
+});
+
 test("the owner that holds least is served first", () => {
   const { hold } = setUp(8 * MIB);
   const [leaving] = [hold("a", MIB), hold("b", 3 * MIB), hold("c", 4 * MIB)];

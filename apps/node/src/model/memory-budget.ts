@@ -14,6 +14,8 @@ export const UNCOUNTED_BYTES = 256;
 /** Reservations up to this size may use a reserve, so that they do not queue behind large ones. */
 export const SMALL_BYTES = 16 * 1024;
 const RESERVE = 0.25;
+/** An owner that holds almost nothing may use this part of it, so as not to wait for stalled ones. */
+const FIRST_RESERVE = RESERVE / 2;
 const CHECK_MS = 250;
 
 /** The memory of one attempt at a call, for the code that reads values. */
@@ -34,6 +36,8 @@ export interface Stallable {
   readonly owner: string;
   /** Called four times per second, unless the node itself is too busy to make progress. */
   isStalled(): boolean;
+  /** Whether it is late only because its connection is slow, as of the last check. */
+  readonly isSlow?: boolean;
   /** Must lead to the release of its memory. */
   evict(): void;
 }
@@ -95,12 +99,18 @@ export class MemoryBudget {
   hasRoom(owner: string, isSmall = false): boolean {
     const reserve = isSmall ? RESERVE * this.#limit : 0;
     if (this.#total >= this.#limit + reserve) return false;
-    return (this.#held.get(owner) ?? 0) < this.#limit / 2 + reserve;
+    return this.#heldBy(owner) < this.#limit / 2 + reserve;
+  }
+
+  /** Whether an owner that holds almost nothing may take `bytes` from the reserve. */
+  hasFirstRoom(owner: string, bytes: number): boolean {
+    const fits = this.#total + bytes < this.#limit * (1 + FIRST_RESERVE);
+    return fits && this.#heldBy(owner) < SMALL_BYTES && this.#leastOfWaiting() >= SMALL_BYTES;
   }
 
   /** A negative amount gives back. */
   add(owner: string, bytes: number): void {
-    const held = (this.#held.get(owner) ?? 0) + bytes;
+    const held = this.#heldBy(owner) + bytes;
     if (held === 0) this.#held.delete(owner);
     else this.#held.set(owner, held);
     this.#total += bytes;
@@ -132,12 +142,26 @@ export class MemoryBudget {
     this.#stallable.delete(holder);
   }
 
+  #heldBy(owner: string): number {
+    return this.#held.get(owner) ?? 0;
+  }
+
+  #leastOfWaiting(): number {
+    let least = Infinity;
+    for (const owner of this.#waiting.keys()) least = Math.min(least, this.#heldBy(owner));
+    return least;
+  }
+
   #check(): void {
     // Small calls and streams wait outside the queue once the reserve is used up too.
     const isFull = this.#total >= this.#limit * (this.#waiting.size > 0 ? 1 : 1 + RESERVE);
-    const victims = [...this.#stallable].filter(
-      (holder) => holder.isStalled() && (isFull || this.#waiting.has(holder.owner)),
-    );
+    const least = this.#leastOfWaiting();
+    const victims = [...this.#stallable].filter((holder) => {
+      if (!holder.isStalled()) return false;
+      if (holder.isSlow !== true) return isFull || this.#waiting.has(holder.owner);
+      // Its own calls, or those of an equal, would only take its place and be evicted in turn.
+      return isFull && 2 * least < this.#heldBy(holder.owner);
+    });
     this.#hasEvicted = victims.length > 0;
     for (const holder of victims) holder.evict();
     this.#isChecking = this.#stallable.size > 0;
@@ -167,7 +191,7 @@ export class MemoryBudget {
     let next: string | undefined;
     let least = this.#limit / 2;
     for (const owner of this.#waiting.keys()) {
-      const held = this.#held.get(owner) ?? 0;
+      const held = this.#heldBy(owner);
       const isNewer = this.#hasEvicted && next !== undefined && held === least;
       if (held >= least && !isNewer) continue;
       next = owner;
@@ -229,7 +253,8 @@ export class Reservation implements ReadMemory {
 
   /** Whether it could grow to `bytes` without waiting. */
   hasRoom(bytes: number): boolean {
-    return this.budget.hasRoom(this.owner, bytes <= SMALL_BYTES);
+    const { budget, owner } = this;
+    return budget.hasRoom(owner, bytes <= SMALL_BYTES) || budget.hasFirstRoom(owner, bytes);
   }
 
   reuse(): void {

@@ -142,7 +142,8 @@ function recordFailure(
 ): void {
   if (!(error instanceof KvError)) throw error;
   if (isLockTimeout(error)) {
-    if (request.stopsAtLock === true || state.deadline.leftMs < MIN_LOCK_WAIT_MS) {
+    const { leftMs, memory } = state.deadline;
+    if (request.stopsAtLock === true || leftMs < MIN_LOCK_WAIT_MS || memory?.isContended === true) {
       throw state.mayBeApplied ? withUnknownOutcome(error) : error;
     }
     // The node is asked again, unless it may be cut off from the finish that others have applied.

@@ -40,6 +40,8 @@ type ShardPart = Part & { readonly shard: number };
 const ANSWER_BYTES = 1024 * 1024;
 /** A transaction may hold locks that those who have the memory wait for, so it soon gives up. */
 const MAX_RESULT_WAIT_MS = 1_000;
+/** Only a write's coordinator knows whether its memory is needed, so it is asked at overdue locks. */
+const COORDINATOR_MEMORY: ReadMemory = { take: () => true, isContended: true };
 
 export class ShardAccess {
   readonly #view: ClusterView;
@@ -185,12 +187,13 @@ export function servePeers(
     const waitedMs = turn === undefined ? 0 : await turn;
     const { trace } = limits;
     const timeoutMs = limits.timeoutMs - waitedMs;
+    const memory = (limits.reservation?.bytes ?? 0) > 0 ? COORDINATOR_MEMORY : undefined;
     // The queued prepares of a dead coordinator would each block their keys until recovery.
     return replica.propose(
       command,
       hasTrait(command, "takesLocks")
-        ? { timeoutMs, trace, signal: limits.signal }
-        : { timeoutMs, trace },
+        ? { timeoutMs, trace, memory, signal: limits.signal }
+        : { timeoutMs, trace, memory },
     );
   });
   peers.serve("read", async (_from, body, { timeoutMs, trace, memory }) => {

@@ -46,11 +46,12 @@ interface Claim {
 
 interface Waiter {
   readonly claim: Claim;
+  readonly memory: RequestScope["memory"];
   /** Stops waiting, and proposes the command unless there is an error. */
   readonly end: (error?: KvError) => void;
 }
 
-/** How soon waiters notice a loss of leadership. */
+/** How soon waiters notice a loss of leadership, or that their memory is needed. */
 const POLL_MS = 100;
 
 export class LockQueue {
@@ -137,11 +138,12 @@ export class LockQueue {
       this.#send(claim, deadline.limits(), body.type === "prepare" && !isOutdated(machine, body));
     return new Promise((resolve, reject) => {
       const stop = waits.begin(command.length, limits, () => {
-        waiter.end(lockTimeout(machine.prepared?.awaitedHome(claim.footprint, machine.nowMs)));
+        waiter.end(this.#timeoutOf(claim));
         this.#releaseSoon();
       });
       const waiter: Waiter = {
         claim,
+        memory: limits.memory,
         end: (error) => {
           stop();
           this.#waiters.delete(waiter);
@@ -154,6 +156,11 @@ export class LockQueue {
       this.#claims.add(claim);
       this.#poll();
     });
+  }
+
+  #timeoutOf({ footprint }: Claim): KvError {
+    const { prepared, nowMs } = this.#deps.machine;
+    return lockTimeout(prepared?.awaitedHome(footprint, nowMs));
   }
 
   #releaseSoon(): void {
@@ -173,6 +180,10 @@ export class LockQueue {
     this.#isPolling = true;
     this.#deps.clock.schedule(POLL_MS, () => {
       this.#isPolling = false;
+      // An overdue lock may last as long as an outage, so it must not tie up other calls' memory.
+      for (const { claim, memory, end } of this.#waiters.values()) {
+        if (memory?.isContended === true && this.#isStuck(claim)) end(this.#timeoutOf(claim));
+      }
       this.#releaseSoon();
       this.#poll();
     });

@@ -21,12 +21,15 @@ const MOVING_BYTES = 16 * 1024;
 
 export class Outlet implements AnswerOutlet, Stallable {
   owner = "";
+  isSlow = false;
   readonly #stream: ServerHttp2Stream;
   #memory: Reservation | undefined;
   /** How long a message may take on a connection that is busy with others. */
   #patience = PATIENCE.unary;
   #checks = 0;
   #silentChecks = 0;
+  /** The checks at which the connection could have carried more. */
+  #ignoredChecks = 0;
   #writtenBytes = 0;
   #evictedAt: number | undefined;
   /** The sizes of a stream's messages that are not written yet, the oldest first. */
@@ -70,6 +73,7 @@ export class Outlet implements AnswerOutlet, Stallable {
     this.#unsentBytes -= this.#unsent.shift() ?? 0;
     this.#checks = 0;
     this.#silentChecks = 0;
+    this.#ignoredChecks = 0;
     this.#unsentMemory?.resize(this.#unsentBytes);
     if (this.#unsent.length === 0) this.#memory?.budget.forget(this);
     this.#onSent?.();
@@ -91,8 +95,10 @@ export class Outlet implements AnswerOutlet, Stallable {
     if (isMoving) this.#writtenBytes = written;
     this.#silentChecks = isMoving ? 0 : this.#silentChecks + 1;
     this.#checks += 1;
-    const isLate = this.#silentChecks >= PATIENCE.silent || this.#checks >= this.#patience;
-    return isLate && (this.#memory?.bytes ?? 0) > 0;
+    if (!isSaturated(session)) this.#ignoredChecks += 1;
+    const isSilent = this.#silentChecks >= PATIENCE.silent;
+    this.isSlow = !isSilent && 2 * this.#ignoredChecks < this.#checks;
+    return (isSilent || this.#checks >= this.#patience) && (this.#memory?.bytes ?? 0) > 0;
   }
 
   /** A status would queue behind the unread data. The SDK retries or resumes after a reset. */
@@ -118,6 +124,14 @@ export class Outlet implements AnswerOutlet, Stallable {
     else this.#stream.once("close", end);
     return !this.#stream.destroyed;
   }
+}
+
+/** A client that has paused one stream leaves the connection's window open and its socket empty. */
+function isSaturated(session: ServerHttp2Stream["session"]): boolean {
+  if (session?.destroyed !== false) return false;
+  const { _handle } = session.socket as { readonly _handle?: { readonly writeQueueSize?: number } };
+  const { remoteWindowSize = Infinity } = session.state;
+  return remoteWindowSize < MOVING_BYTES || (_handle?.writeQueueSize ?? 0) > 0;
 }
 
 /** A stream goes on reading while this much of it is unsent. */

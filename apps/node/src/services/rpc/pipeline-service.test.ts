@@ -8,6 +8,8 @@ import { type CallContext, Metadata, Status } from "nice-grpc";
 import { describe, expect, test } from "vitest";
 import { KvError } from "../../model/kv/kv-error.js";
 import { silentLogger } from "../../model/logger.js";
+import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { Admission } from "./admission.js";
 import { Calls, withMalformedRequests } from "./calls.js";
 import type { KvCalls } from "./kv-calls.js";
@@ -18,8 +20,12 @@ type Frames = AsyncIterator<PipelineResponse>;
 
 const LIMITS = { concurrentRequests: 100_000, concurrentScans: 1, requestBytes: 2 ** 40 };
 
-function rig(get: (key: string) => Promise<Uint8Array> = async () => new Uint8Array(0)) {
-  const admission = new Admission(LIMITS);
+function rig(
+  get: (key: string, scope: RequestScope) => Promise<Uint8Array> = async () => new Uint8Array(0),
+  budget?: MemoryBudget,
+) {
+  const answers = budget && { budget, valueBytes: 1_000_000, responseBytes: 1_000_000 };
+  const admission = new Admission({ ...LIMITS, ...(answers && { answers }) });
   const errors = new RpcErrors({
     logger: silentLogger,
     nextIncident: () => "incident",
@@ -30,9 +36,9 @@ function rig(get: (key: string) => Promise<Uint8Array> = async () => new Uint8Ar
     get: {
       kind: "read",
       weigh: () => 0,
-      serve: async ({ key }: { key: Uint8Array }) => {
+      serve: async ({ key }: { key: Uint8Array }, scope: RequestScope) => {
         state.begun += 1;
-        return { found: true, shard: 4, value: await get(Buffer.from(key).toString()) };
+        return { found: true, shard: 4, value: await get(Buffer.from(key).toString(), scope) };
       },
     },
   } as unknown as KvCalls;
@@ -192,6 +198,25 @@ describe("a pipeline", () => {
     client.abort();
     await expect(next).rejects.toMatchObject({ name: "AbortError" });
   });
+});
+
+test("calls that wait for memory read nothing once their client is gone", async () => {
+  const budget = new MemoryBudget(1_000_000, { monotonicMs: () => 0, schedule: () => () => {} });
+  const other = new Reservation(budget, "other");
+  other.resize(2_000_000);
+  const { frames, send, state, client } = rig(async (_key, { memory }) => {
+    takeMemory(memory, 100_000);
+    return new Uint8Array(100_000);
+  }, budget);
+  const next = frames.next();
+  send(ask(1), ask(2), ask(3));
+  await turns(2);
+  expect(state.begun).toBe(3);
+  client.abort();
+  await expect(next).rejects.toMatchObject({ name: "AbortError" });
+  other.release();
+  await turns(2);
+  expect([state.begun, budget.heldBytes]).toEqual([3, 0]);
 });
 
 test("a pipeline fails with a status of ours for what it cannot read", async () => {
