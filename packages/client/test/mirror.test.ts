@@ -46,6 +46,37 @@ test("sync() waits for no timer, however often it is called", async () => {
   expect(mirror.isCurrent).toBe(true);
 });
 
+test("a mirror of a hash tag does not wait for other shards to catch up", async () => {
+  const { server, client } = start({ shards: 4 });
+  const { transport } = server.ports;
+  const { shard: own } = await client.locate("{a}");
+  let others = 0;
+  // Other shards answer each question for their revision, and fail before a stream can follow them.
+  const connect: typeof transport.connect = async (...args) => {
+    const connection = await transport.connect(...args);
+    const watch = connection.watch.bind(connection);
+    connection.watch = async function* (request, signal) {
+      const from = request.from.filter(({ shard }) => shard === own);
+      const revision = from.length === 0 ? (others += 1) : 0;
+      for await (const frame of watch({ ...request, from }, signal)) {
+        const progress = frame.progress.map((at) => (at.shard === own ? at : { ...at, revision }));
+        yield { ...frame, progress };
+      }
+    };
+    return connection;
+  };
+  const ports = { ...server.ports, transport: { connect } };
+  await using reader = new TitanClient({ endpoints: ["127.0.0.1:1"], discovery: false }, ports);
+  const synced = (async () => {
+    const mirror = await reader.mirror({ prefix: "{a}" });
+    await client.put("{a}1", "1");
+    await mirror.sync();
+    return [...mirror];
+  })().catch((error: unknown) => error);
+  await server.advance(1_000);
+  expect(await Promise.race([synced, "stalled"])).toEqual([["{a}1", "1"]]);
+});
+
 test("neither a mirror nor its values can be modified", async () => {
   const { client } = start();
   await client.put("a", '{"list":[1]}');

@@ -14,7 +14,7 @@
  * part, so a position and the next key are enough to resume.
  */
 import { type Change, ChangeKind, type KeyValue, type ShardRevision } from "@titan/proto";
-import type { TokenRanges } from "@titan/ring";
+import { hashTagOfRange, type TokenRanges } from "@titan/ring";
 import { NO_BYTES, toLatin1 } from "../keys.js";
 import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { shardRangesOf } from "../routing/leader-routes.js";
@@ -51,16 +51,18 @@ export async function* initialChanges(
   watched: WatchSpec,
   places: HistoryPlaces,
   bounds: WatchBounds,
+  onShards?: (shards: TokenRanges) => void,
 ): AsyncGenerator<InitialStep, void> {
   const { watcher } = shared;
   const request = { ...watched, progressIntervalMs: CATCH_UP_PROGRESS_MS };
   if (places.nextKey === undefined) places.reach(await watcher.now(request, places, bounds));
   const shards = await retrying(shared, bounds, () => shardRanges(shared, bounds));
+  onShards?.(shards);
   let next: Uint8Array | undefined = places.nextKey ?? request.range?.start ?? NO_BYTES;
   while (next !== undefined) {
     const start: Uint8Array = next;
     const part = await retrying(shared, bounds, () => scanPart(shared, request, start, bounds));
-    const afterScan = await watcher.now(request, places, bounds);
+    const afterScan = ofOwnShards(await watcher.now(request, places, bounds), request, shards);
     if (!places.includes(afterScan)) {
       for await (const { changes, progress } of watcher.groups(request, places, bounds)) {
         yield { type: "history", changes: part.merge(changes), all: changes, progress };
@@ -73,6 +75,21 @@ export async function* initialChanges(
     yield { type: "entries", changes, end: part.end };
     next = part.end;
   }
+}
+
+/** Leaves out the shards that have none of the watched keys, since they may fail at any time. */
+export function ofOwnShards(
+  revisions: readonly ShardRevision[],
+  { range }: WatchSpec,
+  shards: TokenRanges | undefined,
+): readonly ShardRevision[] {
+  if (range === undefined || shards === undefined) return revisions;
+  const { start, end } = range;
+  const isOneKey = start.length > 0 && toLatin1(end) === `${toLatin1(start)}\0`;
+  const key = isOneKey ? start : hashTagOfRange(range);
+  return key === undefined
+    ? revisions
+    : revisions.filter(({ shard }) => shard === shards.rangeOf(key));
 }
 
 async function scanPart(

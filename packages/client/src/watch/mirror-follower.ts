@@ -9,10 +9,11 @@
 
 import { onAbort } from "@titan/platform";
 import type { Change, ShardRevision } from "@titan/proto";
+import type { TokenRanges } from "@titan/ring";
 import { isClientError } from "../errors.js";
 import type { Shared } from "../view.js";
 import { HistoryPlaces } from "./history-places.js";
-import { CATCH_UP_PROGRESS_MS, initialChanges } from "./initial-changes.js";
+import { CATCH_UP_PROGRESS_MS, initialChanges, ofOwnShards } from "./initial-changes.js";
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";
 import type { WatchBounds, WatchSpec } from "./watcher.js";
 
@@ -38,6 +39,7 @@ export class MirrorFollower<V> {
   #applied = new HistoryPlaces([], "");
   /** What the running check waits for. */
   #target: readonly ShardRevision[] | undefined;
+  #shards: TokenRanges | undefined;
   #stream = new AbortController();
   #mostLoaded = 0;
   readonly #waiters = new Set<() => void>();
@@ -91,7 +93,9 @@ export class MirrorFollower<V> {
   ): AsyncGenerator<readonly Change[], void> {
     const { request, bounds, onLoading } = this.#deps;
     let loaded = 0;
-    const parts = initialChanges(this.#deps, request, places, { ...bounds, signal });
+    const parts = initialChanges(this.#deps, request, places, { ...bounds, signal }, (shards) => {
+      this.#shards = shards;
+    });
     for await (const { changes } of parts) {
       loaded += changes.length;
       if (loaded > this.#mostLoaded) onLoading();
@@ -153,7 +157,8 @@ export class MirrorFollower<V> {
       if (signal.aborted) return;
       const check = this.#requested;
       const probe = { ...request, keysOnly: true };
-      const target = await watcher.now(probe, this.#applied, this.#boundsWith(signal));
+      const now = await watcher.now(probe, this.#applied, this.#boundsWith(signal));
+      const target = ofOwnShards(now, request, this.#shards);
       if (!this.#applied.includes(target)) await this.#catchUp(target, signal);
       if (!signal.aborted) this.#pass(check);
     }
