@@ -28,6 +28,7 @@ export class IdentityGuard {
   readonly #deps: IdentityGuardDeps;
   #running: { readonly cluster: Cluster; readonly claim: IdentityClaim } | undefined;
   #foreignCallMs = -Infinity;
+  #hasMovedAlone = false;
 
   constructor(deps: IdentityGuardDeps) {
     this.#deps = deps;
@@ -43,6 +44,7 @@ export class IdentityGuard {
     const onSuperseded = (refusal: NodeError): void => this.#withdraw(cluster, refusal);
     const claim = new IdentityClaim({ ...this.#deps, self, map, meta, onSuperseded }, holding);
     this.#running = { cluster, claim };
+    this.#hasMovedAlone = holding.hasMovedAlone === true;
   }
 
   noteForeignCaller(): void {
@@ -55,7 +57,13 @@ export class IdentityGuard {
     const cluster = this.#running?.cluster;
     if (cluster === undefined || failure.hasFailed) return;
     if (clock.monotonicMs() - this.#foreignCallMs > FOREIGN_CALLER_MS) return;
-    const refusal = secondClusterRefusal(request, self, cluster.map.current, directory.path);
+    const refusal = secondClusterRefusal(
+      request,
+      self,
+      cluster.map.current,
+      directory.path,
+      this.#hasMovedAlone,
+    );
     if (refusal === undefined) return;
     directory.mark("second-cluster", `${refusal.message}\n`).catch((error: unknown) => {
       logger.warn({ error }, "could not record on disk that this node has withdrawn");

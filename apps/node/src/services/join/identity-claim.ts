@@ -34,6 +34,8 @@ export interface Holding {
   readonly claim: Claim | undefined;
   /** Whether the directory has run as a member before, and so may have been copied. */
   readonly isRestart: boolean;
+  /** Whether it is a lone node that was created at other addresses. @default false */
+  readonly hasMovedAlone?: boolean;
 }
 
 const TOKEN_DIGITS = 16;

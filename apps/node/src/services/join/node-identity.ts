@@ -45,6 +45,8 @@ type Marker =
   | "join-only"
   /** The node has withdrawn in favour of an earlier cluster. */
   | "second-cluster"
+  /** A lone node has changed its addresses, so it was not created in a lost member's place. */
+  | "moved"
   /** The node stopped cleanly, so this is no snapshot of a running one. */
   | "stopped"
   /** Created by an operator, to start once from a directory that may be outdated. */
@@ -94,7 +96,7 @@ export class NodeDirectory {
   /** Everything that belongs to one membership. The marker of a departure is the last. */
   get memberPaths(): readonly string[] {
     const files = [CLOCK_FILE, CLAIM_FILE, MAP_FILE, IDENTITY_FILE];
-    const names = [LOG_DIRECTORIES[0], ...files, "stopped", "left-cluster"];
+    const names = [LOG_DIRECTORIES[0], ...files, "moved", "stopped", "left-cluster"];
     return [this.shardsPath, this.quorumPath, ...names.map((name) => this.#join(name))];
   }
 

@@ -18,7 +18,14 @@ const nodeAt = (host: string, id: string) => ({
 
 const DRAWN = { id: "node-0123abcd", expected: { nodeId: "old" } };
 
-function withdraws({ id = "n1", host = "10.0.0.1", isAlone = true, expected = {}, hello = {} }) {
+function withdraws({
+  id = "n1",
+  host = "10.0.0.1",
+  isAlone = true,
+  hasMoved = false,
+  expected = {},
+  hello = {},
+}) {
   const self = nodeAt(host, id);
   const map = genesisMap("second", SHAPE, isAlone ? [self] : [self, nodeAt("10.0.0.2", "n2")]);
   const request = HelloRequest.fromPartial({
@@ -26,13 +33,14 @@ function withdraws({ id = "n1", host = "10.0.0.1", isAlone = true, expected = {}
     expected: { ...self, nodeId: "n1", ...expected },
     ...hello,
   });
-  return secondClusterRefusal(request, self, map, "/data") !== undefined;
+  return secondClusterRefusal(request, self, map, "/data", hasMoved) !== undefined;
 }
 
 test.each([
   ["a lone node in a member's place", {}, true],
   ["a lone node that has drawn a new ID", DRAWN, true],
   ["a lone node with an ID of its own at a reused address", { expected: { nodeId: "old" } }, false],
+  ["a lone node that has moved to a reused address", { ...DRAWN, hasMoved: true }, false],
   ["another lone node on loopback", { ...DRAWN, host: "127.0.0.1" }, false],
   ["a node at another Raft address", { expected: { raftAddr: "10.0.0.1:1" } }, false],
   ["a member that its own cluster greets", { hello: { clusterId: "second" } }, false],

@@ -22,12 +22,15 @@ export function secondClusterRefusal(
   self: Self,
   map: ClusterMap,
   path: string,
+  hasMovedAlone = false,
 ): NodeError | undefined {
   if (clusterId === undefined || clusterId === map.clusterId) return undefined;
   if (expected?.grpcAddr !== self.grpcAddr || expected.raftAddr !== self.raftAddr) return undefined;
   const isAlone = presentNodes(map).length === 1;
-  // Without --node-id, a node that has lost its disk has also lost its ID.
-  const mayBeRenamed = isAlone && DRAWN_ID.test(self.id) && !isLoopback(self.raftAddr);
+  // Without --node-id, a node that has lost its disk has also lost its ID. One that brought its
+  // data from other addresses is unrelated.
+  const mayBeRenamed =
+    isAlone && !hasMovedAlone && DRAWN_ID.test(self.id) && !isLoopback(self.raftAddr);
   if (expected.nodeId !== self.id && !mayBeRenamed) return undefined;
   if (!isAlone && hasLeader !== true) return undefined;
   return new NodeError(

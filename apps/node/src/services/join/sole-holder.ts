@@ -74,7 +74,12 @@ export async function confirmSoleHolder(
   }
   await directory.unmark("stopped");
   await directory.unmark("force-start");
-  return { claim, isRestart: true };
+  const isAlone = presentNodes(saved).length === 1;
+  if (isAlone && hasMoved(entryOf(saved, self), self) && !(await directory.has("moved"))) {
+    // Without the marker, the node is only mistaken for a second cluster more easily.
+    await directory.mark("moved").catch(() => undefined);
+  }
+  return { claim, isRestart: true, hasMovedAlone: isAlone && (await directory.has("moved")) };
 }
 
 /**
@@ -138,8 +143,12 @@ async function doubtAbout(
     const isOther = there.nodeId === self.id && hasMoved(there.self ?? self, self);
     return isOther && there.clusterId === "" ? "a node with this ID is starting there" : undefined;
   }
+  // A frozen process would hold both ports. A Raft port of this or another node is silent too.
+  const isTaken = [self, ...[...answers.values()].flatMap((answer) => answer.self ?? [])].some(
+    (node) => node.raftAddr === grpcAddr || node.grpcAddr === raftAddr,
+  );
   const ports = await Promise.all([dialer.reaches(grpcAddr), dialer.reaches(raftAddr)]);
-  if (!ports.includes(false)) {
+  if (!isTaken && !ports.includes(false)) {
     return (
       "it accepts connections but does not respond, like a frozen node. Stop that process, or if it is " +
       "another program, create the file force-start in the data directory and restart"
