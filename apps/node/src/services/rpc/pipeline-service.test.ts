@@ -61,7 +61,7 @@ function rig(
       }
     }
   }
-  const context = { trailer: Metadata(), signal: client.signal } as CallContext;
+  const context = { peer: "client", trailer: Metadata(), signal: client.signal } as CallContext;
   const responses = service.pipeline(sent(), context);
   const frames = responses[Symbol.asyncIterator]() as Frames;
   const send = (...calls: Partial<PipelineCall>[]): void => {
