@@ -25,6 +25,10 @@ export interface ReadMemory {
    * @returns false if the value must be dropped. The attempt must then fail with {@link noMemory}.
    */
   take(bytes: number, at?: number): boolean;
+  /** Whether a read of keys should stop before this one, without reading its value. */
+  defers?(at: number): boolean;
+  /** Whether any large value would be refused now. */
+  readonly isShort?: boolean;
   /** Declares that nothing that was taken so far is held any more. */
   reuse?(): void;
   /** Whether it holds memory that other calls are waiting for. */
@@ -229,6 +233,10 @@ export class Reservation implements ReadMemory {
 
   get isContended(): boolean {
     return this.#bytes > SMALL_BYTES && this.budget.isAwaited(this.owner);
+  }
+
+  get isShort(): boolean {
+    return this.#bytes === 0 && !this.hasRoom(SMALL_BYTES + 1);
   }
 
   /** A reservation that is released with this one at the latest. Parts have no parts. */

@@ -11,7 +11,7 @@ import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
-/** Reads at least the first key, unless there is no memory for its value. */
+/** Reads at least the first key, unless there is no memory for its value or it is deferred. */
 type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
@@ -31,6 +31,8 @@ interface Group {
 
 /** Bounds a read, since all its values are in memory together. */
 export const MAX_SHARED_GETS = 128;
+/** A get without memory reads its value only to drop it. Thousands in one turn would stall the node. */
+const PER_TURN = { droppedBytes: 2 * 1024 * 1024, deferredGets: 16 };
 const FRESH: Freshness = { type: "linearizable" };
 const MAX_KEYSPACES = 65_536;
 /** A read has its shortest timeout, so only gets within a factor of two share one. */
@@ -42,6 +44,10 @@ export class GetBatcher {
   #groups = new Map<number, Group>();
   #full: Group[] = [];
   #isDue = false;
+  #droppedBytes = 0;
+  /** The limits on concurrent calls bound them. */
+  readonly #deferred: (() => void)[] = [];
+  #isTurnDue = false;
 
   constructor(read: ReadKeys, deps: Pick<RoutingDeps, "view" | "clock">) {
     this.#deps = deps;
@@ -96,6 +102,17 @@ export class GetBatcher {
     for (const group of groups) void this.#run(group);
   }
 
+  #awaitTurn(): void {
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    this.#deps.clock.schedule(0, () => {
+      this.#isTurnDue = false;
+      this.#droppedBytes = 0;
+      for (const run of this.#deferred.splice(0, PER_TURN.deferredGets)) run();
+      if (this.#deferred.length > 0) this.#awaitTurn();
+    });
+  }
+
   async #run(group: Group, trace: RequestScope["trace"] = group.trace): Promise<void> {
     const { shard, keyspace, keys, waiting, timeoutMs } = group;
     const { clock } = this.#deps;
@@ -107,10 +124,18 @@ export class GetBatcher {
       own?.reuse?.();
       if (own?.take(bytes) !== false) return true;
       refusedAt = at;
+      this.#droppedBytes += bytes;
+      this.#awaitTurn();
       return false;
     };
-    const split = (from: number, size: number): void => {
-      for (let at = from; at < keys.length; at += size) {
+    let deferredAt = -1;
+    const defers = (at: number): boolean => {
+      if (this.#droppedBytes < PER_TURN.droppedBytes || !waiting[at]?.memory?.isShort) return false;
+      deferredAt = at;
+      return true;
+    };
+    const split = (from: number, size: number, to = keys.length): void => {
+      for (let at = from; at < to; at += size) {
         const part = { keys: keys.slice(at, at + size), waiting: waiting.slice(at, at + size) };
         void this.#run({ ...group, ...part, timeoutMs: endMs - clock.monotonicMs() });
       }
@@ -118,14 +143,17 @@ export class GetBatcher {
     try {
       const entries = await this.#read(
         { shard, keyspace, keys, freshness: FRESH },
-        { timeoutMs, trace, memory: { take } },
+        { timeoutMs, trace, memory: { take, defers } },
       );
       for (const [at, entry] of entries.entries()) waiting[at]?.resolve(entry);
       if (entries.length === keys.length) return;
-      if (refusedAt !== entries.length) return split(entries.length, keys.length);
+      const next = entries.length;
+      if (refusedAt === next) waiting[next]?.reject(noMemory());
+      else if (deferredAt === next) this.#deferred.push(() => split(next, 1, next + 1));
+      else return split(next, keys.length);
+      this.#awaitTurn();
       // That get waits for memory. The others may be small, and should not wait with it.
-      waiting[entries.length]?.reject(noMemory());
-      split(entries.length + 1, 1);
+      split(next + 1, 1);
     } catch (error) {
       if (keys.length === 1 || !(isDamage(error) || isLockTimeout(error))) {
         for (const { reject } of waiting) reject(error);

@@ -36,6 +36,7 @@ export function readKeys(
   const shardRevision = toRevision(machine.revision);
   const entries: ReadEntry[] = [];
   for (const key of keys) {
+    if (memory?.defers?.(entries.length) === true) break;
     const entry = liveEntry(storedUnder(db, toStoreKey(keyspace, key)), machine.nowMs);
     if (entry !== undefined && memory?.take(entry.value.length, entries.length) === false) break;
     entries.push({ entry, nowMs, shardRevision });
