@@ -74,7 +74,7 @@ test("a mirror of a hash tag does not wait for other shards to catch up", async 
     return [...mirror];
   })().catch((error: unknown) => error);
   await server.advance(1_000);
-  expect(await Promise.race([synced, "stalled"])).toEqual([["{a}1", "1"]]);
+  expect(await Promise.race([synced, Promise.resolve("stalled")])).toEqual([["{a}1", "1"]]);
 });
 
 test("neither a mirror nor its values can be modified", async () => {

@@ -36,7 +36,7 @@ test("a forwarded cas returns to its coordinator when the lock is overdue, and n
     const leader = await world.leader();
     const vote = await world.run1(prepare([put("k", "1")], { patienceMs: 250 }));
     const handlers = new Map<string, (...args: unknown[]) => Promise<Uint8Array>>();
-    servePeers({ serve: handlers.set.bind(handlers) } as never, { replica: () => leader });
+    servePeers({ serve: handlers.set.bind(handlers) }, { replica: () => leader });
     const reservation = new Reservation(new MemoryBudget(8 * MIB, world.clock), "peer");
     const call = (_node: number, method: string, body: Uint8Array, limits: object) =>
       handlers.get(method)?.(2, body, { ...limits, reservation });
