@@ -1,12 +1,20 @@
+import type { NodeId } from "../../core/ids.js";
 import type { ConfigState } from "../../core/membership.js";
 import type { RaftCore } from "../../core/raft-core.js";
-import type { GroupHost } from "../group/group-host.js";
+import type { HostObserver } from "../observer.js";
+import type { ResolvedHostOptions } from "../options.js";
+import type { HostPorts } from "../ports.js";
 import type { WireMessage } from "../wire/host-message.js";
 
 /** What the checks of a history need from their group. `HostedGroup` documents these members. */
 export interface HistoryGroup {
   readonly id: number;
-  readonly host: GroupHost;
+  readonly host: {
+    readonly nodeId: NodeId;
+    readonly options: ResolvedHostOptions;
+    readonly observer: HostObserver;
+    readonly ports: HostPorts;
+  };
   readonly core: RaftCore;
   readonly config: ConfigState;
   send(message: WireMessage): void;
