@@ -19,7 +19,7 @@ export interface KeySpan {
 export function spanOf(bounds: KeyBounds | undefined): KeySpan | undefined {
   const { prefix = NOTHING, start = NOTHING, end = NOTHING } = bounds ?? {};
   const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
-  const behind = successor(prefix);
+  const behind = prefixEnd(prefix);
   const isEndFirst = end.length > 0 && Buffer.compare(end, behind) < 0;
   const to = behind.length === 0 || isEndFirst ? end : behind;
   return to.length > 0 && Buffer.compare(from, to) >= 0 ? undefined : { from, to };
@@ -31,7 +31,7 @@ export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
 }
 
 /** The least byte string above all that begin with `prefix`; empty if there is none. */
-function successor(prefix: Uint8Array): Uint8Array {
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
   if (length === 0) return NOTHING;

@@ -1,6 +1,7 @@
 /** The fields of which binary formats are made. Fixed-width numbers are little-endian. */
 
 import { TextDecoder } from "node:util";
+import { readVarint, writeVarint } from "./varint.js";
 
 /** The input is truncated, or is not what a {@link ByteWriter} writes. */
 export class MalformedBytes extends Error {
@@ -48,28 +49,19 @@ export class ByteReader {
   }
 
   varint(): number {
-    let value = this.u8();
-    if (value < 128) return value;
-    value -= 128;
-    for (let scale = 128; scale <= 2 ** 49; scale *= 128) {
-      const byte = this.u8();
-      value += (byte & 127) * scale;
-      if (byte < 128) {
-        if (!Number.isSafeInteger(value)) break;
-        return value;
-      }
-    }
-    throw new MalformedBytes("a number too large");
+    const value = readVarint(this);
+    if (value === undefined) throw new MalformedBytes("a number too large");
+    return value;
   }
 
   signed(): number {
     return this.flag() ? 0 - this.varint() : this.varint();
   }
 
-  /** Reads a count of items of `leastBytes` or more each. A false count cannot exhaust memory. */
-  count(leastBytes: number): number {
+  /** Reads a count of items of `minBytes` or more each. A false count cannot exhaust memory. */
+  count(minBytes: number): number {
     const count = this.varint();
-    if (count * leastBytes > this.remaining) throw new MalformedBytes("a count beyond the end");
+    if (count * minBytes > this.remaining) throw new MalformedBytes("a count beyond the end");
     return count;
   }
 
@@ -132,24 +124,9 @@ export class ByteWriter {
     this.u8(value ? 1 : 0);
   }
 
-  /** Unsigned LEB128 of a safe integer of at least 0: 1 to 8 bytes. */
   varint(value: number): void {
     this.#reserve(8);
-    const buffer = this.#buffer;
-    let at = this.#length;
-    let rest = value;
-    while (rest >= 2 ** 31) {
-      buffer[at] = (rest % 128) + 128;
-      rest = Math.floor(rest / 128);
-      at += 1;
-    }
-    while (rest >= 128) {
-      buffer[at] = (rest & 127) | 128;
-      rest >>>= 7;
-      at += 1;
-    }
-    buffer[at] = rest;
-    this.#length = at + 1;
+    this.#length = writeVarint(this.#buffer, this.#length, value);
   }
 
   /** A safe integer of either sign: a flag for the sign, then a varint of the magnitude. */

@@ -1,9 +1,19 @@
+export { NONCE_BYTES, seal, TAG_BYTES, unseal } from "./aes-gcm.js";
 export { isBytes, isError, isRangeError, isRecord, posixCode, reasonOf } from "./any-realm.js";
+export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
-export { counted, formatCount, formatDuration, formatSize } from "./format.js";
+export {
+  counted,
+  DURATION_UNITS,
+  formatCount,
+  formatDuration,
+  formatSize,
+  parseQuantity,
+  SIZE_UNITS,
+} from "./format.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export { isInsideCallback, outsideTransactions, runCallback, type Settled } from "./nesting.js";
@@ -45,3 +55,13 @@ export {
   unlinkIfPresent,
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
+export { readVarint, varintBytes, writeVarint } from "./varint.js";
+export {
+  Deadline,
+  onTimeoutOrAbort,
+  sleep,
+  type Timers,
+  unlessAborted,
+  waitFor,
+  within,
+} from "./waiting.js";

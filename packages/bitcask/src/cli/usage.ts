@@ -1,7 +1,7 @@
 /** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
-import { reasonOf } from "@titan/platform";
+import { parseQuantity, reasonOf, SIZE_UNITS } from "@titan/platform";
 import { MIN_INDEX_MEMORY_BYTES } from "../index/disk/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
@@ -239,9 +239,9 @@ function count(option: string, text: string, lowest: number, highest: number): n
 
 function indexMemory(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const [, number, unit = " "] =
-    /^(\d+(?:\.\d+)?) ?(?:([kmg])i?)?b?$/.exec(text.toLowerCase()) ?? [];
-  const bytes = Math.floor(Number(number) * 1024 ** " kmg".indexOf(unit));
+  // Unlike the server, this tool has always taken `64m` and `64MB` for `64MiB`.
+  const size = text.toUpperCase().replace(/([KMG])I?B?$/, "$1iB");
+  const bytes = Math.floor(parseQuantity(size, SIZE_UNITS));
   if (bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
   const minimum = `${MIN_INDEX_MEMORY_BYTES / 2 ** 20}MiB`;
   throw new UsageError(`--index-memory must be a size of at least ${minimum}: ${text}`);

@@ -1,6 +1,6 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 
-import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
+import { AFTER_ALL_KEYS, prefixEnd, type TextSpan } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { toSyncMode } from "../../engine/call-arguments.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
@@ -49,18 +49,11 @@ export function toTextRange(options: ScanOptions): BoundedRange {
   });
   const [gt, gte = "", lt = AFTER_ALL_KEYS, lte, prefix = ""] = bounds;
   const lower = [gt === undefined ? "" : `${gt}\0`, gte, prefix];
-  const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix(prefix)];
+  const afterPrefix = toKeyText(prefixEnd(fromKeyText(prefix))) || AFTER_ALL_KEYS;
+  const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix];
   const from = lower.reduce((a, b) => (a > b ? a : b));
   const to = upper.reduce((a, b) => (a < b ? a : b));
   return { from, to, reverse: cursor.reverse === true };
-}
-
-/** The first key after all that begin with `prefix`. */
-function afterPrefix(prefix: string): string {
-  let last = prefix.length - 1;
-  while (prefix[last] === "\xff") last--;
-  if (last < 0) return AFTER_ALL_KEYS;
-  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }
 
 /** The versions in a range that are not held, in order, for use within one step. */

@@ -17,14 +17,8 @@
  * distance and expiry. A record moved to another file, or given another expiry, is not authentic
  * any more.
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  createSecretKey,
-  hkdfSync,
-  type KeyObject,
-} from "node:crypto";
-import type { Random } from "@titan/platform";
+import { createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
+import { type Random, seal, unseal } from "@titan/platform";
 import {
   EXPIRY_BYTES,
   HAS_EXPIRY,
@@ -34,8 +28,6 @@ import {
   TAG_BYTES,
 } from "../format/record-format.js";
 
-export const ALGORITHM = "aes-256-gcm";
-export const GCM = { authTagLength: TAG_BYTES };
 const KEY_BYTES = 32;
 const SALT_BYTES = 16;
 export const KEY_CHECK_BYTES = 8;
@@ -93,14 +85,10 @@ export class FileCipher {
    */
   seal(buffer: Buffer, at: number, end: number, flags: number): void {
     const nonceStart = at + nonceOffset(flags);
-    const bodyStart = nonceStart + NONCE_BYTES;
-    const bodyEnd = end - TAG_BYTES;
+    const body = buffer.subarray(nonceStart + NONCE_BYTES, end);
     this.#nextNonce().copy(buffer, nonceStart);
-    const cipher = createCipheriv(ALGORITHM, this.#key, this.#nonce, GCM);
-    cipher.setAAD(buffer.subarray(at + BOUND_FROM, nonceStart));
-    cipher.update(buffer.subarray(bodyStart, bodyEnd)).copy(buffer, bodyStart);
-    cipher.final();
-    cipher.getAuthTag().copy(buffer, bodyEnd);
+    const bound = buffer.subarray(at + BOUND_FROM, nonceStart);
+    seal(this.#key, this.#nonce, bound, body.subarray(0, -TAG_BYTES), body);
   }
 
   /**
@@ -110,11 +98,9 @@ export class FileCipher {
   open(buffer: Buffer, at: number, header: Readonly<RecordHeader>): Buffer | undefined {
     const bodyStart = at + header.keyStart;
     const nonceStart = bodyStart - NONCE_BYTES;
-    const bodyEnd = at + header.recordSize - TAG_BYTES;
     const nonce = buffer.subarray(nonceStart, bodyStart);
     const bound = buffer.subarray(at + BOUND_FROM, nonceStart);
-    const tag = buffer.subarray(bodyEnd, bodyEnd + TAG_BYTES);
-    return decrypt(this.#key, nonce, bound, buffer.subarray(bodyStart, bodyEnd), tag);
+    return unseal(this.#key, nonce, bound, buffer.subarray(bodyStart, at + header.recordSize));
   }
 
   #nextNonce(): Buffer {
@@ -126,26 +112,6 @@ export class FileCipher {
     this.#nonce.writeUInt32LE(this.#count, 8);
     this.#count += 1;
     return this.#nonce;
-  }
-}
-
-/** Decrypts with `bound` as additional data. @returns `undefined` if it is not authentic */
-export function decrypt(
-  key: KeyObject,
-  nonce: Buffer,
-  bound: Buffer,
-  ciphertext: Buffer,
-  tag: Buffer,
-): Buffer | undefined {
-  const decipher = createDecipheriv(ALGORITHM, key, nonce, GCM);
-  decipher.setAAD(bound);
-  decipher.setAuthTag(tag);
-  const plain = decipher.update(ciphertext);
-  try {
-    decipher.final();
-    return plain;
-  } catch {
-    return undefined;
   }
 }
 

@@ -17,11 +17,11 @@
  * ```
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
-import { createCipheriv, type KeyObject } from "node:crypto";
-import { type FileHandle, turnOfEventLoop } from "@titan/platform";
+import type { KeyObject } from "node:crypto";
+import { type FileHandle, seal, turnOfEventLoop, unseal } from "@titan/platform";
 import { fileHeaderFault, sealHeader } from "../format/file-header.js";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
-import { ALGORITHM, decrypt, type FileCipher, GCM } from "./file-cipher.js";
+import type { FileCipher } from "./file-cipher.js";
 
 const SEALED_HEADER_BYTES = 64;
 export const SEGMENT_BYTES = 64 * 1024;
@@ -63,7 +63,7 @@ export async function beginSealed(
       const sealed: Buffer[] = [];
       for (let at = 0; at < plain.length; at += SEGMENT_BYTES) {
         const segment = plain.subarray(at, at + SEGMENT_BYTES);
-        sealed.push(sealSegment(key, head, first + sealed.length, segment));
+        sealed.push(seal(key, nonceOf(first + sealed.length), head, segment));
       }
       await handle.write(Buffer.concat(sealed), SEALED_HEADER_BYTES + position + first * TAG_BYTES);
     },
@@ -174,22 +174,10 @@ class SealedFile implements ReadableFile {
     const position = SEALED_HEADER_BYTES + index * (SEGMENT_BYTES + TAG_BYTES);
     const count = this.#handle.readSync(this.#sealed, position, 0, size + TAG_BYTES);
     if (count < size + TAG_BYTES) return undefined;
-    const bytes = decrypt(
-      this.#key,
-      nonceOf(index),
-      this.#head,
-      this.#sealed.subarray(0, size),
-      this.#sealed.subarray(size, count),
-    );
+    const bytes = unseal(this.#key, nonceOf(index), this.#head, this.#sealed.subarray(0, count));
     if (bytes !== undefined) this.#segment = { index, bytes };
     return bytes;
   }
-}
-
-function sealSegment(key: KeyObject, head: Buffer, index: number, plain: Buffer): Buffer {
-  const cipher = createCipheriv(ALGORITHM, key, nonceOf(index), GCM);
-  cipher.setAAD(head);
-  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
 function nonceOf(index: number): Buffer {

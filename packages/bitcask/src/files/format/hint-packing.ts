@@ -18,7 +18,9 @@
  * A step is n: twice the difference to the entry before (0 before the first), or twice its negative
  * less one; `0xffffffff` says that the number itself follows, as u64.
  */
+
 import { constants, deflateRawSync, inflateRawSync, type ZlibOptions } from "node:zlib";
+import { writeVarint } from "@titan/platform";
 import {
   createHintEntry,
   HINT_ENTRY_BYTES,
@@ -195,14 +197,8 @@ class FieldWriter {
     this.length += 8;
   }
 
-  /** Writes a number below 2^32 as a varint. */
   #number(value: number): void {
-    let rest = value;
-    while (rest >= 0x80) {
-      this.bytes[this.length++] = (rest & 0x7f) | 0x80;
-      rest = rest >>> 7;
-    }
-    this.bytes[this.length++] = rest;
+    this.length = writeVarint(this.bytes, this.length, value);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Names, descriptions and block framing of run files; see docs/formats/run-file.md. */
-import { createCipheriv, type KeyObject } from "node:crypto";
-import { ALGORITHM, decrypt, GCM } from "../../../files/encryption/file-cipher.js";
+
+import type { KeyObject } from "node:crypto";
+import { seal, unseal } from "@titan/platform";
 import type { ByteView } from "../../../files/format/byte-view.js";
 import { crc32Of } from "../../../files/format/crc32.js";
 import { fileHeaderFault, sealHeader } from "../../../files/format/file-header.js";
@@ -106,12 +107,9 @@ export class BlockSeal {
     const size = length + this.tagBytes;
     view.setUint32(at + 4, length, true);
     if (this.#key !== undefined) {
-      const body = bytes.subarray(at + BLOCK_HEADER_BYTES, at + length);
-      const cipher = createCipheriv(ALGORITHM, this.#key, this.#nonce(offset), GCM);
-      cipher.setAAD(bytes.subarray(at + 4, at + BLOCK_HEADER_BYTES));
-      cipher.update(body).copy(body);
-      cipher.final();
-      cipher.getAuthTag().copy(bytes, at + length);
+      const body = bytes.subarray(at + BLOCK_HEADER_BYTES, at + size);
+      const bound = bytes.subarray(at + 4, at + BLOCK_HEADER_BYTES);
+      seal(this.#key, this.#nonce(offset), bound, body.subarray(0, -TAG_BYTES), body);
     }
     view.setUint32(at, this.#checksum(memory, at, size, offset), true);
     return size;
@@ -123,11 +121,9 @@ export class BlockSeal {
     if (size <= BLOCK_HEADER_BYTES + this.tagBytes || at + size > bytes.length) return false;
     if (view.getUint32(at, true) !== this.#checksum(memory, at, size, offset)) return false;
     if (this.#key === undefined) return true;
-    const end = at + size - TAG_BYTES;
-    const body = bytes.subarray(at + BLOCK_HEADER_BYTES, end);
+    const body = bytes.subarray(at + BLOCK_HEADER_BYTES, at + size);
     const bound = bytes.subarray(at + 4, at + BLOCK_HEADER_BYTES);
-    const tag = bytes.subarray(end, at + size);
-    return decrypt(this.#key, this.#nonce(offset), bound, body, tag)?.copy(body) !== undefined;
+    return unseal(this.#key, this.#nonce(offset), bound, body)?.copy(body) !== undefined;
   }
 
   /** The size on disk that the header at `at` states. */
