@@ -16,7 +16,7 @@ catalogs:
       specifier: ^5.2.0
       version: 5.3.2
     '@grpc/grpc-js':
-      specifier: ^1.14.7
+      specifier: 1.14.7
       version: 1.14.7
     '@keyv/test-suite':
       specifier: 2.1.2
@@ -560,6 +560,9 @@ importers:
 
   packages/client:
     dependencies:
+      '@grpc/grpc-js':
+        specifier: 'catalog:'
+        version: 1.14.7
       '@titan/proto':
         specifier: workspace:^
         version: link:../proto

@@ -8,7 +8,8 @@ catalog:
   "@bufbuild/buf": 1.75.0
   "@bufbuild/protobuf": ^2.17.0
   "@fontsource-variable/inter": ^5.2.0
-  "@grpc/grpc-js": ^1.14.7
+  # Exact, because the server and the SDK use some of its internals. Their tests check a new version.
+  "@grpc/grpc-js": 1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
   "@opentelemetry/exporter-trace-otlp-grpc": ^0.223.3
