@@ -20,7 +20,7 @@ import { type KeyLocation, locateKey } from "./admin/key-location.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
-import { READ, REPEATABLE_WRITE } from "./call/caller.js";
+import { READ, REPEATABLE_WRITE } from "./call/natures.js";
 import { cas, txn } from "./conditional-writes.js";
 import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
 import { createElection, type Election } from "./locks/election.js";

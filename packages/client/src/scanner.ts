@@ -6,8 +6,9 @@
  */
 import type { ScanRequest, ScanResponse } from "@titan/proto";
 import { Attempts } from "./call/attempts.js";
-import { type Caller, READ } from "./call/caller.js";
+import type { Caller } from "./call/caller.js";
 import { tracedStream } from "./call/interceptors.js";
+import { READ } from "./call/natures.js";
 import { notApplied } from "./errors.js";
 import type { CallOptions } from "./requests.js";
 import { type CallScope, nothing } from "./retry/call-scope.js";

@@ -12,7 +12,7 @@ import { TitanClient } from "../src/index.js";
 import { openTelemetry } from "../src/opentelemetry/index.js";
 import { createTestServer } from "../src/testing/index.js";
 import { FakeTransport, failure, zeroes } from "./fakes/fake-transport.js";
-import { failureOf } from "./fakes/harness.js";
+import { failureOf, gate } from "./fakes/harness.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
 
 const PERMISSION_DENIED = 7;
@@ -269,6 +269,23 @@ describe("a hedged read", () => {
     const alone = failureOf(client.get("key", { hedgeAfterMs: 20, timeoutMs: 500 }));
     await clock.advanceAsync(500);
     expect((await alone).code).toMatch(/^CLIENT_(TIMEOUT|UNAVAILABLE)$/);
+  });
+
+  test("takes the second one's answer after the first has failed", async () => {
+    const client = await connected();
+    const [first, second] = [gate(), gate()];
+    transport.reply = async (address) => {
+      await (address === "a:7420" ? first : second).opened;
+      if (address === "a:7420") throw failure(PERMISSION_DENIED, "INTERNAL");
+      return { found: true };
+    };
+    const read = client.get("key", { hedgeAfterMs: 20 });
+    await clock.advanceAsync(20);
+    first.open();
+    await settle();
+    second.open();
+    expect(await read).toBe("");
+    expect(clock.timerCount).toBe(0);
   });
 
   test("ends with its signal, at both nodes", async () => {

@@ -2,7 +2,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";
-import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
+import { REPEATABLE_WRITE } from "../call/natures.js";
 import { boundToBytes, type Key } from "../keys.js";
 import { CALL_OPTIONS, checkOptional, WRITE_OPTIONS } from "../options.js";
 import type { CallOptions } from "../requests.js";

@@ -2,7 +2,8 @@
 
 import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
-import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
+import { REPEATABLE_WRITE } from "../call/natures.js";
 import { isClientError, withOutcome } from "../errors.js";
 import { checkOptional } from "../options.js";
 import { checkCount } from "../quorum/options.js";

@@ -1,7 +1,8 @@
 /** The log levels of running nodes. */
 import { checkOptions } from "@titan/platform";
 import type { GetLogLevelsResponse } from "@titan/proto";
-import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
+import { READ, REPEATABLE_WRITE } from "../call/natures.js";
 import { CALL_OPTIONS } from "../options.js";
 import type { CallOptions } from "../requests.js";
 

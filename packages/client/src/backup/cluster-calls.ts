@@ -2,7 +2,8 @@
 
 import type { GetStatusResponse } from "@titan/proto";
 import type { TitanClient } from "../api.js";
-import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
+import { READ, REPEATABLE_WRITE } from "../call/natures.js";
 import { isClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";

@@ -29,7 +29,7 @@ const TRUST_MS = 1_000;
 /** Quorum writes that cannot move to another node risk more, since no election ends their wait. */
 const QUORUM_TRUST_MS = 250;
 /** A try waits for the probes of at most this many nodes. */
-const MOST_CHECKS = 4;
+const MAX_CHECKS = 4;
 
 /** What all calls of a client share. */
 export interface CallContext {
@@ -66,8 +66,8 @@ export class Attempts {
   #uncertain = false;
   #sentAtMs = 0;
   #lastEndpoint: string | undefined;
-  /** Where the try that is under way was sent; undefined when there is none. */
-  #underWay: Route | undefined;
+  /** Where the try that is in flight was sent; undefined when there is none. */
+  #inFlight: Route | undefined;
 
   constructor(
     context: CallContext,
@@ -125,7 +125,7 @@ export class Attempts {
     const scope = this.#scope;
     const context = this.#context;
     const endpoint = route.link.endpoint.address;
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     if (scope.end !== undefined) {
       if (scope.end.kind === "timeout" && this.#metSilence(route)) {
         this.#dropConnection(route, "no response before the deadline of a call");
@@ -156,13 +156,20 @@ export class Attempts {
     if (delayMs > 0) await this.#wait(delayMs);
   }
 
+  /** Whether a read may also go to another node now. This adds load, so it takes a retry token. */
+  takeHedge(): boolean {
+    const { pool, budget } = this.#context;
+    if (this.#nature.writes || pool.besides(this.#lastEndpoint) === undefined) return false;
+    return this.#scope.remainingMs() >= 1 && budget.take();
+  }
+
   /**
    * Gives up on the current try's server if it has been silent for too long.
    * @returns whether to try elsewhere too, while the current try may still be answered
    */
   leaveSilent(): boolean {
     const { clock, budget, pool } = this.#context;
-    const route = this.#underWay;
+    const route = this.#inFlight;
     if (route === undefined) return false;
     const silentMs = clock.monotonicMs() - this.#sentAtMs;
     if (!this.isOnUnfitNode) {
@@ -186,7 +193,7 @@ export class Attempts {
    */
   leaveSlowReplica(): boolean {
     const { clock, budget, pool, routes } = this.#context;
-    const route = this.#underWay;
+    const route = this.#inFlight;
     const nowMs = clock.monotonicMs();
     // The call may have spent most of its time in the queue.
     if (route === undefined || nowMs - this.#sentAtMs < routes.replicas.slowMs / 2) return false;
@@ -203,7 +210,7 @@ export class Attempts {
 
   /** Whether the current try's node has failed, and a fit one could take the call. */
   get isOnUnfitNode(): boolean {
-    const health = this.#underWay?.link.health ?? "fit";
+    const health = this.#inFlight?.link.health ?? "fit";
     return health !== "fit" && this.#context.pool.hasFitRoute;
   }
 
@@ -227,7 +234,7 @@ export class Attempts {
     }
   }
 
-  /** Whether two tries may be under way at once, on different endpoints. */
+  /** Whether two tries may be in flight at once, on different endpoints. */
   get mayOverlap(): boolean {
     return this.#nature.mayOverlap === true && this.#destination.target === undefined;
   }
@@ -242,11 +249,6 @@ export class Attempts {
 
   get tries(): number {
     return this.#count;
-  }
-
-  /** Address of the endpoint of the last try, if there was one. */
-  get endpoint(): string | undefined {
-    return this.#lastEndpoint;
   }
 
   /** Makes the error of a call that timed out, was aborted or was closed in this phase. */
@@ -290,7 +292,7 @@ export class Attempts {
 
   #begin(route: Route): void {
     this.#count += 1;
-    this.#underWay = route;
+    this.#inFlight = route;
     this.#lastEndpoint = route.link.endpoint.address;
     this.#scope.sentTo = this.#lastEndpoint;
     this.awaits(route);
@@ -313,7 +315,7 @@ export class Attempts {
   async #find(chosen: Route | undefined): Promise<Route> {
     const { routes } = this.#context;
     let route = chosen ?? (await this.#connect());
-    for (let checks = 0; checks < MOST_CHECKS && this.#isInDoubt(route); checks += 1) {
+    for (let checks = 0; checks < MAX_CHECKS && this.#isInDoubt(route); checks += 1) {
       await this.#scope.race(routes.health.check(route)).catch(() => {
         throw this.ended("connecting");
       });

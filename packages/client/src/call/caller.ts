@@ -3,23 +3,16 @@
  */
 
 import { ChurnSet, isAbortSignal } from "@titan/platform";
-import {
-  type BatchRequest,
-  CALLS,
-  Consistency,
-  type GetRequest,
-  type OpenSessionResponse,
-  type SessionShard,
-} from "@titan/proto";
+import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
-import { closedError, isClientError, notApplied, withOutcome } from "../errors.js";
+import { closedError, notApplied } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { checkInteger, type ResolvedOptions } from "../options.js";
-import type { ClientPorts, Clock } from "../ports.js";
+import type { ClientPorts } from "../ports.js";
 import { quorumMessage } from "../quorum/options.js";
 import type { CallOptions, ReadOptions } from "../requests.js";
 import { RetryBudget } from "../retry/backoff.js";
-import { CallScope, takesScopes } from "../retry/call-scope.js";
+import { CallScope } from "../retry/call-scope.js";
 import type { CallNature } from "../retry/failure-mapping.js";
 import { ClusterIdentity, WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { EndpointPool } from "../routing/endpoint-pool.js";
@@ -27,28 +20,16 @@ import { LeaderRoutes } from "../routing/leader-routes.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
 import type { CallLimiter } from "./call-limiter.js";
 import { CallSlots } from "./call-slots.js";
-import {
-  type Answered,
-  type InterceptedCall,
-  InterceptorChain,
-  withTraceparent,
-} from "./interceptors.js";
+import { type InterceptedCall, InterceptorChain, withTraceparent } from "./interceptors.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
-import { SessionPool, type WriteTicket } from "./session-pool.js";
+import { natureOf, READ, RECOGNISED_WRITE } from "./natures.js";
+import { answerOr, type Method, type Result, Sending } from "./sending.js";
+import { Sessions } from "./sessions.js";
 
-export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
-const WRITE: CallNature = { writes: true, retryUnknown: false };
-/** A write that may safely happen twice. */
-export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true };
-/** A write that the cluster deduplicates, so that even two tries at once are safe. */
-export const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
+export { READ };
 
 /** The calls with a write id that quorum keyspaces serve too. */
 const QUORUM_WRITES: ReadonlySet<Method> = new Set(["put", "delete", "batch"]);
-/** The cluster forgets a session that was not used on a shard for this long. */
-const SESSION_IDLE_MS = 300_000;
-/** How often a write takes a new session because the cluster has forgotten the last one. */
-const MOST_RENEWALS = 3;
 /** How long closing the client waits for each lock, lease or session to be given back. */
 const CLOSE_MS = 500;
 /** Only calls with this very object as their options may be made while the client closes. */
@@ -61,22 +42,7 @@ export interface Holding {
   giveBack(options: CallOptions): Promise<void>;
 }
 
-type Method = keyof UnaryCalls;
 type Call = (typeof CALLS)[Method];
-type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
-
-/**
- * A call while it is being sent. As an object literal, V8 would allocate it in the old generation
- * for good once a burst of calls has waited, and from there it would keep all of its call alive.
- */
-class Sending<M extends Method> {
-  constructor(
-    readonly method: M,
-    public request: UnaryCalls[M][0],
-    readonly scope: CallScope,
-    readonly attempts: Attempts,
-  ) {}
-}
 
 export class Caller {
   readonly context: CallContext;
@@ -86,7 +52,7 @@ export class Caller {
   readonly #kinds: KeyspaceKinds;
   readonly #slots: CallSlots;
   readonly #scopes = new ChurnSet<CallScope>();
-  readonly #sessions = new SessionPool((scope, extend) => this.#openSession(scope, extend));
+  readonly #sessions: Sessions;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -130,6 +96,7 @@ export class Caller {
       budget: new RetryBudget(retry.budget, { perSecond: retry.renewedPerSecond, clock }),
       retry: { maxAttempts: retry.maxAttempts, baseMs: retry.baseDelayMs, maxMs: retry.maxDelayMs },
     };
+    this.#sessions = new Sessions(this.context);
   }
 
   /**
@@ -215,12 +182,11 @@ export class Caller {
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = new Sending(method, request, scope, attempts);
-      if (hedgeAfterMs !== undefined) return await this.#sendHedged(sending, hedgeAfterMs);
-      if (!isOnce) return await this.#send(sending);
-      return await this.#sendOnce(sending);
+      if (isOnce) return await this.#sessions.sendOnce(sending);
+      if (hedgeAfterMs === undefined) return await sending.send();
+      return await sending.sendHedged(hedgeAfterMs, this.context.clock);
     } catch (error) {
-      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
-      throw error;
+      return answerOr(scope, error);
     } finally {
       slot?.release();
       scope.finish();
@@ -261,142 +227,9 @@ export class Caller {
     for (const scope of this.#scopes.values()) scope.close();
     const { pool, routes } = this.context;
     await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
-    const sessions = this.#sessions.end();
-    // Without a connection the sessions are left to expire.
-    if (pool.current() !== undefined && sessions.length > 0) {
-      await Promise.all(sessions.map((sessionId) => this.#closeSession(sessionId)));
-    }
+    await this.#sessions.close(() => this.openScope(LAST_CALL));
     routes.close();
     pool.close();
-  }
-
-  /** Sends a read to a second node too if the first is slow (Dean, Barroso: The Tail at Scale). */
-  async #sendHedged<M extends Method>(sending: Sending<M>, afterMs: number): Promise<Result<M>> {
-    const { scope, attempts } = sending;
-    const { clock, pool, budget } = this.context;
-    let other: CallScope | undefined;
-    const second = (): Promise<Result<M>> | undefined => {
-      const target = pool.besides(attempts.endpoint);
-      // A hedge adds load like a retry, so it takes a token.
-      if (target === undefined || scope.remainingMs() < 1 || !budget.take()) return undefined;
-      const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
-      other = new CallScope(clock, leftMs, scope.signal, this.#scopes);
-      const others = new Attempts(this.context, other, READ, { target });
-      return this.#send(new Sending(sending.method, sending.request, other, others));
-    };
-    try {
-      return await hedge(this.#send(sending), second, afterMs, clock);
-    } finally {
-      // This cancels the try that lost, since the second scope ends with the first.
-      scope.close();
-      other?.finish();
-    }
-  }
-
-  /** Sends a call until it is answered, or must not or cannot be sent again. */
-  async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
-    const { method, request, scope, attempts } = sending;
-    if (attempts.mayOverlap || attempts.isQuorum) {
-      scope.onSlow = () => void this.#askElsewhere(sending);
-    }
-    try {
-      for (;;) {
-        const routing = attempts.route();
-        const route = routing instanceof Promise ? await routing : routing;
-        try {
-          const { connection } = route;
-          const answer = await (takesScopes(connection)
-            ? connection.call(method, request, scope, scope.remainingMs())
-            : connection.call(method, request, scope.signal, scope.remainingMs()));
-          attempts.succeeded(route);
-          return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
-        } catch (error) {
-          await attempts.recover(error, route);
-        }
-      }
-    } catch (error) {
-      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
-      throw error;
-    }
-  }
-
-  /** Starts a parallel try if the current one's server is silent. The first answer counts. */
-  async #askElsewhere<M extends Method>(sending: Sending<M>): Promise<void> {
-    const { scope, attempts } = sending;
-    if (scope.hasCompanion) return;
-    if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
-    const companion = scope.openCompanion();
-    try {
-      const beside = attempts.beside(companion);
-      scope.answer(
-        await this.#send(new Sending(sending.method, sending.request, companion, beside)),
-      );
-    } catch {
-      // Only the call's own tries decide its error.
-    } finally {
-      companion.finish();
-    }
-  }
-
-  /** Sends a write with a write id, which makes it safe to retry after an unknown outcome. */
-  async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
-    for (let renewals = 0; ; renewals += 1) {
-      const ticket = this.#sessions.tryTake(sending.request) ?? (await this.#takeTicket(sending));
-      try {
-        sending.request = { ...sending.request, writeId: ticket.writeId };
-        return await this.#send(sending);
-      } catch (error) {
-        if (!isClientError(error) || error.reason !== "SESSION_EXPIRED") throw error;
-        // A write that was certainly not applied can be sent again in a new session.
-        ticket.lose();
-        if (error.outcome === "unknown" || renewals >= MOST_RENEWALS) throw error;
-        sending.attempts.restart();
-      } finally {
-        ticket.settle();
-      }
-    }
-  }
-
-  async #takeTicket({ scope, attempts, request }: Sending<Method>): Promise<WriteTicket> {
-    try {
-      return await this.#sessions.take(scope, request);
-    } catch (error) {
-      if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
-      throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
-    }
-  }
-
-  /** Opens or extends a session within the deadline of the write that needs it. */
-  async #openSession(write: CallScope, extend?: SessionShard): Promise<OpenSessionResponse> {
-    const scope = write.inner();
-    const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
-    const request = {
-      idleTimeoutMs: SESSION_IDLE_MS,
-      allowPartial: true,
-      ...(extend && { extend }),
-    };
-    try {
-      const { answer } = await this.#send(new Sending("openSession", request, scope, attempts));
-      return answer;
-    } catch (error) {
-      write.ranOut ||= scope.ranOut;
-      throw error;
-    } finally {
-      scope.finish();
-    }
-  }
-
-  /** This bypasses the limit on concurrent calls, since the client is closing. */
-  async #closeSession(sessionId: Uint8Array): Promise<void> {
-    const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
-    const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
-    try {
-      await this.#send(new Sending("closeSession", { sessionId }, scope, attempts));
-    } catch {
-      // The cluster forgets an idle session by itself.
-    } finally {
-      scope.finish();
-    }
   }
 
   async #queue(key: Uint8Array | undefined, scope: CallScope, attempts: Attempts) {
@@ -410,11 +243,6 @@ export class Caller {
       throw attempts.ended("queued");
     }
   }
-}
-
-function natureOf({ kind }: Call): CallNature {
-  if (kind === "read") return READ;
-  return kind === "write" ? WRITE : REPEATABLE_WRITE;
 }
 
 /** The key that a call is about, or the first of several. For a range it is the hash tag. */
@@ -433,31 +261,4 @@ function isForAnyNode(request: object): boolean {
 function keyspaceOf(request: object): string | undefined {
   const keyspace = "keyspace" in request ? request.keyspace : undefined;
   return typeof keyspace === "string" && keyspace !== "" ? keyspace : undefined;
-}
-
-/** Resolves with the first answer. If both tries fail, rejects with the error of `first`. */
-function hedge<Answer>(
-  first: Promise<Answer>,
-  startSecond: () => Promise<Answer> | undefined,
-  afterMs: number,
-  clock: Clock,
-): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    let second: Promise<Answer> | undefined;
-    const cancel = clock.schedule(afterMs, () => {
-      second = startSecond();
-      second?.then(resolve, () => {});
-    });
-    first.then(
-      (answer) => {
-        cancel();
-        resolve(answer);
-      },
-      (error: Error) => {
-        cancel();
-        if (second === undefined) reject(error);
-        else second.then(resolve, () => reject(error));
-      },
-    );
-  });
 }

@@ -3,8 +3,8 @@
 import { type Change, completeUpdate } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
-import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../call/caller.js";
 import { notQuorumKeyspace } from "../call/keyspace-kinds.js";
+import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../call/natures.js";
 import { isClientError, type Outcome } from "../errors.js";
 import { type Key, keyToBytes, NO_BYTES } from "../keys.js";
 import { CALL_OPTIONS, WRITE_OPTIONS } from "../options.js";

@@ -10,6 +10,7 @@ import type { ErrorReason, QuorumReason } from "@titan/proto";
 import { Status } from "nice-grpc-common";
 import { ClientError, type ClientErrorCode, type Outcome } from "../errors.js";
 import { RpcFailure } from "../ports.js";
+import { ANSWER_TOO_LARGE, BODY_TOO_LARGE, STREAM_RESET } from "../transport/grpc-internals.js";
 
 /** gRPC's status codes as plain numbers, which is how {@link RpcFailure} has them. */
 export const STATUS: Readonly<Record<keyof typeof Status, number>> = Status;
@@ -142,9 +143,8 @@ function endpointOf(failure: RpcFailure): Verdict["endpoint"] {
   return mayBeCutOff ? "elsewhere" : "fine";
 }
 
-/** grpc-js reports a stream that the other side's HTTP/2 reset as INTERNAL with these words. */
 function isStreamReset({ info, status, message }: RpcFailure): boolean {
-  return info === undefined && status === STATUS.INTERNAL && message.includes("RST_STREAM");
+  return info === undefined && status === STATUS.INTERNAL && STREAM_RESET.test(message);
 }
 
 function isBareExhaustion({ info, status }: RpcFailure): boolean {
@@ -155,11 +155,6 @@ function isBareExhaustion({ info, status }: RpcFailure): boolean {
 function isRequestTooLarge(failure: RpcFailure): boolean {
   return isBareExhaustion(failure) && failure.neverSent;
 }
-
-/** grpc-js says this of an answer that is over this side's limit. */
-const ANSWER_TOO_LARGE = /^Received message .*larger than/;
-/** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
-const BODY_TOO_LARGE = /HTTP status code 413/;
 
 /** Adds advice where gRPC's message only says what is wrong. */
 function adviceOn(failure: RpcFailure): string {

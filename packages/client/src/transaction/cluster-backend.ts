@@ -16,8 +16,9 @@ import type {
 import type { WriteOperation } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
 import type { CallLimiter } from "../call/call-limiter.js";
-import { type Caller, READ } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
 import type { Answered } from "../call/interceptors.js";
+import { READ } from "../call/natures.js";
 import { notApplied } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { NO_BYTES } from "../keys.js";

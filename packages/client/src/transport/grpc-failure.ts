@@ -1,33 +1,14 @@
 /** Converts the errors of nice-grpc into {@link RpcFailure}. */
 import "../../static/preload-grpc.cjs";
 import { ERROR_DOMAIN } from "@titan/proto";
-import {
-  type CallOptions,
-  ClientError as GrpcError,
-  type Metadata,
-  Status,
-} from "nice-grpc-common";
+import { type CallOptions, ClientError as GrpcError, type Metadata } from "nice-grpc-common";
 import {
   type ErrorDetails,
   errorDetailsClientMiddleware,
   RichClientError,
 } from "nice-grpc-error-details";
 import { RpcFailure } from "../ports.js";
-
-/**
- * How grpc-js words the failures of calls that no server has begun: there was no connection to send
- * or resend on, the server refused the stream (RFC 9113, 8.7), the request is over this side's
- * limit, or the server lacks the method. Only the wording tells. If it changes, such writes safely
- * count as "unknown".
- */
-const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
-  [
-    Status.UNAVAILABLE,
-    /^(Channel closed before call started|No connection established|Stream refused by server)/,
-  ],
-  [Status.RESOURCE_EXHAUSTED, /^Attempted to send message with a size larger than/],
-  [Status.UNIMPLEMENTED, /^The server does not implement the method/],
-]);
+import { NEVER_BEGUN } from "./grpc-internals.js";
 
 /**
  * Leaves an abort as it is, and leaves out details that cannot be decoded.

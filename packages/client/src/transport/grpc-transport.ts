@@ -6,9 +6,8 @@
  * that are up, which tells a refused connection from a lost answer.
  */
 import "../../static/preload-grpc.cjs";
-import type { Http2Session } from "node:http2";
 import timers from "node:timers";
-import { allowPingsWhileDraining, onAbort } from "@titan/platform";
+import { onAbort } from "@titan/platform";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   CALLS,
@@ -34,6 +33,7 @@ import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../retry/call-s
 import type { ResolvedCredentials } from "./credential-options.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { toRpcFailure } from "./grpc-failure.js";
+import { keepAliveWhileDraining } from "./grpc-internals.js";
 import {
   isSmall,
   Pipeline,
@@ -60,21 +60,21 @@ const TRANSIENT_FAILURE = 3;
 const NEVER_RECONNECT_MS = 3_600_000;
 
 /** With a lower limit, one large frame of answers could break the stream for all its calls. */
-const LEAST_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
+const MIN_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
 
 /** Milliseconds that an answer to a keepalive probe may take. */
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /**
- * A connection is replaced from `worn` on, and takes nothing more from `most` on.
+ * A connection is replaced from `worn` on, and takes nothing more from `max` on.
  *
  * Proxies end a connection after many calls, leaving the last in doubt (nginx: 1,000). Servers drop
  * one with many resets as an attack (CVE-2023-44487; Node: 1,000 at once).
  */
-const WEAR = { calls: { worn: 700, most: 950 }, resets: { worn: 400, most: 600 } } as const;
+const WEAR = { calls: { worn: 700, max: 950 }, resets: { worn: 400, max: 600 } } as const;
 
 export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
-  const pipelining = options.pipelining && options.maxMessageBytes >= LEAST_PIPELINE_MESSAGE_BYTES;
+  const pipelining = options.pipelining && options.maxMessageBytes >= MIN_PIPELINE_MESSAGE_BYTES;
   const given = { ...options, pipelining, clock };
   const credentials = options.credentials && new Credentials(options.credentials);
   // grpc-js needs `setImmediate`, which test environments with a DOM lack.
@@ -113,7 +113,7 @@ async function openConnection(
   const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
   try {
     await untilUp(channel, signal);
-    for (const session of sessionsOf(channel)) allowPingsWhileDraining(session);
+    if (isReady(channel)) keepAliveWhileDraining(channel);
     return connection;
   } catch (error) {
     const problem = signal.aborted ? error : await connection.explainRefusal(signal);
@@ -122,13 +122,8 @@ async function openConnection(
   }
 }
 
-type SubchannelPool = Record<string, { subchannel?: { transport?: { session?: Http2Session } } }[]>;
-
-/** Reads internal fields of grpc-js. A version without them yields no sessions. */
-function sessionsOf(channel: object): (Http2Session | undefined)[] {
-  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } = channel;
-  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
-  return entries.map(({ subchannel }) => subchannel?.transport?.session);
+function isReady(channel: Channel): boolean {
+  return (channel.getConnectivityState(false) as number) === READY;
 }
 
 /** Resolves when the channel is ready; rejects when it failed or `signal` fired. */
@@ -186,8 +181,8 @@ class GrpcConnection implements Connection {
   /** How many calls and streams there have been, and how many this side has reset. */
   #calls = 0;
   #resets = 0;
-  /** Calls and streams under way. */
-  #underWay = 0;
+  /** Calls and streams in flight. */
+  #inFlight = 0;
   /** How many calls have an answer that has begun to arrive. */
   #answering = 0;
 
@@ -318,12 +313,12 @@ class GrpcConnection implements Connection {
 
   #begun(): void {
     this.#calls += 1;
-    this.#underWay += 1;
+    this.#inFlight += 1;
   }
 
   #ended(): void {
-    this.#underWay -= 1;
-    if (this.#closed && this.#underWay === 0) this.#channel.close();
+    this.#inFlight -= 1;
+    if (this.#closed && this.#inFlight === 0) this.#channel.close();
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
@@ -338,8 +333,8 @@ class GrpcConnection implements Connection {
     // A server that is stopping would refuse further calls.
     this.#isServerStopping ||= this.#pipeline?.isServerStopping === true;
     if (this.#closed || this.#isServerStopping || this.#credentials.isOutdated) return false;
-    if (this.#calls >= WEAR.calls.most || this.#resets >= WEAR.resets.most) return false;
-    return (this.#channel.getConnectivityState(false) as number) === READY;
+    if (this.#calls >= WEAR.calls.max || this.#resets >= WEAR.resets.max) return false;
+    return isReady(this.#channel);
   }
 
   isAnswering(): boolean {
@@ -354,8 +349,8 @@ class GrpcConnection implements Connection {
     if (this.#closed) return;
     this.#closed = true;
     this.#pipeline?.close();
-    // grpc-js drops a closed channel, with all that is under way, when its next keepalive is due.
-    if (this.#underWay === 0) this.#channel.close();
+    // grpc-js drops a closed channel, with all that is in flight, when its next keepalive is due.
+    if (this.#inFlight === 0) this.#channel.close();
   }
 
   /** Finds out why the channel failed to connect, which grpc-js only tells a call. */

@@ -8,7 +8,8 @@ import {
   reasonOf,
 } from "@titan/platform";
 import { Attempts } from "../call/attempts.js";
-import { type Caller, READ } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
+import { READ } from "../call/natures.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
 import { BOUNDS, type RangeBounds } from "../keys.js";
 import { CALL_OPTIONS, checkInteger } from "../options.js";

@@ -1,0 +1,90 @@
+/** Sends one call: tries in sequence, and a parallel try when a server is slow. */
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import type { Clock } from "../ports.js";
+import { type CallScope, takesScopes } from "../retry/call-scope.js";
+import type { Attempts } from "./attempts.js";
+import type { Answered } from "./interceptors.js";
+
+export type Method = keyof UnaryCalls;
+export type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
+
+/**
+ * A call while it is being sent. As an object literal, V8 would allocate it in the old generation
+ * for good once a burst of calls has waited, and from there it would keep all of its call alive.
+ */
+export class Sending<M extends Method> {
+  constructor(
+    readonly method: M,
+    public request: UnaryCalls[M][0],
+    readonly scope: CallScope,
+    readonly attempts: Attempts,
+  ) {}
+
+  /** Sends the call until it is answered, or must not or cannot be sent again. */
+  async send(): Promise<Result<M>> {
+    const { method, request, scope, attempts } = this;
+    if (attempts.mayOverlap || attempts.isQuorum) {
+      scope.onSlow = () => void this.#hedge("slow");
+    }
+    try {
+      for (;;) {
+        const routing = attempts.route();
+        const route = routing instanceof Promise ? await routing : routing;
+        try {
+          const { connection } = route;
+          const answer = await (takesScopes(connection)
+            ? connection.call(method, request, scope, scope.remainingMs())
+            : connection.call(method, request, scope.signal, scope.remainingMs()));
+          attempts.succeeded(route);
+          return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
+        } catch (error) {
+          await attempts.recover(error, route);
+        }
+      }
+    } catch (error) {
+      return answerOr(scope, error);
+    }
+  }
+
+  /** As {@link send}, but hedges after `afterMs` even if the server shows no sign of failure. */
+  async sendHedged(afterMs: number, clock: Clock): Promise<Result<M>> {
+    let hedge: Promise<void> | undefined;
+    const cancel = clock.schedule(afterMs, () => {
+      hedge = this.#hedge("requested");
+    });
+    try {
+      return await this.send().finally(cancel);
+    } catch (error) {
+      // The second node may still answer.
+      await hedge;
+      return answerOr(this.scope, error);
+    }
+  }
+
+  /**
+   * Sends the call to another node too, unless such a try is in flight (Dean, Barroso: The Tail at
+   * Scale). The first answer ends the other try. Never rejects.
+   */
+  async #hedge(why: "slow" | "requested"): Promise<void> {
+    const { method, request, scope, attempts } = this;
+    if (scope.hasCompanion) return;
+    if (why === "requested") {
+      if (!attempts.takeHedge()) return;
+    } else if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
+    const companion = scope.openCompanion();
+    try {
+      const beside = new Sending(method, request, companion, attempts.beside(companion));
+      scope.answer(await beside.send());
+    } catch {
+      // Only the call's own tries decide its error.
+    } finally {
+      companion.finish();
+    }
+  }
+}
+
+/** Returns the answer of a parallel try, if that is what ended the call. @throws `error` if not */
+export function answerOr<Answer>(scope: CallScope, error: unknown): Answer {
+  if (scope.end?.kind === "answered") return scope.end.cause as Answer;
+  throw error;
+}

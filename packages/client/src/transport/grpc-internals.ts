@@ -1,0 +1,54 @@
+/**
+ * What the SDK needs from grpc-js beyond its public API: a private field, and the wording of errors.
+ * The version is pinned, and test/grpc-internals.test.ts fails when one of them changes.
+ * The one other workaround, static/preload-grpc.cjs, has to be a CommonJS file of its own.
+ */
+import type { Http2Session } from "node:http2";
+import { allowPingsWhileDraining } from "@titan/platform";
+import type { Channel } from "nice-grpc";
+import { Status } from "nice-grpc-common";
+
+/**
+ * How grpc-js words the failures of calls that no server has begun: there was no connection to send
+ * or resend on, the server refused the stream (RFC 9113, 8.7), the request is over this side's
+ * limit, or the server lacks the method. Only the wording tells. If it changes, such writes safely
+ * count as "unknown".
+ */
+export const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
+  [
+    Status.UNAVAILABLE,
+    /^(Channel closed before call started|No connection established|Stream refused by server)/,
+  ],
+  [Status.RESOURCE_EXHAUSTED, /^Attempted to send message with a size larger than/],
+  [Status.UNIMPLEMENTED, /^The server does not implement the method/],
+]);
+
+/** grpc-js reports a stream that the other side's HTTP/2 reset as INTERNAL with these words. */
+export const STREAM_RESET = /RST_STREAM/;
+/** grpc-js says this of an answer that is over this side's limit. */
+export const ANSWER_TOO_LARGE = /^Received message .*larger than/;
+/** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
+export const BODY_TOO_LARGE = /HTTP status code 413/;
+
+type SubchannelPool = Record<string, { subchannel?: { transport?: { session?: Http2Session } } }[]>;
+
+let hasWarned = false;
+
+/**
+ * Keeps the keepalive of a ready channel from dropping the calls that a GOAWAY allows to finish.
+ * grpc-js has no public way to the HTTP/2 session. If it is not found, the process gets one warning.
+ */
+export function keepAliveWhileDraining(channel: Channel): void {
+  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } =
+    channel as object;
+  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
+  const sessions = entries.flatMap(({ subchannel }) => subchannel?.transport?.session ?? []);
+  for (const session of sessions) allowPingsWhileDraining(session);
+  if (sessions.length > 0 || hasWarned) return;
+  hasWarned = true;
+  process.emitWarning(
+    "this version of @grpc/grpc-js is not supported: calls in flight may fail when a server " +
+      "restarts; make nice-grpc use the version that @titan/client depends on",
+    "TitanGrpcWarning",
+  );
+}
