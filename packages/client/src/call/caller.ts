@@ -186,7 +186,7 @@ export class Caller {
       if (hedgeAfterMs === undefined) return await sending.send();
       return await sending.sendHedged(hedgeAfterMs, this.context.clock);
     } catch (error) {
-      return answerOr(scope, error);
+      return answerOr<M>(scope, error);
     } finally {
       slot?.release();
       scope.finish();

@@ -42,7 +42,7 @@ export class Sending<M extends Method> {
         }
       }
     } catch (error) {
-      return answerOr(scope, error);
+      return answerOr<M>(scope, error);
     }
   }
 
@@ -57,7 +57,7 @@ export class Sending<M extends Method> {
     } catch (error) {
       // The second node may still answer.
       await hedge;
-      return answerOr(this.scope, error);
+      return answerOr<M>(this.scope, error);
     }
   }
 
@@ -84,7 +84,7 @@ export class Sending<M extends Method> {
 }
 
 /** Returns the answer of a parallel try, if that is what ended the call. @throws `error` if not */
-export function answerOr<Answer>(scope: CallScope, error: unknown): Answer {
-  if (scope.end?.kind === "answered") return scope.end.cause as Answer;
+export function answerOr<M extends Method>(scope: CallScope, error: unknown): Result<M> {
+  if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
   throw error;
 }
