@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { chartPage, chartSchema } from "./chart-values.js";
+import { formatsPage } from "./format-versions.js";
 import { cliPage, errorsPage, metricsPage, settingsPage } from "./reference-pages.js";
 
 test.each([
@@ -16,4 +17,8 @@ test.each([
 
 test("the chart's values.schema.json is current (`npm run docs` updates it)", async () => {
   await expect(chartSchema()).toMatchFileSnapshot("../deploy/helm/titan/values.schema.json");
+});
+
+test("the accepted versions in docs/formats are current (`npm run docs` updates them)", async () => {
+  await expect(formatsPage()).toMatchFileSnapshot("../docs/formats/README.md");
 });

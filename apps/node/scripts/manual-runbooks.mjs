@@ -189,7 +189,7 @@ export function prepareRunbooks(nodeProfile) {
       [/^# the nodes on (\S+) and (\S+) are lost for good$/, loseMajority],
       [/^# the disks of (\S+) and (\S+) have filled up$/, fillDisks],
       [/^# the disks have room again$/, freeDisks],
-      [/^# .* run a cluster of release (\w+)$/, (release) => startRelease(release, nodeProfile)],
+      [/^# .* run a cluster of release 0\.0\.1$/, () => startRelease("e77ed7d", nodeProfile)],
     ],
     outcomes: new Map([
       ["Prepare", assertServingUsersOnly],
