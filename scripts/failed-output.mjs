@@ -17,6 +17,11 @@ export class FailedOutput {
   #causes = new Map();
   /** @type {string[]} */
   #failed = [];
+  #keptLines;
+
+  constructor(keptLines = KEPT_LINES) {
+    this.#keptLines = keptLines;
+  }
 
   /** @param {string} line of turbo's output */
   add(line) {
@@ -25,7 +30,7 @@ export class FailedOutput {
     if (failed !== undefined) this.#failed = failed.replaceAll("#", ":").split(", ");
     const task = /^(\S+): /.exec(plain)?.[1];
     if (task === undefined) return;
-    this.#tails.set(task, [...(this.#tails.get(task) ?? []), line].slice(-KEPT_LINES));
+    this.#tails.set(task, [...(this.#tails.get(task) ?? []), line].slice(-this.#keptLines));
     const text = plain.slice(task.length + 2);
     if (!CAUSE.test(text)) return;
     const cause = text.trim().slice(0, CAUSE_LENGTH);

@@ -1,9 +1,12 @@
-/** `npm test`: installs, builds, type-checks, lints and runs the quick tests. */
+/**
+ * `npm test`: installs, builds, type-checks, lints and runs the quick tests. It prints totals, and
+ * the output of tasks that fail. `--verbose` prints all output; other arguments go to turbo.
+ */
 import { availableParallelism } from "node:os";
+import { TestTotals } from "./test-totals.mjs";
 import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
-await ensureInstalled();
-const { code } = await turboChecks([
+const TASKS = [
   "build",
   "typecheck",
   "lint",
@@ -14,8 +17,22 @@ const { code } = await turboChecks([
   "//#knip",
   "//#layers",
   "//#test:docs",
-  // One task more than there are cores fills the gaps in which tests wait.
-  `--concurrency=${availableParallelism() + 1}`,
-  ...process.argv.slice(2),
-]);
-process.exitCode = code;
+];
+// One task more than there are cores fills the gaps in which tests wait.
+const concurrency = `--concurrency=${availableParallelism() + 1}`;
+const options = process.argv.slice(2).filter((option) => option !== "--verbose");
+const args = [...TASKS, concurrency, ...options];
+
+await ensureInstalled();
+if (process.argv.includes("--verbose")) {
+  process.exitCode = (await turboChecks(args)).code;
+} else {
+  console.log("Building, checking and testing. This takes a few minutes.");
+  const totals = new TestTotals();
+  const print = (line) => {
+    const suite = totals.add(line);
+    if (suite !== undefined) console.log(suite);
+  };
+  process.exitCode = (await turboChecks(args, { print })).code;
+  console.log(totals.summary(process.uptime()));
+}

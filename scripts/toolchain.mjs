@@ -25,6 +25,9 @@ export const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc")
 const PNPM_SCRIPT = "../pnpm/bin/pnpm.cjs";
 const INSTALL_STAMP = join(ROOT, "node_modules", ".titan-install");
 
+/** How much of a failed task's output is shown if none of it has been printed before. */
+const HIDDEN_LINES = 1000;
+
 const QUIET = { TURBO_TELEMETRY_DISABLED: "1", TURBO_NO_UPDATE_NOTIFIER: "1", DO_NOT_TRACK: "1" };
 
 /** "pnpm@x.y.z", as package.json pins it. */
@@ -116,15 +119,16 @@ export function turbo(...args) {
 /**
  * Runs tasks that check something. If one fails, the output ends with what it printed.
  * @param {string[]} args for `turbo run`
- * @param {{ priority?: number }} [options]
+ * @param {{ priority?: number, print?: (line: string) => void }} [options] `print` takes every line
+ *   instead of the terminal, also those of cached tasks
  * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
  */
-export async function turboChecks(args, { priority } = {}) {
-  const failed = new FailedOutput();
-  const output = ["--output-logs=new-only", "--log-order=grouped"];
+export async function turboChecks(args, { priority, print } = {}) {
+  const failed = new FailedOutput(print === undefined ? undefined : HIDDEN_LINES);
+  const output = [`--output-logs=${print ? "full" : "new-only"}`, "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
   const onLine = (line) => {
-    console.log(line);
+    (print ?? console.log)(line);
     failed.add(line);
   };
   const code = await run(["exec", "turbo", "run", ...output, ...args], onLine, priority);
@@ -157,7 +161,8 @@ function manifestHash() {
 export async function ensureInstalled() {
   const wanted = manifestHash();
   if (existsSync(INSTALL_STAMP) && readFileSync(INSTALL_STAMP, "utf8") === wanted) return;
-  const code = await pnpm("install", "--frozen-lockfile", "--prefer-offline");
+  console.log("Installing dependencies...");
+  const code = await pnpm("install", "--frozen-lockfile", "--prefer-offline", "--loglevel=error");
   if (code !== 0) {
     console.error(
       "\nInstalling failed. If a package.json changed, update the lockfile with\n" +
