@@ -1,7 +1,7 @@
 /** Converts keys and ranges of keys between what callers say and what the contract carries. */
 
 import { TextDecoder } from "node:util";
-import { utf8ToBytes } from "@titan/kv-common";
+import { prefixEnd, utf8ToBytes } from "@titan/kv-common";
 import { isBytes } from "@titan/platform";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
@@ -132,9 +132,8 @@ export function toLatin1(key: Uint8Array): string {
 /** The next key in byte order; undefined after the last key that there can be. */
 function successor(key: Uint8Array): Uint8Array | undefined {
   if (key.length < MAX_KEY_BYTES) return keyAfter(key);
-  const last = key.findLastIndex((byte) => byte < 0xff);
-  if (last < 0) return undefined;
-  return key.subarray(0, last + 1).map((byte, at) => (at === last ? byte + 1 : byte));
+  const next = prefixEnd(key);
+  return next.length > 0 ? next : undefined;
 }
 
 function sorted(bounds: readonly (Uint8Array | undefined)[]): Uint8Array[] {

@@ -2,7 +2,8 @@
  * Takes with `waitMs`. A client's takes of one range share a watch. A put wakes one of them, and
  * each wakes another when it leaves, so the calls per key do not grow with the number of waiters.
  */
-import { onAbort } from "@titan/platform";
+import { WaitingTake } from "@titan/kv-common";
+import { Deadline } from "@titan/platform";
 import { type RangeBounds, toBoundedRange, toLatin1 } from "./keys.js";
 import type { Clock } from "./ports.js";
 import type { View } from "./view.js";
@@ -14,26 +15,14 @@ const RETAKE_MS = 1_000;
 const groupsByCaller = new WeakMap<object, Map<string, WaitGroup>>();
 
 /** Repeats `attempt` until it has entries. The end of the wait never cuts an attempt off. */
-export async function takeWithin<Taken>(
+export function takeWithin<Taken>(
   view: View,
   waitMs: number,
   options: RangeBounds & { readonly signal?: AbortSignal | undefined },
   attempt: () => Promise<Taken[]>,
 ): Promise<Taken[]> {
-  const { clock } = view.caller.context;
-  const endMs = clock.monotonicMs() + waitMs;
-  const group = groupOf(view, options);
-  group.join();
-  try {
-    for (let leftMs = waitMs; leftMs > 0; leftMs = endMs - clock.monotonicMs()) {
-      await group.sleep(leftMs, options.signal);
-      const entries = await attempt();
-      if (entries.length > 0) return entries;
-    }
-    return [];
-  } finally {
-    await group.leave();
-  }
+  const deadline = new Deadline(view.caller.context.clock, waitMs, options.signal);
+  return groupOf(view, options).run(deadline, attempt);
 }
 
 function groupOf(view: View, bounds: RangeBounds): WaitGroup {
@@ -54,10 +43,7 @@ class WaitGroup {
   readonly #clock: Clock;
   readonly #watch: AsyncIterable<{ readonly type: string }> & { return(): Promise<unknown> };
   readonly #unlist: () => void;
-  readonly #sleepers = new Set<() => void>();
-  #members = 0;
-  /** A wake-up came while every member was making an attempt. */
-  #hasMissed = false;
+  readonly #members = new Set<WaitingTake>();
   #cancelPoll: (() => void) | undefined;
 
   /** @param unlist keeps further takes from joining */
@@ -69,38 +55,29 @@ class WaitGroup {
     void this.#listen();
   }
 
-  join(): void {
-    this.#members += 1;
+  async run<Taken>(deadline: Deadline, attempt: () => Promise<Taken[]>): Promise<Taken[]> {
+    const member = new WaitingTake();
+    this.#members.add(member);
+    try {
+      return await member.run(deadline, attempt, () => this.#pollLater());
+    } finally {
+      await this.#leave(member);
+    }
   }
 
-  async leave(): Promise<void> {
-    this.#members -= 1;
-    if (this.#members > 0) return this.#wakeOne();
+  async #leave(member: WaitingTake): Promise<void> {
+    this.#members.delete(member);
+    if (this.#members.size > 0) return this.#wakeOne();
     this.#unlist();
     this.#cancelPoll?.();
     await this.#watch.return();
   }
 
-  async sleep(maxMs: number, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#hasMissed) {
-      this.#hasMissed = false;
-      return;
-    }
+  #pollLater(): void {
     this.#cancelPoll ??= this.#clock.schedule(RETAKE_MS, () => {
       this.#cancelPoll = undefined;
       this.#wakeOne();
     });
-    const cancels: (() => void)[] = [];
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        this.#sleepers.delete(wake);
-        resolve();
-      };
-      this.#sleepers.add(wake);
-      cancels.push(this.#clock.schedule(Math.min(Math.ceil(maxMs), 2 ** 31 - 1), wake));
-      if (signal !== undefined) cancels.push(onAbort(signal, wake));
-    });
-    for (const cancel of cancels) cancel();
   }
 
   async #listen(): Promise<void> {
@@ -115,9 +92,10 @@ class WaitGroup {
     this.#wakeOne();
   }
 
+  /** If every member is making an attempt, the first makes another. */
   #wakeOne(): void {
-    const [wake] = this.#sleepers;
-    this.#hasMissed = wake === undefined;
-    wake?.();
+    for (const member of this.#members) if (member.isAsleep) return member.wake();
+    const [first] = this.#members;
+    first?.wake();
   }
 }

@@ -64,3 +64,4 @@ export {
   type ValueOf,
   type ValuesOption,
 } from "./values.js";
+export { WaitingTake } from "./waiting-take.js";

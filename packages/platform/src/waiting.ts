@@ -88,7 +88,7 @@ export function within<T>(
 
 /** The time that a call has for all its attempts, and its caller's signal. It holds no timer. */
 export class Deadline {
-  protected readonly clock: Timers;
+  readonly clock: Timers;
   readonly timeoutMs: number;
   readonly callerSignal: AbortSignal | undefined;
   protected endMs: number;

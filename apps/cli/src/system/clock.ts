@@ -1,4 +1,5 @@
 /** The real clock, and waiting that Ctrl-C can end. */
+import { waitFor } from "@titan/platform";
 import type { Clock } from "../ports.js";
 
 /** A Node timer with a longer delay would fire at once. */
@@ -30,17 +31,7 @@ export const systemClock: Clock = Object.freeze({
  * Resolves after `delayMs`. Rejects with the reason of `signal` when it fires, also when it already
  * has.
  */
-export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    signal.throwIfAborted();
-    const cancel = clock.schedule(delayMs, () => {
-      signal.removeEventListener("abort", stop);
-      resolve();
-    });
-    const stop = (): void => {
-      cancel();
-      reject(signal.reason as Error);
-    };
-    signal.addEventListener("abort", stop, { once: true });
-  });
+export async function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  await waitFor(clock, delayMs, signal);
+  signal.throwIfAborted();
 }

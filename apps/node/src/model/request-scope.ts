@@ -1,9 +1,9 @@
 /** The deadline and cancellation of a call. */
 
+import { Deadline as BaseDeadline, type Timers, unlessAborted, waitFor } from "@titan/platform";
 import type { CallTrace } from "./call-trace.js";
 import { KvError, type Outcome } from "./kv/kv-error.js";
 import type { ReadMemory, Reservation } from "./memory-budget.js";
-import { type Timers, waitFor } from "./waiting.js";
 
 export function timedOut(outcome: Outcome): KvError {
   const message = "the shard did not respond before the deadline";
@@ -26,12 +26,9 @@ export function unlessCancelled<Result>(
   { signal }: RequestScope,
   outcome: Outcome,
 ): Promise<Result> {
-  if (signal === undefined) return promise;
-  return new Promise((resolve, reject) => {
-    const cancel = (): void => reject(timedOut(outcome));
-    signal.addEventListener("abort", cancel, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", cancel));
-  });
+  // Work that was cancelled before it began fails by itself, with its true outcome.
+  if (signal === undefined || signal.aborted) return promise;
+  return unlessAborted(promise, signal, () => timedOut(outcome));
 }
 
 export interface RequestScope {
@@ -46,20 +43,13 @@ export interface RequestScope {
 }
 
 /** The time that a request has for all its attempts together. */
-export class Deadline {
-  readonly #clock: Timers;
-  readonly #endMs: number;
+export class Deadline extends BaseDeadline {
   readonly #limits: RequestScope;
 
   /** @param startedMs monotonic, when the request began */
-  constructor(clock: Timers, limits: RequestScope, startedMs: number = clock.monotonicMs()) {
-    this.#clock = clock;
+  constructor(clock: Timers, limits: RequestScope, startedMs?: number) {
+    super(clock, limits.timeoutMs, limits.signal, startedMs);
     this.#limits = limits;
-    this.#endMs = startedMs + limits.timeoutMs;
-  }
-
-  get timeoutMs(): number {
-    return this.#limits.timeoutMs;
   }
 
   get memory(): ReadMemory | undefined {
@@ -67,13 +57,13 @@ export class Deadline {
   }
 
   get leftMs(): number {
-    return this.#endMs - this.#clock.monotonicMs();
+    return this.remainingMs();
   }
 
-  /** The limits of the next attempt, which may take at most `mostMs`. */
-  limits(mostMs: number = Infinity): RequestScope {
+  /** The limits of the next attempt, which may take at most `maxMs`. */
+  limits(maxMs: number = Infinity): RequestScope {
     const { signal, trace, memory } = this.#limits;
-    const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
+    const timeoutMs = Math.min(maxMs, this.leftMs);
     return signal === undefined
       ? { timeoutMs, trace, memory }
       : { timeoutMs, signal, trace, memory };
@@ -85,11 +75,10 @@ export class Deadline {
 
   /** Waits, but not beyond the deadline or a cancellation. @returns false when the time is over */
   async pause(pauseMs: number): Promise<boolean> {
-    const { signal } = this.#limits;
     const leftMs = this.leftMs;
     if (leftMs <= 0) return false;
-    await waitFor(this.#clock, Math.min(pauseMs, leftMs), signal);
-    signal?.throwIfAborted();
+    await waitFor(this.clock, Math.min(pauseMs, leftMs), this.callerSignal);
+    this.throwIfAborted();
     return this.leftMs > 0;
   }
 

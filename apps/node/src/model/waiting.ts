@@ -1,10 +1,9 @@
-/** Pauses, back-off and cancellation, on the injected clock. */
+/** Cancellation and background work, on the injected clock. */
 
 import { setMaxListeners } from "node:events";
-import type { Clock, Random } from "@titan/platform";
+import { type Clock, equalJitterMs, type Random } from "@titan/platform";
 
-/** The part of a clock that durations need. */
-export type Timers = Pick<Clock, "monotonicMs" | "schedule">;
+export { sleep, type Timers, waitFor } from "@titan/platform";
 
 export interface SharedEnd {
   readonly signal: AbortSignal;
@@ -36,56 +35,15 @@ export function endOf(outer: AbortSignal | undefined): SharedEnd {
   return end;
 }
 
-export function sleep(clock: Pick<Clock, "schedule">, delayMs: number): Promise<void> {
-  return new Promise((resolve) => {
-    clock.schedule(delayMs, resolve);
-  });
-}
-
-/** Exponential back-off with jitter in [max / 2, max], so that callers do not return together. */
-export function backoffMs(
-  random: Random,
-  round: number,
-  firstMs: number,
-  longestMs: number,
-): number {
-  const mostMs = Math.min(longestMs, firstMs * 2 ** Math.min(round, 16));
-  return mostMs / 2 + random.nextInt(Math.ceil(mostMs / 2) + 1);
-}
-
-/** Resolves after `delayMs`, when `signal` aborts, or when `until` calls `wake`. */
-export function waitFor(
-  clock: Pick<Clock, "schedule">,
-  delayMs: number,
-  signal: AbortSignal | undefined,
-  until?: (wake: () => void) => (() => void) | void,
-): Promise<void> {
-  return new Promise((resolve) => {
-    let isOver = false;
-    const end = (): void => {
-      if (isOver) return;
-      isOver = true;
-      cancelTimer();
-      cancelUntil?.();
-      signal?.removeEventListener("abort", end);
-      resolve();
-    };
-    const cancelTimer = clock.schedule(delayMs, end);
-    const cancelUntil = until?.(end);
-    signal?.addEventListener("abort", end, { once: true });
-    if (signal?.aborted === true) end();
-  });
-}
-
 /** The longest interval that Node knows. */
-const LONGEST_MS = 2 ** 31 - 1;
+const MAX_INTERVAL_MS = 2 ** 31 - 1;
 
 /**
  * Keeps the process alive until `work` has settled. The clock's timers do not, so a stopping node
  * without connections would otherwise end halfway, with its data open and its locks taken.
  */
 export async function holdProcess<Result>(work: Promise<Result>): Promise<Result> {
-  const timer = setInterval(() => undefined, LONGEST_MS);
+  const timer = setInterval(() => undefined, MAX_INTERVAL_MS);
   try {
     return await work;
   } finally {
@@ -128,10 +86,14 @@ export class BackgroundLoop<Result> {
     });
   }
 
-  /** Resolves when the run under way has ended. Idempotent. */
+  /** Resolves when the current run has ended. Idempotent. */
   async stop(): Promise<void> {
     this.isStopped = true;
     this.#cancel?.();
     await this.#running;
   }
+}
+
+export function backoffMs(random: Random, round: number, baseMs: number, maxMs: number): number {
+  return equalJitterMs(random, round + 1, { baseMs, maxMs });
 }

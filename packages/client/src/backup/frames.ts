@@ -2,9 +2,11 @@
  * A backup is a header and a sequence of frames. Each frame is compressed, optionally encrypted,
  * and chained to the previous one by its checksum. See docs/formats/cluster-backup.md.
  */
-import { createCipheriv, createDecipheriv, createHash, randomBytes, scrypt } from "node:crypto";
+
+import { createHash, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
 import { brotliCompress, brotliDecompress, constants } from "node:zlib";
+import { NONCE_BYTES, seal, unseal } from "@titan/platform";
 import { BackupError, corrupt, incomplete } from "./errors.js";
 
 /** Version 2 is written only for quorum keyspaces, so that earlier releases can read the rest. */
@@ -21,8 +23,6 @@ export const HEADER_BYTES = AT.checksum + CHECKSUM_BYTES;
 const LENGTH_BYTES = 8;
 /** The largest value that a node can take is 64 MiB. */
 const MAX_FRAME_BYTES = 80 * 1024 * 1024;
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 const MIN_SECRET_BYTES = 16;
 const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
 const CHUNK_BYTES = 1024 * 1024;
@@ -130,17 +130,14 @@ export class Frames {
     if (this.#key === undefined) return plain;
     // A counter would repeat when a resumed backup writes a torn frame again.
     const nonce = randomBytes(NONCE_BYTES);
-    const cipher = createCipheriv("aes-256-gcm", this.#key, nonce).setAAD(this.checksum);
-    return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+    return Buffer.concat([nonce, seal(this.#key, nonce, this.checksum, plain)]);
   }
 
   #decrypt(payload: Buffer): Buffer {
     if (this.#key === undefined) return payload;
     const nonce = payload.subarray(0, NONCE_BYTES);
-    const cipher = createDecipheriv("aes-256-gcm", this.#key, nonce, { authTagLength: TAG_BYTES });
-    cipher.setAAD(this.checksum).setAuthTag(payload.subarray(-TAG_BYTES));
-    const plain = cipher.update(payload.subarray(NONCE_BYTES, -TAG_BYTES));
-    cipher.final();
+    const plain = unseal(this.#key, nonce, this.checksum, payload.subarray(NONCE_BYTES));
+    if (plain === undefined) throw new Error("the frame is not authentic");
     return plain;
   }
 }

@@ -5,7 +5,7 @@
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 
-import { outsideTransactions } from "@titan/platform";
+import { outsideTransactions, waitFor } from "@titan/platform";
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { ClientError, closedError, isClientError } from "../errors.js";
@@ -164,15 +164,17 @@ class Changes {
     this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
   }
 
-  /** Resolves when the lock may be free, or after `mostMs`. Rejects when the scope ends. */
-  async next(mostMs: number): Promise<void> {
+  /** Resolves when the lock may be free, or after `maxMs`. Rejects when the scope ends. */
+  async next(maxMs: number): Promise<void> {
     void this.#follow();
     if (!this.#hasChanged) {
-      const change = new Promise<void>((resolve) => {
-        this.#wake = resolve;
+      const scope = this.#scope;
+      // A key with another use may live for longer than a timer can wait.
+      const delayMs = Math.min(maxMs, this.#isBroken ? RETRY_MS : MAX_TIMER_MS);
+      await waitFor(this.#deps.clock, delayMs, scope.signal, (wake) => {
+        this.#wake = wake;
       });
-      const most = this.#isBroken ? Math.min(mostMs, RETRY_MS) : mostMs;
-      await this.#untilFirst(change, most);
+      if (scope.end !== undefined) throw waitError(scope, scope.end);
     }
     this.#hasChanged = false;
   }
@@ -199,21 +201,6 @@ class Changes {
   #notify(): void {
     this.#hasChanged = true;
     this.#wake();
-  }
-
-  async #untilFirst(change: Promise<void>, mostMs: number): Promise<void> {
-    let cancel = nothing;
-    const time = new Promise<void>((resolve) => {
-      // A key with another use may live for longer than a timer can wait.
-      if (mostMs <= MAX_TIMER_MS) cancel = this.#deps.clock.schedule(mostMs, resolve);
-    });
-    try {
-      await this.#scope.race(Promise.race([change, time]));
-    } catch (error) {
-      throw waitError(this.#scope, error);
-    } finally {
-      cancel();
-    }
   }
 }
 

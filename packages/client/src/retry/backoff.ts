@@ -1,28 +1,7 @@
-/** Limits retries: how long each one waits, and how many there may be. */
-import type { Clock, Random } from "../ports.js";
+/** Limits how many retries there may be. */
+import type { Clock } from "../ports.js";
 
-/** Bounds of a series of waits, in milliseconds. Invariant: `1 <= baseMs <= maxMs`. */
-export interface BackoffBounds {
-  readonly baseMs: number;
-  readonly maxMs: number;
-}
-
-/** The largest wait after `failures` (at least 1) in a row. It doubles up to `maxMs`. */
-function ceilingMs(failures: number, { baseMs, maxMs }: BackoffBounds): number {
-  // The exponent is capped so that the power cannot reach Infinity.
-  return Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30));
-}
-
-/** Draws a wait from `[0, ceiling]`, which best spreads the retries of many callers. */
-export function fullJitterMs(random: Random, failures: number, bounds: BackoffBounds): number {
-  return random.nextInt(Math.floor(ceilingMs(failures, bounds)) + 1);
-}
-
-/** Draws a wait from `[ceiling / 2, ceiling]`, for a single caller that must not spin. */
-export function equalJitterMs(random: Random, failures: number, bounds: BackoffBounds): number {
-  const half = Math.ceil(ceilingMs(failures, bounds) / 2);
-  return half + random.nextInt(half + 1);
-}
+export { type BackoffBounds, equalJitterMs, fullJitterMs } from "@titan/platform";
 
 /** In the long run this allows one retry for every ten calls that succeed. */
 const REFILL_PER_SUCCESS = 0.1;

@@ -1,6 +1,6 @@
 /** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
-import { type ChurnSet, onAbort } from "@titan/platform";
+import { type ChurnSet, Deadline, onAbort, unlessAborted, waitFor } from "@titan/platform";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "../ports.js";
 
@@ -10,14 +10,14 @@ export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
 /** A call is first checked for a silent server after this time. The interval then doubles. */
 const FIRST_CHECK_MS = 1_000;
 /** A call with a short deadline is checked sooner, but not before this time. */
-const SOONEST_CHECK_MS = 200;
+const MIN_CHECK_MS = 200;
 /** A timer that fires this late shows that the process itself was stalled. */
 const STALL_MS = 200;
 /** The interval between checks is capped so that every clock's timers can wait for it. */
-const LONGEST_CHECK_MS = 86_400_000;
+const MAX_CHECK_MS = 86_400_000;
 /** An attempt needs at least this long, since servers give up a little before their deadline. */
-const LEAST_TRY_MS = 100;
-const LEAST_TRY_SHARE = 0.1;
+const MIN_ATTEMPT_MS = 100;
+const MIN_ATTEMPT_SHARE = 0.1;
 
 /** The reason of a scope's signal. Never leaves the package. */
 export class ScopeEnd extends Error {
@@ -32,16 +32,13 @@ export class ScopeEnd extends Error {
 }
 
 /** The deadline runs from construction. Call `finish()` to free the timer and the listener. */
-export class CallScope {
-  readonly #clock: Clock;
-  readonly #userSignal: AbortSignal | undefined;
+export class CallScope extends Deadline {
   readonly #open: ChurnSet<CallScope>;
   /** This is made lazily, because a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
   /** Called when the call is to end. {@link listenTo} sets it, which avoids creating a signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
-  #deadlineMs = 0;
   #checkMs = 0;
   #checkAtMs = 0;
   #companion: CallScope | undefined;
@@ -56,16 +53,16 @@ export class CallScope {
 
   constructor(
     clock: Clock,
-    readonly timeoutMs: number,
+    timeoutMs: number,
     userSignal: AbortSignal | undefined,
     open: ChurnSet<CallScope>,
     firstCheckMs?: number,
   ) {
-    this.#clock = clock;
-    this.#userSignal = userSignal;
+    const nowMs = clock.monotonicMs();
+    super(clock, timeoutMs, userSignal, nowMs);
     this.#open = open;
     open.add(this);
-    this.arm(firstCheckMs);
+    this.arm(firstCheckMs, nowMs);
     if (userSignal !== undefined) this.#cancelUser = onAbort(userSignal, this.#onUserAbort);
   }
 
@@ -81,23 +78,21 @@ export class CallScope {
     return this.#end;
   }
 
-  remainingMs(): number {
-    return this.#deadlineMs - this.#clock.monotonicMs();
-  }
-
   /** Whether an attempt after `delayMs` could finish. A timeout would only hide the real failure. */
   hasTimeFor(delayMs: number): boolean {
-    const leastMs = Math.min(LEAST_TRY_MS, this.timeoutMs * LEAST_TRY_SHARE);
-    const hasTime = delayMs + leastMs < this.remainingMs();
+    const minMs = Math.min(MIN_ATTEMPT_MS, this.timeoutMs * MIN_ATTEMPT_SHARE);
+    const hasTime = delayMs + minMs < this.remainingMs();
     this.ranOut ||= !hasTime;
     return hasTime;
   }
 
   /** Restarts the deadline at `timeoutMs` from now. */
-  arm(firstCheckMs: number = firstCheckOf(this.timeoutMs)): void {
+  arm(
+    firstCheckMs: number = firstCheckOf(this.timeoutMs),
+    nowMs: number = this.clock.monotonicMs(),
+  ): void {
     this.#cancelTimer?.();
-    const nowMs = this.#clock.monotonicMs();
-    this.#deadlineMs = nowMs + this.timeoutMs;
+    this.endMs = nowMs + this.timeoutMs;
     this.#checkMs = firstCheckMs;
     this.#wake(this.timeoutMs, nowMs);
   }
@@ -116,28 +111,13 @@ export class CallScope {
 
   /** Settles as `promise` does, or rejects with the {@link ScopeEnd} when that comes first. */
   race<T>(promise: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const onEnd = (): void => reject(this.signal.reason as ScopeEnd);
-      if (this.signal.aborted) onEnd();
-      else this.signal.addEventListener("abort", onEnd, { once: true });
-      promise.then(resolve, reject).finally(() => {
-        this.signal.removeEventListener("abort", onEnd);
-      });
-    });
+    return unlessAborted(promise, this.signal);
   }
 
   /** Resolves after `delayMs`; rejects with the {@link ScopeEnd} when that comes first. */
   async sleep(delayMs: number): Promise<void> {
-    let cancel: (() => void) | undefined;
-    try {
-      await this.race(
-        new Promise<void>((resolve) => {
-          cancel = this.#clock.schedule(delayMs, resolve);
-        }),
-      );
-    } finally {
-      cancel?.();
-    }
+    await waitFor(this.clock, delayMs, this.signal);
+    throwIfAborted(this.signal);
   }
 
   /** Ends the call because the client closes. */
@@ -157,7 +137,7 @@ export class CallScope {
 
   /** Opens a scope that ends with this one at the latest. */
   inner(): CallScope {
-    return new CallScope(this.#clock, wholeMs(this.remainingMs()), this.signal, this.#open);
+    return new CallScope(this.clock, wholeMs(this.remainingMs()), this.signal, this.#open);
   }
 
   /** Opens the scope of a parallel attempt. */
@@ -182,9 +162,9 @@ export class CallScope {
   }
 
   /** One timer serves both the checks and the deadline. */
-  #wake(leftMs: number, nowMs = this.#clock.monotonicMs()): void {
+  #wake(leftMs: number, nowMs = this.clock.monotonicMs()): void {
     this.#checkAtMs = nowMs + this.#checkMs;
-    this.#cancelTimer = this.#clock.schedule(Math.min(leftMs, this.#checkMs), this.#onTimer);
+    this.#cancelTimer = this.clock.schedule(Math.min(leftMs, this.#checkMs), this.#onTimer);
   }
 
   readonly #onTimer = (): void => {
@@ -194,14 +174,14 @@ export class CallScope {
       return;
     }
     // A stalled process has not read its sockets, so only the next check can detect silence.
-    const hasStalled = this.#clock.monotonicMs() - this.#checkAtMs > STALL_MS;
-    if (!hasStalled) this.#checkMs = Math.min(LONGEST_CHECK_MS, 2 * this.#checkMs);
+    const hasStalled = this.clock.monotonicMs() - this.#checkAtMs > STALL_MS;
+    if (!hasStalled) this.#checkMs = Math.min(MAX_CHECK_MS, 2 * this.#checkMs);
     this.#wake(leftMs);
     if (!hasStalled) this.onSlow?.();
   };
 
   readonly #onUserAbort = (): void => {
-    const reason: unknown = this.#userSignal?.reason;
+    const reason: unknown = this.callerSignal?.reason;
     // A scope within another one ends for the same reason.
     const isOuter = reason instanceof ScopeEnd;
     this.#abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));
@@ -257,7 +237,7 @@ export function takesScopes(connection: Connection): connection is ScopedConnect
 
 /** The first check leaves two thirds of the time for an attempt elsewhere. */
 function firstCheckOf(timeoutMs: number): number {
-  return Math.min(FIRST_CHECK_MS, Math.max(SOONEST_CHECK_MS, Math.ceil(timeoutMs / 3)));
+  return Math.min(FIRST_CHECK_MS, Math.max(MIN_CHECK_MS, Math.ceil(timeoutMs / 3)));
 }
 
 /** No-op callback. */

@@ -3,7 +3,7 @@
  * id before it takes calls, except the first one of a client with a single endpoint.
  */
 
-import { onAbort } from "@titan/platform";
+import { onTimeoutOrAbort } from "@titan/platform";
 import type { GetClusterMapRequest, GetClusterMapResponse } from "@titan/proto";
 import { ClientError, type ClientErrorInit } from "../errors.js";
 import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../ports.js";
@@ -103,10 +103,9 @@ export class ClusterIdentity {
     const others = this.#endpoints.filter((endpoint) => !known.has(endpoint.address));
     if (others.length === 0) return;
     const stop = new AbortController();
-    const cancel = this.#ports.clock.schedule(COMPARE_TIMEOUT_MS, () => stop.abort());
-    const forget = onAbort(signal, () => stop.abort());
+    const { clock } = this.#ports;
+    const cancel = onTimeoutOrAbort(clock, COMPARE_TIMEOUT_MS, signal, () => stop.abort());
     const found = await Promise.all(others.map((other) => this.#clusterAt(other, stop.signal)));
-    forget();
     cancel();
     for (const [at, other] of others.entries()) {
       const otherId = found[at];

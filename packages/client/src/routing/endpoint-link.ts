@@ -1,5 +1,5 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
-import { reasonOf } from "@titan/platform";
+import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
 import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
 import { throwIfAborted } from "../retry/call-scope.js";
@@ -177,12 +177,13 @@ export class EndpointLink {
 
   async #open(): Promise<Connection> {
     const stop = new AbortController();
-    const onClosing = (): void => stop.abort(this.#closing.signal.reason);
+    const { signal } = this.#closing;
     const { connectTimeoutMs, onLeader } = this.#options;
-    const cancelTimer = this.#ports.clock.schedule(connectTimeoutMs, () => {
-      stop.abort(new Error(`no answer within ${connectTimeoutMs} ms`));
-    });
-    this.#closing.signal.addEventListener("abort", onClosing, { once: true });
+    const cancel = onTimeoutOrAbort(this.#ports.clock, connectTimeoutMs, signal, () =>
+      stop.abort(
+        signal.aborted ? signal.reason : new Error(`no answer within ${connectTimeoutMs} ms`),
+      ),
+    );
     try {
       throwIfAborted(this.#closing.signal);
       const connection = await this.#ports.transport.connect(this.endpoint, stop.signal, onLeader);
@@ -203,8 +204,7 @@ export class EndpointLink {
       }
       throw error;
     } finally {
-      cancelTimer();
-      this.#closing.signal.removeEventListener("abort", onClosing);
+      cancel();
     }
   }
 }

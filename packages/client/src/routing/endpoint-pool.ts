@@ -7,6 +7,7 @@
  * passed, and the first to answer wins (as in RFC 8305).
  */
 
+import { waitFor } from "@titan/platform";
 import type { ClientPorts, Connection, Endpoint } from "../ports.js";
 import { nothing } from "../retry/call-scope.js";
 import type { WrongCluster } from "./cluster-identity.js";
@@ -281,19 +282,9 @@ export class EndpointPool {
     return failure;
   }
 
-  #sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const { signal } = this.#closing;
-      const stop = (): void => {
-        cancel();
-        reject(new ConnectFailure("the client is closed"));
-      };
-      const cancel = this.#ports.clock.schedule(delayMs, () => {
-        signal.removeEventListener("abort", stop);
-        resolve();
-      });
-      if (signal.aborted) stop();
-      else signal.addEventListener("abort", stop, { once: true });
-    });
+  async #sleep(delayMs: number): Promise<void> {
+    const { signal } = this.#closing;
+    await waitFor(this.#ports.clock, delayMs, signal);
+    if (signal.aborted) throw new ConnectFailure("the client is closed");
   }
 }

@@ -6,6 +6,7 @@
  * calls only as a last resort, until it answers a probe well.
  */
 
+import { within } from "@titan/platform";
 import type { ClusterHealth } from "@titan/proto";
 import { type Clock, RpcFailure } from "../ports.js";
 import { nothing } from "../retry/call-scope.js";
@@ -168,19 +169,9 @@ export class NodeHealth {
       this.onUnfit(link);
       return;
     }
-    this.#standIn ??= this.#connectStandIn().finally(() => {
+    this.#standIn ??= within(this.#clock, STAND_IN_MS, this.#pool.connectFit()).finally(() => {
       this.#standIn = undefined;
     });
     void this.#standIn.then(() => this.onUnfit(link));
-  }
-
-  #connectStandIn(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#clock.schedule(STAND_IN_MS, resolve);
-      void this.#pool.connectFit().then(() => {
-        cancel();
-        resolve();
-      });
-    });
   }
 }

@@ -6,6 +6,7 @@
  */
 
 import { fromEntry, isWithin, spanOf } from "@titan/kv-common";
+import { waitFor } from "@titan/platform";
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { NO_BYTES } from "../keys.js";
 import { CLUSTER_ID } from "./memory-cluster.js";
@@ -54,7 +55,7 @@ export async function* watchFrames(
         progressAtMs - clock.monotonicMs(),
         store.earliestExpiryMs - store.nowMs(),
       );
-      await untilChange(state, nextMs, signal);
+      await waitFor(state.clock, Math.max(0, nextMs), signal, (wake) => state.store.onChange(wake));
     }
   }
 }
@@ -125,24 +126,4 @@ class Position {
     }
     return frames;
   }
-}
-
-/** Resolves after the next change, after `mostMs`, or when `signal` fires. */
-async function untilChange(
-  { store, clock }: MemoryState,
-  mostMs: number,
-  signal: AbortSignal,
-): Promise<void> {
-  if (signal.aborted) return;
-  await new Promise<void>((resolve) => {
-    const end = (): void => {
-      cancelTimer();
-      forget();
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const cancelTimer = clock.schedule(Math.max(0, mostMs), end);
-    const forget = store.onChange(end);
-    signal.addEventListener("abort", end, { once: true });
-  });
 }

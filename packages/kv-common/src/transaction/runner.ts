@@ -4,15 +4,18 @@
  * so its exception is validated like its result. Only a definite conflict is retried.
  */
 
-import type { Clock, Random } from "@titan/platform";
 import {
+  backoffMs,
   ChurnSet,
+  type Clock,
   checkOptions,
   counted,
+  Deadline,
   isAbortSignal,
   isInsideCallback,
   type OptionNames,
-  onAbort,
+  onTimeoutOrAbort,
+  type Random,
   runCallback,
   type Settled,
 } from "@titan/platform";
@@ -38,7 +41,7 @@ const OPTIONS: OptionNames<TransactionOptions> = {
 /** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
 const ATTEMPTS_WITHOUT_PRIORITY = 2;
-const MAX_BACKOFF_MS = 128;
+const BACKOFF = { baseMs: 2, maxMs: 128 };
 const MAX_TURN_KEYS = 1024;
 const MAX_TURN_RANGES = 64;
 /** The share of its remaining time that a transaction waits for any one other. */
@@ -98,13 +101,16 @@ export class TransactionRunner {
     });
   }
 
-  /** Fails all transactions, except those whose commit is under way and succeeds. */
+  /** Fails all transactions, except those whose commit is in progress and succeeds. */
   stop(error: Error): void {
     for (const call of this.#shared.running.values()) call.end(error);
   }
 }
 
-class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V, K, W, Read> {
+class Call<V, K extends Key, W, Read extends KeyRead>
+  extends Deadline
+  implements AttemptOwner<V, K, W, Read>
+{
   readonly backend: TransactionBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
   readonly error: TransactionErrorFactory;
@@ -113,8 +119,6 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Shared;
   readonly #reject: (error: unknown) => void;
-  readonly #timeoutMs: number;
-  readonly #endMs: number;
   readonly #maxAttempts: number;
   #attemptStartMs: number;
   #current: Attempt<V, K, W, Read> | undefined;
@@ -126,7 +130,6 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
   #ended: { readonly error: unknown } | undefined;
   #cancelDeadline: (() => void) | undefined;
   #cancelPause: (() => void) | undefined;
-  #stopListening: (() => void) | undefined;
 
   constructor(
     shared: Shared,
@@ -141,6 +144,8 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     checkPositive(maxAttempts, "maxAttempts");
     if (signal !== undefined && !isAbortSignal(signal))
       throw new TypeError("signal must be an AbortSignal");
+    const startedMs = shared.clock.monotonicMs();
+    super(shared.clock, timeoutMs ?? shared.timeoutMs, signal, startedMs);
     this.backend = backend;
     this.coding = coding;
     this.error = shared.error;
@@ -148,9 +153,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     this.#shared = shared;
     this.#reject = reject;
     this.#maxAttempts = maxAttempts ?? Number.POSITIVE_INFINITY;
-    this.#timeoutMs = timeoutMs ?? shared.timeoutMs;
-    this.#attemptStartMs = shared.clock.monotonicMs();
-    this.#endMs = this.#attemptStartMs + this.#timeoutMs;
+    this.#attemptStartMs = startedMs;
   }
 
   async run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {
@@ -187,10 +190,6 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     return settled.value;
   }
 
-  remainingMs(): number {
-    return Math.max(0, this.#endMs - this.#shared.clock.monotonicMs());
-  }
-
   check(): void {
     if (this.remainingMs() === 0) this.#timeOut();
     if (this.#ended !== undefined) throw this.#ended.error;
@@ -219,22 +218,18 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
 
   #onTurn(): void {
     this.#turnWait = undefined;
-    this.#attemptStartMs = this.#shared.clock.monotonicMs();
+    this.#attemptStartMs = this.clock.monotonicMs();
     this.check();
   }
 
   #start(): void {
-    const { signal } = this;
+    const { clock, timeoutMs, signal } = this;
+    const end = (): void => {
+      if (!this.isAborted) return this.#timeOut();
+      this.end(this.error("ABORTED", "the transaction was aborted", { cause: signal?.reason }));
+    };
     this.#shared.running.add(this);
-    this.#cancelDeadline = this.#shared.clock.schedule(
-      this.#timeoutMs,
-      () => this.#timeOut(),
-      true,
-    );
-    if (signal === undefined) return;
-    this.#stopListening = onAbort(signal, () =>
-      this.end(this.error("ABORTED", "the transaction was aborted", { cause: signal.reason })),
-    );
+    this.#cancelDeadline = onTimeoutOrAbort(clock, timeoutMs, signal, end, true);
   }
 
   #release(): void {
@@ -244,7 +239,6 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     this.#cancelDeadline?.();
     this.#cancelPause?.();
     this.backend.release?.();
-    this.#stopListening?.();
   }
 
   #commit(request: CommitRequest<Read>): CommitResult | Promise<CommitResult> {
@@ -293,7 +287,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     } else {
       turn?.end();
       if (excess >= 0) {
-        const delayMs = 1 + random.nextInt(Math.min(MAX_BACKOFF_MS, 2 ** (excess + 1)));
+        const delayMs = 1 + random.nextInt(backoffMs(excess + 1, BACKOFF));
         await this.#pause(delayMs);
         this.check();
       }
@@ -313,7 +307,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
 
   async #pause(delayMs: number, until?: Promise<void>): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.#cancelPause = this.#shared.clock.schedule(delayMs, resolve);
+      this.#cancelPause = this.clock.schedule(delayMs, resolve);
       void until?.then(resolve);
     });
     this.#cancelPause?.();
@@ -330,7 +324,7 @@ class Call<V, K extends Key, W, Read extends KeyRead> implements AttemptOwner<V,
     if (this.#turnWait !== undefined) reason = "it waited for others on the same keys";
     else if (conflicts !== undefined) reason = this.#describeConflicts(conflicts);
     else if (this.#isCommitting) reason = "its commit could not start";
-    const message = `the transaction did not commit within ${this.#timeoutMs} ms: ${reason}`;
+    const message = `the transaction did not commit within ${this.timeoutMs} ms: ${reason}`;
     this.end(this.error("TIMEOUT", message, { key: conflicts?.[0] }));
   }
 

@@ -11,6 +11,7 @@
  * configuration is stored as no bytes at all, so that no size limit can ever refuse it.
  */
 
+import { readVarint, writeVarint } from "@titan/platform";
 import {
   checkOptions,
   type Names,
@@ -100,7 +101,7 @@ export function encodeConfigChange(change: ConfigChange): ProposedEntry {
     return { type: "config-change", data: NO_BYTES };
   }
   const bytes = [TRANSITIONS.indexOf(change.transition)];
-  pushVarint(bytes, change.changes.length);
+  writeVarint(bytes, bytes.length, change.changes.length);
   for (const one of change.changes) pushMemberChange(bytes, one);
   return { type: "config-change", data: withContext(bytes, change.context) };
 }
@@ -122,13 +123,13 @@ export function decodeConfigChange(entry: {
   const { type, data } = entry;
   if (type === "normal") throw malformed("a normal entry holds no configuration change");
   if (data.length === 0 && type === "config-change") return LEAVE_JOINT;
-  const reader = { data, offset: 0 };
+  const reader = new Reader(data);
   let transition: ConfigTransition | undefined = "auto";
   let count = 1;
   if (type === "config-change") {
-    transition = TRANSITIONS[readVarint(reader)];
+    transition = TRANSITIONS[reader.varint()];
     if (transition === undefined) throw malformed("unknown transition");
-    count = readVarint(reader);
+    count = reader.varint();
   }
   // Each change takes two bytes or more, so a longer count cannot be honest.
   if (count > data.length) throw malformed(`${count} changes in ${data.length} bytes`);
@@ -169,16 +170,7 @@ function toNodeOrZero(value: number): NodeId | 0 {
 
 function pushMemberChange(bytes: number[], one: MemberChange): void {
   bytes.push(OPERATIONS.indexOf(one.operation));
-  pushVarint(bytes, one.node);
-}
-
-function pushVarint(bytes: number[], value: number): void {
-  let rest = value;
-  while (rest >= 128) {
-    bytes.push((rest % 128) + 128);
-    rest = Math.floor(rest / 128);
-  }
-  bytes.push(rest);
+  writeVarint(bytes, bytes.length, one.node);
 }
 
 function withContext(bytes: readonly number[], context: Uint8Array | undefined): Uint8Array {
@@ -188,30 +180,28 @@ function withContext(bytes: readonly number[], context: Uint8Array | undefined):
   return data;
 }
 
-interface Reader {
-  readonly data: Uint8Array;
-  offset: number;
+class Reader {
+  offset = 0;
+
+  constructor(readonly data: Uint8Array) {}
+
+  u8(): number {
+    const byte = this.data[this.offset++];
+    if (byte === undefined) throw malformed("truncated");
+    return byte;
+  }
+
+  varint(): number {
+    const value = readVarint(this);
+    if (value === undefined) throw malformed("number too large");
+    return value;
+  }
 }
 
 function readMemberChange(reader: Reader): MemberChange {
-  const operation = OPERATIONS[readVarint(reader)];
+  const operation = OPERATIONS[reader.varint()];
   if (operation === undefined) throw malformed("unknown operation");
-  return { operation, node: toNodeOrZero(readVarint(reader)) };
-}
-
-function readVarint(reader: Reader): number {
-  let value = 0;
-  for (let scale = 1; scale <= 2 ** 49; scale *= 128) {
-    const byte = reader.data[reader.offset];
-    if (byte === undefined) throw malformed("truncated");
-    reader.offset += 1;
-    value += (byte % 128) * scale;
-    if (byte < 128) {
-      if (!Number.isSafeInteger(value)) break;
-      return value;
-    }
-  }
-  throw malformed("number too large");
+  return { operation, node: toNodeOrZero(reader.varint()) };
 }
 
 function malformed(what: string): RaftError {

@@ -1,5 +1,6 @@
 /** Log entries and their sizes. */
 
+import { varintBytes } from "@titan/platform";
 import type { LogIndex, Term } from "./ids.js";
 
 /**
@@ -28,12 +29,6 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export function isConfigEntry(entry: ProposedEntry): boolean {
   return entry.type !== "normal";
-}
-
-function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) bytes += 1;
-  return bytes;
 }
 
 /**

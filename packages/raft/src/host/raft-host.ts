@@ -2,6 +2,7 @@
  * Many Raft groups in one process, which share a log, a transport, a clock and the host's turns.
  */
 
+import { sleep } from "@titan/platform";
 import { requireType, wrongType } from "../core/arguments.js";
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
@@ -209,9 +210,7 @@ export class RaftHost {
       const leftMs = endMs - ports.clock.monotonicMs();
       if (leftMs <= 0 || this.#closing !== undefined) return false;
       const pauseMs = Math.min(leftMs, options.tickMs / RESIGN_POLLS_PER_TICK);
-      await new Promise<void>((resolve) => {
-        ports.clock.schedule(pauseMs, resolve);
-      });
+      await sleep(ports.clock, pauseMs);
     }
   }
 

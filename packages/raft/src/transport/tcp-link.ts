@@ -3,7 +3,7 @@
  * back-off whenever it is lost.
  */
 
-import { reasonOf } from "@titan/platform";
+import { backoffMs, reasonOf } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import { type AgreedSocket, TcpConnection } from "./tcp-connection.js";
 import { dial } from "./tcp-dial.js";
@@ -12,9 +12,6 @@ import { RECORD_KIND } from "./tcp-record.js";
 import type { PeerAddress, PeerState } from "./transport.js";
 
 type OnState = (state: PeerState, reason?: string) => void;
-
-/** Doubling more often than this changes nothing any more. */
-const MAX_DOUBLINGS = 30;
 
 export class TcpLink {
   readonly peer: NodeId;
@@ -114,14 +111,14 @@ export class TcpLink {
   }
 
   #onLost(): void {
-    this.#failures = Math.min(this.#failures + 1, MAX_DOUBLINGS);
+    this.#failures += 1;
     this.#redialLater();
   }
 
   #redialLater(): void {
     const { clock, random, limits } = this.#context;
-    const doublings = Math.max(0, this.#failures - 1);
-    const wholeMs = Math.min(limits.maxRedialMs, limits.minRedialMs * 2 ** doublings);
+    const bounds = { baseMs: limits.minRedialMs, maxMs: limits.maxRedialMs };
+    const wholeMs = backoffMs(Math.max(1, this.#failures), bounds);
     const delayMs = wholeMs - random.nextInt(Math.floor(wholeMs / 2) + 1);
     this.#cancelRedial?.();
     this.#cancelRedial = clock.schedule(delayMs, () => {

@@ -1,4 +1,5 @@
 /** The types of settings. Each takes text (flags, environment) or a JSON value (file). */
+import { DURATION_UNITS, parseQuantity, SIZE_UNITS } from "@titan/platform";
 import { z } from "zod";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
 import { quote } from "./quote.js";
@@ -42,29 +43,9 @@ export function withLargestUnit(value: number, kind: "SIZE" | "TIME"): string {
   return `${value / factor}${unit}`;
 }
 
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  B: 1,
-  KiB: 1024,
-  MiB: 1024 ** 2,
-  GiB: 1024 ** 3,
-  TiB: 1024 ** 4,
-};
-const DURATION_UNITS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
-/** Parses `10s` or `1.5GiB`. @returns NaN for anything else */
-function withUnit(units: Readonly<Record<string, number>>, text: string): number {
-  // Three decimals are refused, because "1.000" is a thousand in many locales.
-  const [, whole, decimals = "", unit = ""] = /^(\d+)(?:\.(\d\d?))? ?([A-Za-z]*)$/.exec(text) ?? [];
-  const factor = Object.hasOwn(units, unit) ? units[unit] : undefined;
-  if (whole === undefined || factor === undefined) return Number.NaN;
-  return (Number(whole + decimals) * factor) / 10 ** decimals.length;
+/** Three decimals are refused, because "1.000" is a thousand in many locales. */
+function withUnit(units: typeof SIZE_UNITS, text: string): number {
+  return /\.\d{3}/.test(text) ? Number.NaN : parseQuantity(text, units);
 }
 
 /** @param syntax is added to the message unless the value has a valid unit */

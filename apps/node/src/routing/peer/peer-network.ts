@@ -3,7 +3,7 @@
  * only the caller knows whether that is safe.
  */
 
-import type { Random } from "@titan/platform";
+import { type Random, within } from "@titan/platform";
 import type { Transport, TransportHandler } from "@titan/raft/transport";
 import { endWith, type PeerMonitor } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -111,13 +111,7 @@ export class PeerNetwork implements PeerCalls {
    */
   async drain(timeoutMs: number): Promise<boolean> {
     const drained = Promise.all([...this.#links.values()].map((link) => link.drain()));
-    return new Promise((resolve) => {
-      const cancel = this.#deps.clock.schedule(timeoutMs, () => resolve(false));
-      void drained.then(() => {
-        cancel();
-        resolve(true);
-      });
-    });
+    return (await within(this.#deps.clock, timeoutMs, drained)) !== undefined;
   }
 
   isReachable(to: number): boolean {

@@ -3,10 +3,9 @@
  * leaves in one write. Each record gets either `onSent` or `onLost`, once.
  */
 
-import { reasonOf } from "@titan/platform";
+import { equalJitterMs, reasonOf } from "@titan/platform";
 import { toNodeId } from "@titan/raft";
 import type { OutgoingStream } from "@titan/raft/transport";
-import { backoffMs } from "../../model/waiting.js";
 import type { LinkDeps } from "./peer-calls.js";
 import { encodeRecords, PEER_STREAM_HEADER, type PeerRecord, recordBytes } from "./peer-record.js";
 
@@ -156,8 +155,9 @@ export class SendQueue {
       return stream;
     } catch (error) {
       if (generation !== this.#generation) return undefined;
-      const pauseMs = backoffMs(random, this.#failures, limits.backoffMs, limits.maxBackoffMs);
       this.#failures += 1;
+      const bounds = { baseMs: limits.backoffMs, maxMs: limits.maxBackoffMs };
+      const pauseMs = equalJitterMs(random, this.#failures, bounds);
       this.#retryAtMs = clock.monotonicMs() + pauseMs;
       this.#lose(reasonOf(error));
       return undefined;

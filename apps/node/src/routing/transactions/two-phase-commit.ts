@@ -3,12 +3,12 @@
  * home's log decides, so the coordinator may die between any two steps.
  */
 
+import { equalJitterMs } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { randomBytes } from "../../model/random-hex.js";
 import type { Deadline } from "../../model/request-scope.js";
-import { backoffMs } from "../../model/waiting.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 import type {
   Decide,
@@ -72,9 +72,8 @@ interface Attempt {
 const ID_BYTES = 12;
 const FIRST_PATIENCE_MS = 1_000;
 const MAX_PATIENCE_MS = 8_000;
-const FIRST_PAUSE_MS = 5;
-const MAX_PAUSE_MS = 100;
-const QUOTA_RETRY = { rounds: 10, firstMs: 20, maxMs: 500 };
+const BACKOFF = { baseMs: 5, maxMs: 100 };
+const QUOTA_RETRY = { rounds: 10, baseMs: 20, maxMs: 500 };
 
 export class TwoPhaseCommit {
   readonly #deps: CommitDeps;
@@ -102,7 +101,7 @@ export class TwoPhaseCommit {
       if (end === "locked" || end === "aborted") stats.lockRetries += 1;
       if (end === "aborted") this.#patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#patienceMs);
       if ((end === "locked" || end === "large") && !this.#isOrdered) this.#isOrdered = true;
-      else if (!(await deadline.pause(backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS)))) {
+      else if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF)))) {
         throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
       }
     }
@@ -111,14 +110,14 @@ export class TwoPhaseCommit {
   /** Prepared parts reserve quota, so transactions that compete for the last of it could all fail. */
   async #attemptWithinQuota(): Promise<TransactionOutcome | RetryReason> {
     const { deadline } = this.#call;
-    const { rounds, firstMs, maxMs } = QUOTA_RETRY;
+    const { rounds, maxMs } = QUOTA_RETRY;
     for (let round = 0; ; round += 1) {
       try {
         return await this.#attempt();
       } catch (error) {
         if (isOverQuota(error) && (await this.#addCredits())) continue;
         if (!isContended(error) || round >= rounds) throw error;
-        const pauseMs = backoffMs(this.#deps.random, round, firstMs, maxMs);
+        const pauseMs = equalJitterMs(this.#deps.random, round + 1, QUOTA_RETRY);
         // An attempt just before the deadline would replace this error with a timeout.
         if (deadline.leftMs < pauseMs + maxMs) throw error;
         await deadline.pause(pauseMs);

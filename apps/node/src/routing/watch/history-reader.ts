@@ -1,10 +1,11 @@
 /** Reads a shard's history at whichever replica answers, until one does. */
 
+import { equalJitterMs } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
-import { backoffMs, waitFor } from "../../model/waiting.js";
+import { waitFor } from "../../model/waiting.js";
 import { isLockTimeout } from "../../shard/replica-errors.js";
 import type { ShardHistory, ShardRange } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
@@ -16,8 +17,7 @@ const CALL_MS = 2_000;
 /** A page ends with the revision that reaches 1 MiB. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const MEMORY_WAIT_MS = 60_000;
-const FIRST_PAUSE_MS = 20;
-const MAX_PAUSE_MS = 500;
+const BACKOFF = { baseMs: 20, maxMs: 500 };
 
 export const NO_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0) };
 
@@ -148,6 +148,6 @@ export class HistoryReader {
 
   #pause(round: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
-    return waitFor(clock, backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS), signal);
+    return waitFor(clock, equalJitterMs(random, round + 1, BACKOFF), signal);
   }
 }

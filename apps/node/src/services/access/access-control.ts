@@ -1,5 +1,6 @@
 /** A node's access control, put together. See docs/operate/access-control.md. */
 
+import { backoffMs } from "@titan/platform";
 import type { AccessServiceImplementation } from "@titan/proto";
 import type { Settings } from "../../model/settings/settings.js";
 import type { ClusterParts } from "../admin/cluster.js";
@@ -18,7 +19,7 @@ interface AccessControlDeps extends AuthorizerDeps {
 }
 
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):\d+$/;
-const RETRY_MS = { first: 250, last: 30_000 };
+const BACKOFF = { baseMs: 250, maxMs: 30_000 };
 
 export class AccessControl {
   readonly #deps: AccessControlDeps;
@@ -78,7 +79,7 @@ export class AccessControl {
   /** @param addresses where the node listens */
   open(cluster: ClusterParts, addresses: readonly string[]): void {
     this.#authorizer.open(cluster);
-    if (this.#authorizer.hasRootToken) this.#closeCluster(RETRY_MS.first);
+    if (this.#authorizer.hasRootToken) this.#closeCluster(1);
     this.#isExposed = !addresses.every((address) => LOOPBACK.test(address));
     const warning = exposureWarning(this.status());
     if (warning !== undefined) this.#deps.logger.warn({ addresses }, warning);
@@ -97,16 +98,16 @@ export class AccessControl {
   }
 
   /** A root token protects only this node, so the mode is switched on for the whole cluster. */
-  #closeCluster(retryMs: number): void {
+  #closeCluster(attempt: number): void {
     if (this.#authorizer.policy.state.mode !== undefined) return;
     const { clock, logger } = this.#deps;
     this.#admin.change({ kind: "set-mode", mode: "on", ifUnset: true }).catch((error: unknown) => {
       if (this.#isStopped) return;
-      if (retryMs === RETRY_MS.last) {
+      const retryMs = backoffMs(attempt, BACKOFF);
+      if (retryMs === BACKOFF.maxMs) {
         logger.warn({ error }, "access control is still off on nodes without --root-token-file");
       }
-      const nextMs = Math.min(2 * retryMs, RETRY_MS.last);
-      this.#cancelRetry = clock.schedule(retryMs, () => this.#closeCluster(nextMs));
+      this.#cancelRetry = clock.schedule(retryMs, () => this.#closeCluster(attempt + 1));
     });
   }
 }

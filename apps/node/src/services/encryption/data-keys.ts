@@ -6,15 +6,10 @@
  * No nonce repeats under a key: the cipher's key is derived from a salt that this process drew, and
  * the nonce counts the messages under that salt. Neither depends on anything that is on disk.
  */
-import {
-  createCipheriv,
-  createDecipheriv,
-  createSecretKey,
-  hkdfSync,
-  type KeyObject,
-  randomBytes,
-} from "node:crypto";
+
+import { createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:crypto";
 import type { EncryptionOptions } from "@titan/bitcask";
+import { NONCE_BYTES, seal, TAG_BYTES, unseal } from "@titan/platform";
 
 /** The first byte of a sealed message. No entry of the Raft log starts with it in the clear. */
 export const SEALED_MARK = 0xe5;
@@ -22,8 +17,7 @@ const SALT_AT = 5;
 const COUNTER_AT = 21;
 const HEADER_BYTES = 25;
 /** The nonce is the end of the header, and so includes the counter. */
-const NONCE_AT = HEADER_BYTES - 12;
-const TAG_BYTES = 16;
+const NONCE_AT = HEADER_BYTES - NONCE_BYTES;
 export const SEAL_OVERHEAD_BYTES = HEADER_BYTES + TAG_BYTES;
 
 /** Output after which a new salt is drawn. It keeps the counter far below 2^32. */
@@ -67,25 +61,19 @@ export class DataKeys {
     header.writeUInt32LE(this.#counter, COUNTER_AT);
     this.#counter += 1;
     this.#sealedBytes += plain.length + SEAL_OVERHEAD_BYTES;
-    const cipher = createCipheriv("aes-256-gcm", this.#keyOf(header), header.subarray(NONCE_AT));
-    cipher.setAAD(Buffer.from(place));
-    return Buffer.concat([header, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+    const message = Buffer.allocUnsafe(plain.length + SEAL_OVERHEAD_BYTES);
+    const body = message.subarray(header.copy(message));
+    seal(this.#keyOf(header), header.subarray(NONCE_AT), Buffer.from(place), plain, body);
+    return message;
   }
 
   /** @returns undefined if the message was altered or moved, or its key is not here */
   unseal(message: Uint8Array, place: string): Buffer | undefined {
     if (message.length < SEAL_OVERHEAD_BYTES || message[0] !== SEALED_MARK) return undefined;
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
-    try {
-      const nonce = bytes.subarray(NONCE_AT, HEADER_BYTES);
-      const decipher = createDecipheriv("aes-256-gcm", this.#keyOf(bytes), nonce);
-      decipher.setAAD(Buffer.from(place)).setAuthTag(bytes.subarray(-TAG_BYTES));
-      const plain = decipher.update(bytes.subarray(HEADER_BYTES, -TAG_BYTES));
-      decipher.final();
-      return plain;
-    } catch {
-      return undefined;
-    }
+    if (!this.#keys.has(bytes.readUInt32LE(1))) return undefined;
+    const nonce = bytes.subarray(NONCE_AT, HEADER_BYTES);
+    return unseal(this.#keyOf(bytes), nonce, Buffer.from(place), bytes.subarray(HEADER_BYTES));
   }
 
   #keyOf(header: Buffer): KeyObject {

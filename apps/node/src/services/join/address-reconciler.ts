@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
 import { factsOf } from "../../model/map/map-command.js";
@@ -22,7 +23,7 @@ const RETRY_MS = 1_000;
 const AFTER_REFUSAL_MS = 10_000;
 /** A late commit explains one or two losses of the addresses. More mean a second process. */
 const SUSPICIOUS_LOSSES = 3;
-const MAX_AFTER_LOSS_MS = 60_000;
+const AFTER_LOSS = { baseMs: RETRY_MS, maxMs: 60_000 };
 const CALL = { timeoutMs: 3_000 };
 
 export class AddressReconciler {
@@ -46,7 +47,7 @@ export class AddressReconciler {
     deps.map.onChange(() => {
       if (isAnnouncing || this.#isKnown()) return;
       isAnnouncing = true;
-      this.#loop.runIn(Math.min(RETRY_MS * 2 ** this.#losses, MAX_AFTER_LOSS_MS));
+      this.#loop.runIn(backoffMs(this.#losses + 1, AFTER_LOSS));
       this.#noteLoss();
     });
   }

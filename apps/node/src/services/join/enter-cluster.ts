@@ -1,5 +1,6 @@
 /** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
 
+import { onTimeoutOrAbort, unlessAborted } from "@titan/platform";
 import { TcpTransport } from "@titan/raft/transport";
 import { type ClusterMap, NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
@@ -14,7 +15,7 @@ import {
   foundWithPeers,
   joinCluster,
   type MembershipDeps,
-  unlessStopped,
+  stopped,
 } from "./membership.js";
 import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
 import { isLoopback, type ReservedPort } from "./reserved-port.js";
@@ -82,7 +83,7 @@ export async function enterCluster(
         "remove it from the cluster (titan leave) and start it with an empty --data-dir and --join",
     );
   }
-  const map = await unlessStopped(firstMap(directory, settings, deps), deps.signal);
+  const map = await unlessAborted(firstMap(directory, settings, deps), deps.signal, stopped);
   if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
   const added = toMember(map, deps.self);
   // The map is written first, so that every member has one.
@@ -211,9 +212,7 @@ export async function callerFromFormerCluster(
     { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
     { observer, listener, security: tls?.raftSecurity() },
   );
-  const onStop = (): void => end();
-  signal.addEventListener("abort", onStop);
-  const cancel = clock.schedule(LISTEN_MS, onStop);
+  const cancel = onTimeoutOrAbort(clock, LISTEN_MS, signal, () => end());
   try {
     await transport.start({
       onFrame: () => undefined,
@@ -223,7 +222,6 @@ export async function callerFromFormerCluster(
     return signal.aborted ? undefined : await heard;
   } finally {
     cancel();
-    signal.removeEventListener("abort", onStop);
     await transport.close();
   }
 }

@@ -6,7 +6,7 @@
  * whose directory was wiped has another token, and so is not taken for the one it was.
  */
 
-import type { Clock, Random } from "@titan/platform";
+import { type Clock, type Random } from "@titan/platform";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -218,27 +218,6 @@ export async function pause({ clock, random, signal }: MembershipDeps, times = 1
   const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   await sleep(clock, delayMs);
   if (signal.aborted) throw stopped();
-}
-
-/**
- * As `work`, but a node that is told to stop does not wait for answers.
- * @throws NodeError `NODE_STOPPED`
- */
-export async function unlessStopped<Result>(
-  work: Promise<Result>,
-  signal: AbortSignal,
-): Promise<Result> {
-  let onAbort: () => void = () => undefined;
-  const aborted = new Promise<never>((_resolve, reject) => {
-    onAbort = () => reject(stopped());
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort, { once: true });
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener("abort", onAbort);
-  }
 }
 
 export function stopped(): NodeError {

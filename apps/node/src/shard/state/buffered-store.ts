@@ -9,7 +9,7 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 
-import { ChurnMap, type Clock } from "@titan/platform";
+import { ChurnMap, type Clock, waitFor } from "@titan/platform";
 import { MAX_KEYSPACE_NUMBER, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { overlayView } from "../store/overlay-view.js";
@@ -237,12 +237,8 @@ export class BufferedStore implements StoreReader {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#deps.clock.schedule(RETRY_MS, resolve);
-      this.#wakeRetry = () => {
-        cancel();
-        resolve();
-      };
+    return waitFor(this.#deps.clock, RETRY_MS, undefined, (wake) => {
+      this.#wakeRetry = wake;
     });
   }
 

@@ -11,13 +11,7 @@ import {
   type KeyTurns,
   REMOVE,
 } from "@titan/kv-common";
-import {
-  type Clock,
-  checkOptions,
-  type OptionNames,
-  onAbort,
-  turnOfEventLoop,
-} from "@titan/platform";
+import { checkOptions, Deadline, type OptionNames, turnOfEventLoop } from "@titan/platform";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../../engine/call-arguments.js";
 import { keyBytes, valueBytes } from "../../model/bytes.js";
 import type { Coding } from "../../model/coding.js";
@@ -49,7 +43,7 @@ export class Update<V, W> {
   readonly #change: Change<V, W>;
   readonly #ttlMs: number | undefined;
   readonly #sync: SyncMode;
-  readonly #deadline: Deadline;
+  readonly #deadline: UpdateDeadline;
 
   constructor(
     state: LatestState,
@@ -73,7 +67,7 @@ export class Update<V, W> {
     this.#change = change;
     this.#ttlMs = ttlMs;
     this.#sync = toSyncMode(options, settings.sync);
-    this.#deadline = new Deadline(settings.clock, timeoutMs, signal);
+    this.#deadline = new UpdateDeadline(settings.clock, timeoutMs, signal);
   }
 
   async run(turns: KeyTurns): Promise<V | undefined> {
@@ -169,25 +163,13 @@ function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
 }
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
-class Deadline {
-  readonly #clock: Clock;
-  readonly #timeoutMs: number;
-  readonly #endMs: number;
-  readonly #signal: AbortSignal | undefined;
+class UpdateDeadline extends Deadline {
   #failure: BitcaskError | undefined;
   #isLifted = false;
 
-  constructor(clock: Clock, timeoutMs: number, signal: AbortSignal | undefined) {
-    this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
-    this.#endMs = clock.monotonicMs() + timeoutMs;
-    this.#signal = signal;
-  }
-
   /** @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
   check(): void {
-    const isOver = this.#signal?.aborted || this.#clock.monotonicMs() >= this.#endMs;
-    if (isOver || this.#failure !== undefined) throw this.#fail();
+    if (this.isAborted || this.remainingMs() === 0 || this.#failure) throw this.#fail();
   }
 
   /** Called once the write is queued: from then on, "not-applied" would be untrue. */
@@ -196,30 +178,22 @@ class Deadline {
   }
 
   /** Waits for `work`. @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
-  async race<T>(work: PromiseLike<T>): Promise<T> {
-    let end!: () => void;
-    const ended = new Promise<never>((_, reject) => {
-      end = () => {
+  race<T>(work: PromiseLike<T>): Promise<T> {
+    let cancel: (() => void) | undefined;
+    return new Promise<T>((resolve, reject) => {
+      work.then(resolve, reject);
+      cancel = this.whenOver(() => {
         if (!this.#isLifted) reject(this.#fail());
-      };
-    });
-    const leftMs = Math.max(0, this.#endMs - this.#clock.monotonicMs());
-    const cancel = this.#clock.schedule(leftMs, end, true);
-    const stopListening = this.#signal && onAbort(this.#signal, end);
-    try {
-      return await Promise.race([work, ended]);
-    } finally {
-      cancel();
-      stopListening?.();
-    }
+      });
+    }).finally(cancel);
   }
 
   #fail(): BitcaskError {
-    this.#failure ??= this.#signal?.aborted
-      ? notApplied("BITCASK_ABORTED", "update() was aborted", this.#signal.reason)
+    this.#failure ??= this.isAborted
+      ? notApplied("BITCASK_ABORTED", "update() was aborted", this.callerSignal?.reason)
       : notApplied(
           "BITCASK_TIMEOUT",
-          `update() did not write within ${this.#timeoutMs} ms: its function did not return, ` +
+          `update() did not write within ${this.timeoutMs} ms: its function did not return, ` +
             "the key kept changing, or the write queue stayed full",
         );
     return this.#failure;

@@ -2,27 +2,19 @@
  * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
  * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
  */
-import { SpanTree } from "@titan/kv-common";
-import { type Clock, onAbort } from "@titan/platform";
+import { SpanTree, WaitingTake } from "@titan/kv-common";
+import { type Clock, Deadline } from "@titan/platform";
 import { notApplied } from "../../model/errors.js";
 import type { Holds } from "./holds.js";
 import type { ByteEntry, LatestState, WriteObserver } from "./latest-state.js";
 import type { BoundedRange } from "./range-walk.js";
 
-interface Waiter {
-  readonly range: BoundedRange;
-  readonly signal: AbortSignal | undefined;
-  /** Whether it was woken since its last attempt began. */
-  isWoken: boolean;
-  endSleep?: () => void;
-}
-
 export class WaitingTakes implements WriteObserver {
   readonly #clock: Clock;
   readonly #holds: Holds;
   /** The waiters of equal ranges form a line. */
-  readonly #lines = new SpanTree<Waiter>();
-  readonly #waiters = new Set<Waiter>();
+  readonly #lines = new SpanTree<WaitingTake>();
+  readonly #waiters = new Set<WaitingTake>();
   #holdEndMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
@@ -45,49 +37,40 @@ export class WaitingTakes implements WriteObserver {
     signal: AbortSignal | undefined,
     attempt: () => Promise<ByteEntry[]>,
   ): Promise<ByteEntry[]> {
-    const endMs = this.#clock.monotonicMs() + waitMs;
-    const waiter: Waiter = { range, signal, isWoken: false };
-    const leave = this.#join(waiter);
-    try {
-      while (!this.#isStopped) {
-        waiter.isWoken = false;
-        const entries = await attempt();
-        const leftMs = endMs - this.#clock.monotonicMs();
-        if (entries.length > 0 || leftMs <= 0) return entries;
-        await this.#sleep(waiter, leftMs);
-      }
+    const attemptIfOpen = (): Promise<ByteEntry[]> => {
+      if (!this.#isStopped) return attempt();
       throw notApplied("BITCASK_CLOSED", "the store was closed while take() waited");
+    };
+    const deadline = new Deadline(this.#clock, waitMs, signal);
+    const waiter = new WaitingTake();
+    const line = this.#lines.add(range, waiter);
+    this.#waiters.add(waiter);
+    // The first attempt starts at once.
+    waiter.wake();
+    try {
+      return await waiter.run(deadline, attemptIfOpen, () => this.#watchHolds());
     } finally {
-      leave();
+      const [first, second] = line;
+      this.#lines.delete(range, waiter);
+      this.#waiters.delete(waiter);
+      if (first === waiter) second?.wake();
+      this.#watchHolds();
     }
   }
 
   /** Ends all waiting with `BITCASK_CLOSED`. */
   stop(): void {
     this.#isStopped = true;
-    this.#waiters.forEach(wake);
+    for (const waiter of this.#waiters) waiter.wake();
   }
 
   onPutApplied(keyText: string): void {
     if (!this.isActive) return;
-    for (const [first] of this.#lines.find(keyText)) wake(first as Waiter);
+    for (const [first] of this.#lines.find(keyText)) first?.wake();
   }
 
   onLeft(): void {
     this.#watchHolds();
-  }
-
-  /** @returns the function with which it leaves its line */
-  #join(waiter: Waiter): () => void {
-    const line = this.#lines.add(waiter.range, waiter);
-    this.#waiters.add(waiter);
-    return () => {
-      const [first, second] = line;
-      this.#lines.delete(waiter.range, waiter);
-      this.#waiters.delete(waiter);
-      if (first === waiter && second !== undefined) wake(second);
-      this.#watchHolds();
-    };
   }
 
   /** While takes wait, one timer ends the earliest hold. */
@@ -102,23 +85,4 @@ export class WaitingTakes implements WriteObserver {
       this.#watchHolds();
     });
   }
-
-  async #sleep(waiter: Waiter, ms: number): Promise<void> {
-    const { signal } = waiter;
-    this.#watchHolds();
-    if (waiter.isWoken || signal?.aborted) return;
-    const end = (): void => wake(waiter);
-    const cancel = this.#clock.schedule(ms, end, true);
-    const stopListening = signal && onAbort(signal, end);
-    await new Promise<void>((resolve) => {
-      waiter.endSleep = resolve;
-    });
-    cancel();
-    stopListening?.();
-  }
-}
-
-function wake(waiter: Waiter): void {
-  waiter.isWoken = true;
-  waiter.endSleep?.();
 }

@@ -4,6 +4,7 @@
  * interrupted can be repeated, at any later leader.
  */
 
+import { sleep } from "@titan/platform";
 import type { ConfigOperation } from "../../core/config-change.js";
 import { type ConfigChangeReason, isRaftError, RaftError } from "../../core/errors.js";
 import type { NodeId } from "../../core/ids.js";
@@ -109,9 +110,7 @@ export class MemberChanger {
       });
       const leftMs = this.#deadlineMs - ports.clock.monotonicMs();
       if (obstacle === undefined || leftMs <= 0) return obstacle;
-      await new Promise<void>((resolve) => {
-        ports.clock.schedule(Math.min(leftMs, options.tickMs), resolve);
-      });
+      await sleep(ports.clock, Math.min(leftMs, options.tickMs));
     }
   }
 
