@@ -65,3 +65,4 @@ export {
   waitFor,
   within,
 } from "./waiting.js";
+export { zipf } from "./zipf.js";
