@@ -2,30 +2,40 @@
  * The bodies of the calls about shards between nodes (docs/formats/peer-calls.md). Decoding trusts
  * no peer, and throws nothing but `MalformedBytes`.
  */
-import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import type { ScanEntry } from "../model/kv/requests.js";
+import { ByteReader, ByteWriter } from "@titan/platform";
+import { type ScanEntry, toRevision } from "../model/kv/requests.js";
 import {
-  readEntry,
-  readLastFlag,
-  readList,
-  readOptionalEntry,
-  readRange,
-  readRevision,
-  writeEntry,
-  writeOptionalEntry,
-  writeRange,
+  decode,
+  encode,
+  flag,
+  join,
+  type Layout,
+  list,
+  oneOf,
+  sizedBytes,
+  struct,
+  trailing,
+  union,
+  varint,
+} from "../model/layout.js";
+import {
+  DURATION,
+  ENTRY,
+  lastFlag,
+  OPTIONAL_ENTRY,
+  RANGE,
+  RANGE_FIELDS,
+  REVISION,
 } from "../shard/commands/fields.js";
-import { readPart, readVote, writePart, writeVote } from "../shard/commands/part-fields.js";
+import { PART_FIELDS } from "../shard/commands/part-fields.js";
 import type {
   Freshness,
   PageSize,
   ReadEntry,
-  ShardChange,
   ShardHistory,
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";
-import type { Part, Vote } from "../shard/transaction-types.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;
@@ -96,7 +106,7 @@ export function encodeReadEntries(entries: readonly ReadEntry[]): Uint8Array {
   for (const { entry, nowMs, shardRevision } of entries.slice(0, count)) {
     writer.varint(nowMs);
     writer.varint(shardRevision);
-    writeOptionalEntry(writer, entry);
+    OPTIONAL_ENTRY.write(writer, entry);
   }
   return writer.finish();
 }
@@ -107,8 +117,8 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
   const entries: ReadEntry[] = [];
   for (let at = 0; at < count; at += 1) {
     const nowMs = reader.varint();
-    const shardRevision = readRevision(reader);
-    entries.push({ nowMs, shardRevision, entry: readOptionalEntry(reader) });
+    const shardRevision = toRevision(reader.varint());
+    entries.push({ nowMs, shardRevision, entry: OPTIONAL_ENTRY.read(reader) });
   }
   reader.expectEnd();
   return entries;
@@ -121,60 +131,54 @@ export interface ScanCall {
   readonly freshness: Freshness;
 }
 
-export function encodeScan({ shard, range, page, freshness }: ScanCall): Uint8Array {
-  const writer = new ByteWriter(HEAD_BYTES + range.from.length + range.to.length);
-  writer.varint(shard);
-  writeRange(writer, range);
-  writer.varint(page.maxKeys);
-  writer.varint(page.maxBytes);
-  writer.flag(page.keysOnly);
-  writeFreshness(writer, freshness);
-  if (page.freeOnly === true) writer.flag(true);
-  if (page.freeOnly === true && page.stopsAtLock === true) writer.flag(true);
-  return writer.finish();
+const SCAN = struct({
+  shard: varint,
+  range: struct({ keyspace: varint, ...RANGE_FIELDS }),
+  page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
+  freshness: { write: writeFreshness, read: readFreshness },
+  freeOnly: lastFlag(),
+  stopsAtLock: lastFlag(),
+});
+
+export function encodeScan(call: ScanCall): Uint8Array {
+  const { freeOnly, stopsAtLock } = call.page;
+  const bytes = HEAD_BYTES + call.range.from.length + call.range.to.length;
+  return encode(SCAN, { ...call, freeOnly, stopsAtLock: freeOnly && stopsAtLock }, bytes);
 }
 
 export function decodeScan(body: Uint8Array): ScanCall {
-  const reader = new ByteReader(body);
-  const shard = reader.varint();
-  const range = readRange(reader, reader.varint());
-  const page = { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() };
-  const freshness = readFreshness(reader);
-  const options = {
-    ...(readLastFlag(reader) && { freeOnly: true }),
-    ...(readLastFlag(reader) && { stopsAtLock: true }),
-  };
-  reader.expectEnd();
-  return { shard, range, page: { ...page, ...options }, freshness };
+  const { page, freeOnly, stopsAtLock, ...call } = decode(SCAN, body);
+  return { ...call, page: { ...page, freeOnly, stopsAtLock } };
 }
 
-export function encodePage({ entries, isMore, nowMs, shardRevision }: ShardPage): Uint8Array {
-  let bytes = HEAD_BYTES;
-  for (const { key, value } of entries) bytes += ENTRY_BYTES + key.length + value.length;
-  const writer = new ByteWriter(bytes);
-  writer.varint(nowMs);
-  writer.varint(shardRevision);
-  writer.flag(isMore);
-  writer.varint(entries.length);
-  for (const entry of entries) {
+/** Coded by hand, since a page has thousands. */
+const SCAN_ENTRY: Layout<ScanEntry> = {
+  write(writer, entry) {
     writer.sizedBytes(entry.key);
-    writeEntry(writer, entry);
-  }
-  return writer.finish();
+    ENTRY.write(writer, entry);
+  },
+  read(reader) {
+    const key = reader.sizedBytes();
+    const { value, revision, expiresAtMs } = ENTRY.read(reader);
+    return { key, value, revision, expiresAtMs };
+  },
+};
+
+const PAGE: Layout<ShardPage> = struct({
+  nowMs: varint,
+  shardRevision: REVISION,
+  isMore: flag,
+  entries: list(SCAN_ENTRY, 4),
+});
+
+export function encodePage(page: ShardPage): Uint8Array {
+  let bytes = HEAD_BYTES;
+  for (const { key, value } of page.entries) bytes += ENTRY_BYTES + key.length + value.length;
+  return encode(PAGE, page, bytes);
 }
 
 export function decodePage(body: Uint8Array): ShardPage {
-  const reader = new ByteReader(body);
-  const nowMs = reader.varint();
-  const shardRevision = readRevision(reader);
-  const isMore = reader.flag();
-  const entries = readList(reader, 4, (): ScanEntry => {
-    const key = reader.sizedBytes();
-    const { value, revision, expiresAtMs } = readEntry(reader);
-    return { key, value, revision, expiresAtMs };
-  });
-  reader.expectEnd();
-  return { nowMs, shardRevision, isMore, entries };
+  return decode(PAGE, body);
 }
 
 export interface ChangesCall {
@@ -182,110 +186,50 @@ export interface ChangesCall {
   readonly from: number | "now";
   readonly waitMs: number;
   /** With "now": the keys whose locks to wait for, instead of all. Needs feature level 6. */
-  readonly range?: ShardRange;
+  readonly range?: ShardRange | undefined;
 }
 
+const CHANGES_CALL = struct({
+  shard: varint,
+  isNow: flag,
+  from: varint,
+  waitMs: DURATION,
+  range: trailing(RANGE),
+});
+
 export function encodeChangesCall({ shard, from, waitMs, range }: ChangesCall): Uint8Array {
-  const writer = new ByteWriter(HEAD_BYTES);
-  writer.varint(shard);
-  writer.flag(from === "now");
-  writer.varint(from === "now" ? 0 : from);
-  writer.varint(Math.ceil(waitMs));
-  if (range !== undefined) writeRange(writer, range);
-  return writer.finish();
+  const isNow = from === "now";
+  return encode(CHANGES_CALL, { shard, isNow, from: isNow ? 0 : from, waitMs, range }, HEAD_BYTES);
 }
 
 export function decodeChangesCall(body: Uint8Array): ChangesCall {
-  const reader = new ByteReader(body);
-  const shard = reader.varint();
-  const isNow = reader.flag();
-  const from = reader.varint();
-  const waitMs = reader.varint();
-  const rest = reader.remaining > 0 && { range: readRange(reader) };
-  reader.expectEnd();
-  return { shard, from: isNow ? "now" : from, waitMs, ...rest };
+  const { isNow, from, ...call } = decode(CHANGES_CALL, body);
+  return { ...call, from: isNow ? "now" : from };
 }
 
-const CHANGES = 1;
-const COMPACTED = 2;
-const KINDS = ["put", "delete", "expire"] as const satisfies readonly ShardChange["kind"][];
+const CHANGE_KIND = oneOf(["put", "delete", "expire"], "unknown change kind");
+const CHANGE = join(struct({ kind: CHANGE_KIND, keyspace: varint, key: sizedBytes }), ENTRY);
+const HISTORY: Layout<ShardHistory> = union(
+  [
+    [1, { type: "changes", progress: varint, changes: list(CHANGE, 6) }],
+    [2, { type: "compacted", oldest: varint }],
+  ],
+  (type) => `unknown history type ${type}`,
+);
 
 export function encodeHistory(history: ShardHistory): Uint8Array {
-  if (history.type === "compacted") {
-    const writer = new ByteWriter(16);
-    writer.u8(COMPACTED);
-    writer.varint(history.oldest);
-    return writer.finish();
-  }
   let bytes = HEAD_BYTES;
-  for (const { key, value } of history.changes)
+  for (const { key, value } of history.type === "changes" ? history.changes : [])
     bytes += ENTRY_BYTES + 8 + key.length + value.length;
-  const writer = new ByteWriter(bytes);
-  writer.u8(CHANGES);
-  writer.varint(history.progress);
-  writer.varint(history.changes.length);
-  for (const { kind, keyspace, key, value, revision, expiresAtMs } of history.changes) {
-    writer.u8(KINDS.indexOf(kind));
-    writer.varint(keyspace);
-    writer.sizedBytes(key);
-    writeEntry(writer, { value, revision, expiresAtMs });
-  }
-  return writer.finish();
+  return encode(HISTORY, history, bytes);
 }
 
 export function decodeHistory(body: Uint8Array): ShardHistory {
-  const reader = new ByteReader(body);
-  const type = reader.u8();
-  if (type === COMPACTED) {
-    const oldest = reader.varint();
-    reader.expectEnd();
-    return { type: "compacted", oldest };
-  }
-  if (type !== CHANGES) throw new MalformedBytes(`unknown history type ${type}`);
-  const progress = reader.varint();
-  const changes = readList(reader, 6, (): ShardChange => {
-    const kind = KINDS[reader.u8()];
-    if (kind === undefined) throw new MalformedBytes("unknown change kind");
-    return { kind, keyspace: reader.varint(), key: reader.sizedBytes(), ...readEntry(reader) };
-  });
-  reader.expectEnd();
-  return { type: "changes", changes, progress };
+  return decode(HISTORY, body);
 }
 
 /** The request of `validate`, and with a revision of 0 that of `inspect`. */
-interface PartCall {
-  readonly shard: number;
-  readonly revision: number;
-  readonly part: Part;
-}
-
-export function encodePartCall({ shard, revision, part }: PartCall): Uint8Array {
-  const writer = new ByteWriter(4 * HEAD_BYTES);
-  writer.varint(shard);
-  writer.varint(revision);
-  writePart(writer, part);
-  return writer.finish();
-}
-
-export function decodePartCall(body: Uint8Array): PartCall {
-  const reader = new ByteReader(body);
-  const call = { shard: reader.varint(), revision: reader.varint(), part: readPart(reader) };
-  reader.expectEnd();
-  return call;
-}
-
-export function encodeVote(vote: Vote): Uint8Array {
-  const writer = new ByteWriter(4 * HEAD_BYTES);
-  writeVote(writer, vote);
-  return writer.finish();
-}
-
-export function decodeVote(body: Uint8Array): Vote {
-  const reader = new ByteReader(body);
-  const vote = readVote(reader);
-  reader.expectEnd();
-  return vote;
-}
+export const PART_CALL = struct({ shard: varint, revision: varint, part: struct(PART_FIELDS) });
 
 function writeFreshness(writer: ByteWriter, freshness: Freshness): void {
   writer.flag(freshness.type === "stale");

@@ -3,9 +3,11 @@
 import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
+import { decode, encode } from "../model/layout.js";
 import { noMemory, type ReadMemory, takeMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
+import { VOTE } from "../shard/commands/part-fields.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
 import type { Part, Vote } from "../shard/transaction-types.js";
@@ -15,21 +17,18 @@ import {
   decodeChangesCall,
   decodeHistory,
   decodePage,
-  decodePartCall,
   decodeProposal,
   decodeRead,
   decodeReadEntries,
   decodeScan,
-  decodeVote,
   encodeChangesCall,
   encodeHistory,
   encodePage,
-  encodePartCall,
   encodeProposal,
   encodeRead,
   encodeReadEntries,
   encodeScan,
-  encodeVote,
+  PART_CALL,
   type ReadCall,
   type ScanCall,
 } from "./peer-bodies.js";
@@ -103,10 +102,10 @@ export class ShardAccess {
   async inspect(node: number, part: ShardPart, limits: RequestScope): Promise<Vote> {
     const { shard } = part;
     if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
-    const body = encodePartCall({ shard, revision: 0, part });
+    const body = encode(PART_CALL, { shard, revision: 0, part });
     const answer = await this.#view.peers.call(node, "inspect", body, limits);
     takeMemory(limits.memory, answer.length);
-    return decoded(node, () => decodeVote(answer));
+    return decoded(node, () => decode(VOTE, answer));
   }
 
   async validate(
@@ -119,7 +118,7 @@ export class ShardAccess {
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).validate(part, revision, limits);
     }
-    const body = encodePartCall({ shard, revision, part });
+    const body = encode(PART_CALL, { shard, revision, part });
     const answer = await this.#view.peers.call(node, "validate", body, limits);
     return decoded(node, () => new ByteReader(answer).flag());
   }
@@ -208,11 +207,11 @@ export function servePeers(
     return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
   });
   peers.serve("inspect", async (_from, body, { timeoutMs, trace, memory }) => {
-    const { shard, part } = checked(() => decodePartCall(body));
-    return encodeVote(await replicaOf(view, shard).inspect(part, { timeoutMs, trace, memory }));
+    const { shard, part } = checked(() => decode(PART_CALL, body));
+    return encode(VOTE, await replicaOf(view, shard).inspect(part, { timeoutMs, trace, memory }));
   });
   peers.serve("validate", async (_from, body, { timeoutMs, trace }) => {
-    const { shard, part, revision } = checked(() => decodePartCall(body));
+    const { shard, part, revision } = checked(() => decode(PART_CALL, body));
     const isValid = await replicaOf(view, shard).validate(part, revision, { timeoutMs, trace });
     return Uint8Array.of(isValid ? 1 : 0);
   });

@@ -29,9 +29,9 @@ export interface PageSize {
   readonly maxBytes: number;
   readonly keysOnly: boolean;
   /** Leaves out the keys that a take holds. Needs feature level 2. */
-  readonly freeOnly?: boolean;
+  readonly freeOnly?: boolean | undefined;
   /** With `freeOnly`, ends at an overdue lock instead of waiting. Needs feature level 7. */
-  readonly stopsAtLock?: boolean;
+  readonly stopsAtLock?: boolean | undefined;
 }
 
 export interface ShardPage {

@@ -119,7 +119,7 @@ export interface Finish {
   readonly type: "finish";
   readonly parts: readonly { readonly ticket: number; readonly verdict: Verdict }[];
   /** The shard remembers the revision for a later finish of the same part. Needs feature level 7. */
-  readonly isRecorded?: boolean;
+  readonly isRecorded?: boolean | undefined;
 }
 
 /** A write id never keeps a finish from running. It only repeats the first result with a commit. */

@@ -5,9 +5,10 @@
  *
  * Epoch and sequence name a call, so an answer to an earlier run of a process finds none.
  */
-import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
+import { MalformedBytes } from "@titan/platform";
 import { KV_ERRORS, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
-import { readMetadata, writeMetadata } from "../../shard/commands/fields.js";
+import { decode, encode, struct, text } from "../../model/layout.js";
+import { METADATA, OUTCOME } from "../../shard/commands/fields.js";
 
 /** Tells these streams from those of snapshots, and names their version. */
 export const PEER_STREAM_HEADER: Uint8Array = Buffer.from("titan-peer-calls/1", "latin1");
@@ -148,14 +149,11 @@ function u32(bytes: Uint8Array, at: number): number {
 
 /** Messages are for people, so a longer one may be cut. */
 const MAX_MESSAGE_CHARACTERS = 1024;
+const ERROR = struct({ code: text, outcome: OUTCOME, message: text, metadata: METADATA });
 
-export function encodeError(error: KvError): Uint8Array {
-  const writer = new ByteWriter();
-  writer.text(error.code);
-  writer.flag(error.outcome === "unknown");
-  writer.text(error.message.slice(0, MAX_MESSAGE_CHARACTERS));
-  writeMetadata(writer, error.metadata);
-  return writer.finish();
+export function encodeError({ code, outcome, message, metadata }: KvError): Uint8Array {
+  const cut = message.slice(0, MAX_MESSAGE_CHARACTERS);
+  return encode(ERROR, { code, outcome, message: cut, metadata });
 }
 
 /**
@@ -163,12 +161,7 @@ export function encodeError(error: KvError): Uint8Array {
  * @throws MalformedBytes
  */
 export function decodeError(bytes: Uint8Array): KvError {
-  const reader = new ByteReader(bytes);
-  const code = reader.text();
-  const outcome = reader.flag() ? "unknown" : "not-applied";
-  const message = reader.text();
-  const metadata = readMetadata(reader);
-  reader.expectEnd();
+  const { code, outcome, message, metadata } = decode(ERROR, bytes);
   if (isCode(code)) return new KvError({ code, message, outcome, metadata });
   return new KvError({ code: "INTERNAL", message: `${code}: ${message}`, outcome, metadata });
 }

@@ -5,9 +5,11 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
+import { encode, flag, list, struct, varint } from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
+import { RANGE_FIELDS } from "../../shard/commands/fields.js";
 import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
 import type { QuorumParts } from "./quorum-parts.js";
@@ -34,6 +36,12 @@ interface ListRequest {
   readonly shards: readonly number[];
 }
 
+const REQUEST = struct({
+  range: struct({ keyspace: varint, ...RANGE_FIELDS }),
+  page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
+  shards: list(varint, 1),
+});
+
 interface RecordPage {
   readonly records: readonly { readonly key: Uint8Array; readonly record: QuorumRecord }[];
   /** The last key that the page covers; undefined if it covers the rest of the range. */
@@ -47,7 +55,7 @@ export function listQuorum(
   deadline: Deadline,
 ): Promise<RecordPage> {
   const { calls, clock, epochs, placement } = parts;
-  const body = encodeRequest(request);
+  const body = encode(REQUEST, request);
   const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
   return acrossEpochs(deadline, async () => {
     const strict = request.shards.flatMap((shard) =>
@@ -100,7 +108,7 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self } = parts;
   epochs.serve("quorumList", async (_from, body, { memory }) => {
-    const { range, page, shards } = decodeRequest(body);
+    const { range, page, shards } = REQUEST.read(new ByteReader(body));
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
     const keys = local.keys(range, MAX_EXAMINED_KEYS);
@@ -137,34 +145,4 @@ function decodePage(response: Uint8Array): RecordPage {
   const records = [];
   while (reader.flag()) records.push({ key: reader.sizedBytes(), record: readRecord(reader) });
   return { records, through: reader.remaining === 0 ? undefined : reader.rest() };
-}
-
-function encodeRequest({ range, page, shards }: ListRequest): Uint8Array {
-  const writer = new ByteWriter();
-  writer.varint(range.keyspace);
-  writer.sizedBytes(range.from);
-  writer.flag(range.afterFrom);
-  writer.sizedBytes(range.to);
-  writer.flag(range.reverse);
-  writer.varint(page.maxKeys);
-  writer.varint(page.maxBytes);
-  writer.flag(page.keysOnly);
-  writer.varint(shards.length);
-  for (const shard of shards) writer.varint(shard);
-  return writer.finish();
-}
-
-function decodeRequest(body: Uint8Array): ListRequest {
-  const reader = new ByteReader(body);
-  return {
-    range: {
-      keyspace: reader.varint(),
-      from: reader.sizedBytes(),
-      afterFrom: reader.flag(),
-      to: reader.sizedBytes(),
-      reverse: reader.flag(),
-    },
-    page: { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() },
-    shards: Array.from({ length: reader.count(1) }, () => reader.varint()),
-  };
 }

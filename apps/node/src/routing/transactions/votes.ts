@@ -1,11 +1,11 @@
 /** The shards' votes, and the outcome that they add up to. */
 
 import { type TxnStepResult } from "@titan/kv-common";
-import { ByteReader, ByteWriter } from "@titan/platform";
+import { ByteReader } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, Revision } from "../../model/kv/requests.js";
-import { readList } from "../../shard/commands/fields.js";
-import { readVote, writeVote } from "../../shard/commands/part-fields.js";
+import { encode, list, struct, varint } from "../../model/layout.js";
+import { VOTE } from "../../shard/commands/part-fields.js";
 import type { BranchResults, Decide, Part, PartName, Vote } from "../../shard/transaction-types.js";
 
 export interface ShardVote {
@@ -32,6 +32,7 @@ export interface TransactionOutcome {
 
 /** A memo must fit in a log entry beside the largest part, and in a session's stored answer. */
 const MAX_MEMO_BYTES = 40 * 1024;
+const MEMO = list(struct({ shard: varint, ticket: varint, vote: VOTE }), 3);
 const NO_RESULTS: BranchResults = { bytes: 0, results: [] };
 export const NO_MEMO: Uint8Array = new Uint8Array(0);
 
@@ -81,26 +82,17 @@ export function partOutcome(
 
 /** What the home stores for a retry with the same write id. It is empty if it would be too large. */
 export function encodeMemo(votes: readonly PreparedVote[], withResults: boolean): Uint8Array {
-  const writer = new ByteWriter(64);
-  writer.varint(votes.length);
-  for (const { shard, ticket, vote } of votes) {
-    writer.varint(shard);
-    writer.varint(ticket);
-    writeVote(writer, withResults ? vote : { ...vote, ifTrue: NO_RESULTS, ifFalse: NO_RESULTS });
-  }
-  const memo = writer.finish();
+  const omitted = withResults ? {} : { ifTrue: NO_RESULTS, ifFalse: NO_RESULTS };
+  const kept = votes.map((one) => ({ ...one, vote: { ...one.vote, ...omitted } }));
+  const memo = encode(MEMO, kept, 64);
   return memo.length > MAX_MEMO_BYTES ? NO_MEMO : memo;
 }
 
 /** @throws KvError `ALREADY_ANSWERED` for an empty memo */
-export function decodeMemo(memo: Uint8Array): PreparedVote[] {
+export function decodeMemo(memo: Uint8Array): readonly PreparedVote[] {
   if (memo.length === 0) {
     const message = "the transaction was applied earlier; its response was too large to store";
     throw new KvError({ code: "ALREADY_ANSWERED", message, outcome: "unknown" });
   }
-  return readList(new ByteReader(memo), 3, (reader) => ({
-    shard: reader.varint(),
-    ticket: reader.varint(),
-    vote: readVote(reader),
-  }));
+  return MEMO.read(new ByteReader(memo));
 }

@@ -1,11 +1,11 @@
 /** The peer calls of repair. A request is a JSON header followed by the records that it carries. */
 
-import { ByteReader, ByteWriter } from "@titan/platform";
+import { ByteReader } from "@titan/platform";
 import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { encode, list, sizedBytes, struct } from "../../model/layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
-import { readList } from "../../shard/commands/fields.js";
 
 const count = z.int().min(0);
 const hex = z.string().regex(/^[0-9a-f]*$/);
@@ -69,6 +69,7 @@ interface RepairCallsDeps {
 }
 
 const TIMEOUT_MS = 5_000;
+const BODY = struct({ header: sizedBytes, records: list(sizedBytes, 1) });
 
 export class RepairCalls {
   readonly #deps: RepairCallsDeps;
@@ -76,9 +77,8 @@ export class RepairCalls {
   constructor(deps: RepairCallsDeps) {
     this.#deps = deps;
     deps.epochs.serve("quorumRepair", async (_from, body, scope, epoch) => {
-      const reader = new ByteReader(body);
-      const request = decodeCall(requestSchema, reader.sizedBytes(), "malformed repair request");
-      const records = readList(reader, 1, () => reader.sizedBytes());
+      const { header, records } = BODY.read(new ByteReader(body));
+      const request = decodeCall(requestSchema, header, "malformed repair request");
       const answer = encodeJson(await deps.handle({ scope, epoch, request, records }));
       deps.counters.bytesSent += answer.length;
       return answer;
@@ -97,12 +97,9 @@ export class RepairCalls {
     signal.throwIfAborted();
     const scope: RequestScope = { timeoutMs: TIMEOUT_MS, signal };
     if (to === self) return (await handle({ scope, epoch, request, records })) as Answer;
-    const writer = new ByteWriter();
-    writer.sizedBytes(encodeJson(request));
-    writer.varint(records.length);
-    for (const record of records) writer.sizedBytes(record);
-    counters.bytesSent += writer.length;
-    const answer = await epochs.call(to, "quorumRepair", epoch, writer.finish(), scope);
+    const body = encode(BODY, { header: encodeJson(request), records });
+    counters.bytesSent += body.length;
+    const answer = await epochs.call(to, "quorumRepair", epoch, body, scope);
     return decodeJson<RepairAnswer>(ANSWERS[request.type], answer) as Answer;
   }
 }

@@ -9,8 +9,9 @@
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import { struct, text } from "../../model/layout.js";
 import type { BodyIn, CommandDefinition, ResultIn, ShardRefusal, WriteId } from "./definition.js";
-import { readMetadata, writeMetadata } from "./fields.js";
+import { METADATA, OUTCOME } from "./fields.js";
 import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT, type ShardWrite } from "./key-writes.js";
 import { RANGE_COMMANDS } from "./range-commands.js";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.js";
@@ -40,6 +41,7 @@ const TIME_AT = 2;
 /** Bytes before the write id. */
 export const COMMAND_HEADER_BYTES = 11;
 const REFUSED = 0;
+const REFUSAL = struct({ code: text, message: text, outcome: OUTCOME, metadata: METADATA });
 const TWO_TO_32 = 0x1_0000_0000;
 
 const BY_KIND: (Definition | undefined)[] = [];
@@ -77,8 +79,8 @@ export function encodeCommand(command: ShardCommand): Uint8Array {
     writer.varint(writeId.acknowledgedBelow);
   }
   // A put is by far the most frequent command, and a call site of its own stays monomorphic.
-  if (body.type === "put") PUT.writeBody(writer, body);
-  else definitionOf(body.type).writeBody(writer, body);
+  if (body.type === "put") PUT.body.write(writer, body);
+  else definitionOf(body.type).body.write(writer, body);
   return writer.finish();
 }
 
@@ -135,7 +137,7 @@ export function readHead(reader: ByteReader): CommandHead {
 
 /** @throws MalformedBytes */
 export function readBody(reader: ByteReader, kind: number): CommandBody {
-  const body = BY_KIND[kind]?.readBody(reader);
+  const body = BY_KIND[kind]?.body.read(reader);
   if (body === undefined) throw new MalformedBytes(`a command of kind ${kind}`);
   reader.expectEnd();
   return body;
@@ -166,14 +168,11 @@ export function encodeResult(result: ShardResult): Uint8Array {
   const writer = new ByteWriter(64);
   if (result.type === "refused") {
     writer.u8(REFUSED);
-    writer.text(result.code);
-    writer.text(result.message);
-    writer.flag(result.outcome === "unknown");
-    writeMetadata(writer, result.metadata);
+    REFUSAL.write(writer, result);
   } else {
     const definition = definitionOf(result.type);
     writer.u8(definition.kind);
-    definition.writeResult(writer, result);
+    definition.result.write(writer, result);
   }
   return writer.finish();
 }
@@ -186,20 +185,17 @@ export function decodeResult(bytes: Uint8Array): ShardAnswer {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   if (kind === REFUSED) throw readRefusal(reader);
-  const result = kind === PUT.kind ? PUT.readResult(reader) : BY_KIND[kind]?.readResult(reader);
+  const result = kind === PUT.kind ? PUT.result.read(reader) : BY_KIND[kind]?.result.read(reader);
   if (result === undefined) throw new MalformedBytes(`a result of type ${kind}`);
   reader.expectEnd();
   return result;
 }
 
 function readRefusal(reader: ByteReader): KvError {
-  // A code that this release does not know is passed on as it is.
-  const code = reader.text() as KvErrorCode;
-  const message = reader.text();
-  const outcome = reader.flag() ? "unknown" : "not-applied";
-  const metadata = readMetadata(reader);
+  const { code, ...rest } = REFUSAL.read(reader);
   reader.expectEnd();
-  return new KvError({ code, message, outcome, metadata });
+  // A code that this release does not know is passed on as it is.
+  return new KvError({ code: code as KvErrorCode, ...rest });
 }
 
 /** Whether a command stores no value. It decodes the whole command, which is slow. */

@@ -1,10 +1,11 @@
 /** What has to be said about a kind of command in a shard's log, and what all commands share. */
 
-import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import { MalformedBytes } from "@titan/platform";
 import { SYSTEM_KEYSPACE, toMapKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../../model/kv/kv-error.js";
 import type { KvLimits } from "../../model/kv/limits.js";
 import type { TxnOperation } from "../../model/kv/requests.js";
+import type { Layout } from "../../model/layout.js";
 import type { FeatureLevel } from "../../model/map/feature-level.js";
 import type { ShardState } from "../state/shard-state.js";
 import type { Usage } from "../state/shard-usage.js";
@@ -27,12 +28,8 @@ export interface CommandDefinition<Body, Result> {
   readonly takesLocks?: true;
   /** Applying it twice is as good as once, so it may be retried without a write id. */
   readonly isIdempotent?: true;
-  writeBody(writer: ByteWriter, body: Body): void;
-  /** Keys and values are views of the reader's bytes. @throws MalformedBytes */
-  readBody(reader: ByteReader): Body;
-  writeResult(writer: ByteWriter, result: Result): void;
-  /** @throws MalformedBytes */
-  readResult(reader: ByteReader): Result;
+  readonly body: Layout<Body>;
+  readonly result: Layout<Result>;
   /** Whether it may start a time to live, a hold or a timeout, and so needs an agreed time. */
   startsTimer(body: Body): boolean;
 }
@@ -65,11 +62,11 @@ export interface PhasedCommand<Body, Result> extends StoreCommand<Body, Result> 
 }
 
 export type BodyIn<Table> = {
-  [Type in keyof Table]: Table[Type] extends { readBody(reader: never): infer Body } ? Body : never;
+  [Type in keyof Table]: Table[Type] extends { body: Layout<infer Body> } ? Body : never;
 }[keyof Table];
 
 export type ResultIn<Table> = {
-  [Type in keyof Table]: Table[Type] extends { readResult(reader: never): infer Of } ? Of : never;
+  [Type in keyof Table]: Table[Type] extends { result: Layout<infer Of> } ? Of : never;
 }[keyof Table];
 
 /** The bytes that a key and its value take now; 0 if the key is absent. */

@@ -1,19 +1,32 @@
-/** Encodes the fields that several commands, results and peer calls share. */
+/** The layouts of the fields that several commands, results and peer calls share. */
 
-import { type Comparison, type TxnStepResult } from "@titan/kv-common";
-import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import type { TxnStepResult } from "@titan/kv-common";
+import type { ByteReader } from "@titan/platform";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../model/kv/keyspace.js";
 import type { KvError } from "../../model/kv/kv-error.js";
 import {
   type Compare,
   type Entry,
-  type Expectation,
-  type Increment,
-  type Revision,
   type TxnOperation,
   toRevision,
 } from "../../model/kv/requests.js";
-import type { ShardRange } from "../shard-replica.js";
+import {
+  checked,
+  converted,
+  dictionary,
+  flag,
+  type Layout,
+  list,
+  malformed,
+  oneOf,
+  optional,
+  sizedBytes,
+  struct,
+  text,
+  trailing,
+  union,
+  varint,
+} from "../../model/layout.js";
 
 const PUT_STEP = 1;
 const DELETE_STEP = 2;
@@ -23,226 +36,145 @@ const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
 const BY_JSON = 4;
-const OPERATORS: readonly Comparison[] = ["equal", "not-equal", "less", "greater"];
-/** A step has at least a tag and a length. */
-const MIN_STEP_BYTES = 2;
 
-export function writeExpectation(writer: ByteWriter, expected: Expectation): void {
-  switch (expected.type) {
-    case "value":
-      writer.u8(BY_VALUE);
-      writer.sizedBytes(expected.value);
-      return;
-    case "revision":
-      writer.u8(BY_REVISION);
-      writer.varint(expected.revision);
-      return;
-    case "absent":
-      writer.u8(BY_PRESENCE);
-      writer.flag(expected.absent);
-  }
+export const REVISION = checked(varint, toRevision);
+export const KEYSPACE = checked(varint, (keyspace) =>
+  keyspace > 0xffff ? malformed(`a keyspace of number ${keyspace}`) : keyspace,
+);
+
+/** Milliseconds, rounded up. */
+export const DURATION = converted(varint, (ms) => ms, Math.ceil);
+
+/** A byte of 1 at the end, which is left out for false. */
+export function lastFlag(refusal = "a byte of 0 at the end"): Layout<boolean | undefined> {
+  return trailing(checked(flag, (isSet) => isSet || malformed(refusal)));
 }
 
-export function writeCompare(writer: ByteWriter, compare: Compare): void {
-  const type = { value: BY_VALUE, revision: BY_REVISION, exists: BY_PRESENCE }[compare.type];
-  writer.u8(compare.type === "value" && compare.json ? BY_JSON : type);
-  writer.u8(OPERATORS.indexOf(compare.operator));
-  writer.sizedBytes(compare.key);
-  if (compare.type === "value") writer.sizedBytes(compare.value);
-  else if (compare.type === "revision") writer.varint(compare.revision);
-  else writer.flag(compare.exists);
-}
+/** Without `keepTtl` no byte is added, so that nodes below feature level 2 can read the command. */
+export const TTL_FIELDS = { ttlMs: varint, keepTtl: lastFlag("a byte of 0 after a time to live") };
 
-export function writeSteps(writer: ByteWriter, steps: readonly TxnOperation[]): void {
-  writer.varint(steps.length);
-  for (const step of steps) {
-    const put = step.type === "put" && step.keepTtl === true ? PUT_KEEPING_TTL_STEP : PUT_STEP;
-    writer.u8({ put, delete: DELETE_STEP, get: GET_STEP }[step.type]);
-    writer.sizedBytes(step.key);
-    if (step.type !== "put") continue;
-    writer.sizedBytes(step.value);
-    writer.varint(step.ttlMs);
-  }
-}
-
-export function readExpectation(reader: ByteReader): Expectation {
-  const type = reader.u8();
-  switch (type) {
-    case BY_VALUE:
-      return { type: "value", value: reader.sizedBytes() };
-    case BY_REVISION:
-      return { type: "revision", revision: reader.varint() };
-    case BY_PRESENCE:
-      return { type: "absent", absent: reader.flag() };
-    default:
-      throw new MalformedBytes(`an expectation of type ${type}`);
-  }
-}
-
-export function readCompare(reader: ByteReader): Compare {
-  const type = reader.u8();
-  const operator = OPERATORS[reader.u8()];
-  if (operator === undefined) throw new MalformedBytes("an unknown operator");
-  const key = reader.sizedBytes();
-  switch (type) {
-    case BY_VALUE:
-      return { type: "value", operator, key, value: reader.sizedBytes() };
-    case BY_JSON:
-      return { type: "value", operator, key, value: reader.sizedBytes(), json: true };
-    case BY_REVISION:
-      return { type: "revision", operator, key, revision: reader.varint() };
-    case BY_PRESENCE:
-      return { type: "exists", operator, key, exists: reader.flag() };
-    default:
-      throw new MalformedBytes(`a comparison of type ${type}`);
-  }
-}
-
-export function readSteps(reader: ByteReader): TxnOperation[] {
-  return readList(reader, MIN_STEP_BYTES, readStep);
-}
-
-function readStep(reader: ByteReader): TxnOperation {
-  const tag = reader.u8();
-  const key = reader.sizedBytes();
-  if (tag === PUT_STEP)
-    return { type: "put", key, value: reader.sizedBytes(), ttlMs: reader.varint() };
-  if (tag === PUT_KEEPING_TTL_STEP)
-    return { type: "put", key, value: reader.sizedBytes(), ttlMs: reader.varint(), keepTtl: true };
-  if (tag === DELETE_STEP) return { type: "delete", key };
-  if (tag === GET_STEP) return { type: "get", key };
-  throw new MalformedBytes(`a step of type ${tag}`);
-}
-
-export function readKeyspace(reader: ByteReader): number {
-  const keyspace = reader.varint();
-  if (keyspace > 0xffff) throw new MalformedBytes(`a keyspace of number ${keyspace}`);
-  return keyspace;
-}
-
-export function writeRange(writer: ByteWriter, range: ShardRange): void {
-  writer.varint(range.keyspace);
-  writer.sizedBytes(range.from);
-  writer.flag(range.afterFrom);
-  writer.sizedBytes(range.to);
-  writer.flag(range.reverse);
-}
-
-export function readRange(reader: ByteReader, keyspace = readKeyspace(reader)): ShardRange {
-  return {
-    keyspace,
-    from: reader.sizedBytes(),
-    afterFrom: reader.flag(),
-    to: reader.sizedBytes(),
-    reverse: reader.flag(),
-  };
-}
+export const RANGE_FIELDS = { from: sizedBytes, afterFrom: flag, to: sizedBytes, reverse: flag };
+export const RANGE = struct({ keyspace: KEYSPACE, ...RANGE_FIELDS });
 
 /** @throws MalformedBytes when it is too short to hold a keyspace's number */
 export function readStoreKey(reader: ByteReader): Uint8Array {
   const storeKey = reader.sizedBytes();
-  if (storeKey.length < KEYSPACE_PREFIX_BYTES) throw new MalformedBytes("a key without keyspace");
-  return storeKey;
+  return storeKey.length < KEYSPACE_PREFIX_BYTES ? malformed("a key without keyspace") : storeKey;
 }
 
-export function writeStoreKey(writer: ByteWriter, keyspace: number, key: Uint8Array): void {
-  writer.varint(KEYSPACE_PREFIX_BYTES + key.length);
-  writer.u8(keyspace >>> 8);
-  writer.u8(keyspace & 0xff);
-  writer.bytes(key);
-}
+/** Coded by hand, since every put has one. */
+export const STORE_KEY: Layout<{ readonly keyspace: number; readonly key: Uint8Array }> = {
+  write(writer, { keyspace, key }) {
+    writer.varint(KEYSPACE_PREFIX_BYTES + key.length);
+    writer.u8(keyspace >>> 8);
+    writer.u8(keyspace & 0xff);
+    writer.bytes(key);
+  },
+  read(reader) {
+    const storeKey = readStoreKey(reader);
+    return { keyspace: keyspaceOf(storeKey), key: fromStoreKey(storeKey) };
+  },
+};
 
-export function splitStoreKey(storeKey: Uint8Array): { keyspace: number; key: Uint8Array } {
-  return { keyspace: keyspaceOf(storeKey), key: fromStoreKey(storeKey) };
-}
+/** Coded by hand, since gets return it. */
+export const ENTRY: Layout<Entry> = {
+  write(writer, { value, revision, expiresAtMs }) {
+    writer.sizedBytes(value);
+    writer.varint(revision);
+    // 0 stands for no expiry; as a time it would be long past.
+    writer.varint(expiresAtMs ?? 0);
+  },
+  read(reader) {
+    const value = reader.sizedBytes();
+    const revision = toRevision(reader.varint());
+    const expiresAtMs = reader.varint();
+    return { value, revision, expiresAtMs: expiresAtMs === 0 ? undefined : expiresAtMs };
+  },
+};
 
-type Ttl = Pick<Increment, "ttlMs" | "keepTtl">;
+export const OPTIONAL_ENTRY = optional(ENTRY);
 
-/** Without `keepTtl` no byte is added, so that nodes below feature level 2 can read the command. */
-export function writeTtl(writer: ByteWriter, { ttlMs, keepTtl }: Ttl): void {
-  writer.varint(ttlMs);
-  if (keepTtl === true) writer.flag(true);
-}
+/** Coded by hand, since batches consist of puts. */
+const STEP: Layout<TxnOperation> = {
+  write(writer, step) {
+    const put = step.type === "put" && step.keepTtl === true ? PUT_KEEPING_TTL_STEP : PUT_STEP;
+    writer.u8({ put, delete: DELETE_STEP, get: GET_STEP }[step.type]);
+    writer.sizedBytes(step.key);
+    if (step.type !== "put") return;
+    writer.sizedBytes(step.value);
+    writer.varint(step.ttlMs);
+  },
+  read(reader) {
+    const tag = reader.u8();
+    const key = reader.sizedBytes();
+    if (tag === DELETE_STEP) return { type: "delete", key };
+    if (tag === GET_STEP) return { type: "get", key };
+    if (tag !== PUT_STEP && tag !== PUT_KEEPING_TTL_STEP) malformed(`a step of type ${tag}`);
+    const put = { type: "put", key, value: reader.sizedBytes(), ttlMs: reader.varint() } as const;
+    return tag === PUT_STEP ? put : { ...put, keepTtl: true };
+  },
+};
 
-export function readTtl(reader: ByteReader): Ttl {
-  const ttlMs = reader.varint();
-  if (reader.remaining === 0) return { ttlMs };
-  if (!reader.flag()) throw new MalformedBytes("a byte of 0 after a time to live");
-  return { ttlMs, keepTtl: true };
-}
+export const STEPS = list(STEP, 2);
 
-/** Reads a byte of 1 that is left out when it is false, so that older nodes can read the rest. */
-export function readLastFlag(reader: ByteReader): boolean {
-  if (reader.remaining === 0) return false;
-  if (!reader.flag()) throw new MalformedBytes("a byte of 0 at the end");
-  return true;
-}
+export const STEP_RESULTS: Layout<readonly TxnStepResult<Entry>[]> = list(
+  union(
+    [
+      [PUT_STEP, { type: "put" }],
+      [DELETE_STEP, { type: "delete", existed: flag }],
+      [GET_STEP, { type: "get", entry: OPTIONAL_ENTRY }],
+    ],
+    (type) => `the result of a step of type ${type}`,
+  ),
+  1,
+);
 
-export function writeStepResult(writer: ByteWriter, step: TxnStepResult<Entry>): void {
-  writer.u8({ put: PUT_STEP, delete: DELETE_STEP, get: GET_STEP }[step.type]);
-  if (step.type === "delete") writer.flag(step.existed);
-  else if (step.type === "get") writeOptionalEntry(writer, step.entry);
-}
+export const EXPECTATION = union(
+  [
+    [BY_VALUE, { type: "value", value: sizedBytes }],
+    [BY_REVISION, { type: "revision", revision: varint }],
+    [BY_PRESENCE, { type: "absent", absent: flag }],
+  ],
+  (type) => `an expectation of type ${type}`,
+);
 
-export function readStepResult(reader: ByteReader): TxnStepResult<Entry> {
-  const type = reader.u8();
-  if (type === PUT_STEP) return { type: "put" };
-  if (type === DELETE_STEP) return { type: "delete", existed: reader.flag() };
-  if (type === GET_STEP) return { type: "get", entry: readOptionalEntry(reader) };
-  throw new MalformedBytes(`the result of a step of type ${type}`);
-}
+const COMPARED = {
+  operator: oneOf(["equal", "not-equal", "less", "greater"], "an unknown operator"),
+  key: sizedBytes,
+};
 
-export function readRevision(reader: ByteReader): Revision {
-  return toRevision(reader.varint());
-}
+const COMPARE: Layout<Compare> = union(
+  [
+    [BY_JSON, { type: "value", ...COMPARED, value: sizedBytes, json: true }],
+    [BY_VALUE, { type: "value", ...COMPARED, value: sizedBytes }],
+    [BY_REVISION, { type: "revision", ...COMPARED, revision: varint }],
+    [BY_PRESENCE, { type: "exists", ...COMPARED, exists: flag }],
+  ],
+  (type, reader) => {
+    // A fault in the common fields is reported first.
+    struct(COMPARED).read(reader);
+    return `a comparison of type ${type}`;
+  },
+);
 
-export function writeEntry(writer: ByteWriter, { value, revision, expiresAtMs }: Entry): void {
-  writer.sizedBytes(value);
-  writer.varint(revision);
-  // 0 stands for no expiry; as a time it would be long past.
-  writer.varint(expiresAtMs ?? 0);
-}
+export const TXN_FIELDS = {
+  keyspace: KEYSPACE,
+  responseBytes: varint,
+  compares: list(COMPARE, 4),
+  then: STEPS,
+  otherwise: STEPS,
+};
 
-export function readEntry(reader: ByteReader): Entry {
-  const value = reader.sizedBytes();
-  const revision = readRevision(reader);
-  const expiresAtMs = reader.varint();
-  return { value, revision, expiresAtMs: expiresAtMs === 0 ? undefined : expiresAtMs };
-}
-
-export function writeOptionalEntry(writer: ByteWriter, entry: Entry | undefined): void {
-  writer.flag(entry !== undefined);
-  if (entry !== undefined) writeEntry(writer, entry);
-}
-
-export function readOptionalEntry(reader: ByteReader): Entry | undefined {
-  return reader.flag() ? readEntry(reader) : undefined;
-}
-
-/** Reads a count, then that many items of at least `leastBytes` each. */
-export function readList<Item>(
-  reader: ByteReader,
-  leastBytes: number,
-  readItem: (reader: ByteReader) => Item,
-): Item[] {
-  const items: Item[] = [];
-  for (let left = reader.count(leastBytes); left > 0; left -= 1) items.push(readItem(reader));
-  return items;
-}
-
-export function writeMetadata(writer: ByteWriter, metadata: KvError["metadata"]): void {
-  const entries = Object.entries(metadata);
-  writer.varint(entries.length);
-  for (const [name, value] of entries) {
-    writer.text(name);
-    writer.text(value);
-  }
-}
-
-export function readMetadata(reader: ByteReader): KvError["metadata"] {
-  const entries = readList(reader, 2, () => [reader.text(), reader.text()] as const);
+export const METADATA: Layout<KvError["metadata"]> = converted(
+  dictionary(text),
   // Copying the metadata later could take this name for the prototype.
-  if (entries.some(([name]) => name === "__proto__"))
-    throw new MalformedBytes("a name that is none");
-  return Object.fromEntries(entries);
-}
+  (names) =>
+    names.has("__proto__") ? malformed("a name that is none") : Object.fromEntries(names),
+  (metadata) => new Map(Object.entries(metadata)),
+);
+
+export const OUTCOME: Layout<KvError["outcome"]> = converted(
+  flag,
+  (isUnknown) => (isUnknown ? "unknown" : "not-applied"),
+  (outcome) => outcome === "unknown",
+);

@@ -1,7 +1,6 @@
 /** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
 
 import { conditionHolds } from "@titan/kv-common";
-import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import {
   fromStoreKey,
   KEYSPACE_PREFIX_BYTES,
@@ -17,16 +16,29 @@ import {
   type KvLimits,
   MAX_KEY_BYTES,
 } from "../../model/kv/limits.js";
-import type {
-  CompareAndSet,
-  CompareAndSetResult,
-  Entry,
-  Expectation,
-  Increment,
-  PutOperation,
-  Revision,
-  WriteOperation,
+import {
+  type CompareAndSet,
+  type CompareAndSetResult,
+  type Entry,
+  type Expectation,
+  type Increment,
+  type PutOperation,
+  type Revision,
+  toRevision,
+  type WriteOperation,
 } from "../../model/kv/requests.js";
+import {
+  checked,
+  either,
+  flag,
+  join,
+  malformed,
+  optional,
+  signed,
+  sizedBytes,
+  struct,
+  varint,
+} from "../../model/layout.js";
 import { FEATURE_LEVELS, type FeatureLevel, WRITE_LEVELS } from "../../model/map/feature-level.js";
 import type { Usage } from "../state/shard-usage.js";
 import { addToCounter } from "./counter.js";
@@ -41,19 +53,13 @@ import {
   type WritableState,
 } from "./definition.js";
 import {
-  readExpectation,
-  readKeyspace,
-  readOptionalEntry,
-  readRevision,
-  readSteps,
-  readStoreKey,
-  readTtl,
-  splitStoreKey,
-  writeExpectation,
-  writeOptionalEntry,
-  writeSteps,
-  writeStoreKey,
-  writeTtl,
+  EXPECTATION,
+  KEYSPACE,
+  OPTIONAL_ENTRY,
+  REVISION,
+  STEPS,
+  STORE_KEY,
+  TTL_FIELDS,
 } from "./fields.js";
 import { TXN } from "./txn.js";
 
@@ -90,19 +96,23 @@ export const PUT: KeyWrite<OnKey<"put"> & PutOperation, Written<"put">> = {
   check: checkPut,
   keysPut: ({ key }) => [key],
   growth: (put, sizeOf) => growthBy([put], sizeOf),
-  writeBody(writer, { keyspace, key, ttlMs, value }) {
-    writeStoreKey(writer, keyspace, key);
-    writer.varint(ttlMs);
-    writer.bytes(value);
-  },
-  readBody(reader) {
-    const { keyspace, key } = splitStoreKey(readStoreKey(reader));
-    return { type: "put", keyspace, key, ttlMs: reader.varint(), value: reader.rest() };
+  body: {
+    write(writer, put) {
+      STORE_KEY.write(writer, put);
+      writer.varint(put.ttlMs);
+      writer.bytes(put.value);
+    },
+    read(reader) {
+      const { keyspace, key } = STORE_KEY.read(reader);
+      return { type: "put", keyspace, key, ttlMs: reader.varint(), value: reader.rest() };
+    },
   },
   apply: (state, { keyspace, key, value, ttlMs }) =>
     applyPut(state, toStoreKey(keyspace, key), value, ttlMs),
-  writeResult: (writer, { revision }) => writer.varint(revision),
-  readResult: (reader) => ({ type: "put", revision: readRevision(reader) }),
+  result: {
+    write: (writer, { revision }) => writer.varint(revision),
+    read: (reader) => ({ type: "put", revision: toRevision(reader.varint()) }),
+  },
 };
 
 export const DELETE: KeyWrite<OnKey<"delete">, Existed<"delete">> = {
@@ -112,15 +122,9 @@ export const DELETE: KeyWrite<OnKey<"delete">, Existed<"delete">> = {
   check: ({ key }, limits) => checkKey(key, limits),
   keysPut: () => [],
   growth: () => NO_GROWTH,
-  writeBody: (writer, { keyspace, key }) => writeStoreKey(writer, keyspace, key),
-  readBody: (reader) => ({ type: "delete", ...splitStoreKey(readStoreKey(reader)) }),
+  body: join(struct({ type: "delete" }), STORE_KEY),
   apply: (state, { keyspace, key }) => applyDelete(state, toStoreKey(keyspace, key)),
-  writeResult: writeExisted,
-  readResult: (reader) => ({
-    type: "delete",
-    existed: reader.flag(),
-    revision: readRevision(reader),
-  }),
+  result: struct({ type: "delete", existed: flag, revision: REVISION }),
 };
 
 const BATCH: KeyWrite<
@@ -137,17 +141,13 @@ const BATCH: KeyWrite<
   check: ({ operations }, limits) => checkBatch(operations, limits),
   keysPut: ({ operations }) => keysPutBy(operations),
   growth: ({ operations }, sizeOf) => growthBy(operations, sizeOf),
-  writeBody(writer, { keyspace, operations }) {
-    writer.varint(keyspace);
-    writeSteps(writer, operations);
-  },
-  readBody(reader) {
-    const keyspace = readKeyspace(reader);
-    const operations = readSteps(reader);
-    if (!operations.every((step) => step.type !== "get"))
-      throw new MalformedBytes("a batch that reads");
-    return { type: "batch", keyspace, operations };
-  },
+  body: struct({
+    type: "batch",
+    keyspace: KEYSPACE,
+    operations: checked(STEPS, (steps) =>
+      steps.every((step) => step.type !== "get") ? steps : malformed("a batch that reads"),
+    ),
+  }),
   apply(state, { keyspace, operations }) {
     for (const step of operations) {
       const storeKey = toStoreKey(keyspace, step.key);
@@ -156,8 +156,7 @@ const BATCH: KeyWrite<
     }
     return { type: "batch", revision: state.revision };
   },
-  writeResult: (writer, { revision }) => writer.varint(revision),
-  readResult: (reader) => ({ type: "batch", revision: readRevision(reader) }),
+  result: struct({ type: "batch", revision: REVISION }),
 };
 
 const COMPARE_AND_SET: KeyWrite<
@@ -175,21 +174,13 @@ const COMPARE_AND_SET: KeyWrite<
   },
   keysPut: ({ key, newValue }) => (newValue === undefined ? [] : [key]),
   growth: ({ type, key, newValue }, sizeOf) => growthBy([{ type, key, value: newValue }], sizeOf),
-  writeBody(writer, body) {
-    writer.varint(body.keyspace);
-    writer.sizedBytes(body.key);
-    writeExpectation(writer, body.expected);
-    writer.flag(body.newValue !== undefined);
-    if (body.newValue !== undefined) writer.sizedBytes(body.newValue);
-    writeTtl(writer, body);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "compare-and-set",
-    keyspace: readKeyspace(reader),
-    key: reader.sizedBytes(),
-    expected: readExpectation(reader),
-    newValue: reader.flag() ? reader.sizedBytes() : undefined,
-    ...readTtl(reader),
+    keyspace: KEYSPACE,
+    key: sizedBytes,
+    expected: EXPECTATION,
+    newValue: optional(sizedBytes),
+    ...TTL_FIELDS,
   }),
   apply(state, { type, keyspace, key, expected, newValue, ttlMs, keepTtl }) {
     const storeKey = toStoreKey(keyspace, key);
@@ -202,18 +193,10 @@ const COMPARE_AND_SET: KeyWrite<
     else if (current !== undefined) state.remove(storeKey, "delete");
     return { type, nowMs, applied: true, revision: state.revision };
   },
-  writeResult(writer, result) {
-    writer.varint(result.nowMs);
-    writer.flag(result.applied);
-    if (result.applied) writer.varint(result.revision);
-    else writeOptionalEntry(writer, result.current);
-  },
-  readResult(reader) {
-    const type = "compare-and-set";
-    const nowMs = reader.varint();
-    if (reader.flag()) return { type, nowMs, applied: true, revision: readRevision(reader) };
-    return { type, nowMs, applied: false, current: readOptionalEntry(reader) };
-  },
+  result: join(
+    struct({ type: "compare-and-set", nowMs: varint }),
+    either({ applied: false, current: OPTIONAL_ENTRY }, { applied: true, revision: REVISION }),
+  ),
 };
 
 const INCREMENT: KeyWrite<
@@ -228,18 +211,12 @@ const INCREMENT: KeyWrite<
   keysPut: ({ key }) => [key],
   growth: ({ key, delta }, sizeOf) =>
     sizeOf(key) === 0 ? { keys: 1, bytes: key.length + String(delta).length } : NO_GROWTH,
-  writeBody(writer, body) {
-    writer.varint(body.keyspace);
-    writer.sizedBytes(body.key);
-    writer.signed(body.delta);
-    writeTtl(writer, body);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "increment",
-    keyspace: readKeyspace(reader),
-    key: reader.sizedBytes(),
-    delta: reader.signed(),
-    ...readTtl(reader),
+    keyspace: KEYSPACE,
+    key: sizedBytes,
+    delta: signed,
+    ...TTL_FIELDS,
   }),
   apply(state, { keyspace, key, delta, ttlMs, keepTtl }) {
     const storeKey = toStoreKey(keyspace, key);
@@ -249,15 +226,7 @@ const INCREMENT: KeyWrite<
     state.put(storeKey, bytes, isKept ? (entry.expiresAtMs ?? 0) : expiryAfter(state, ttlMs));
     return { type: "increment", value, revision: state.revision };
   },
-  writeResult(writer, { value, revision }) {
-    writer.signed(value);
-    writer.varint(revision);
-  },
-  readResult: (reader) => ({
-    type: "increment",
-    value: reader.signed(),
-    revision: readRevision(reader),
-  }),
+  result: struct({ type: "increment", value: signed, revision: REVISION }),
 };
 
 /** Writes a key's value again with another expiry. A `ttlMs` of 0 removes the expiry. */
@@ -268,27 +237,14 @@ const SET_TTL: KeyWrite<OnKey<"set-ttl"> & { readonly ttlMs: number }, Existed<"
   check: checkKeyAndTtl,
   keysPut: ({ key }) => [key],
   growth: () => NO_GROWTH,
-  writeBody(writer, { keyspace, key, ttlMs }) {
-    writeStoreKey(writer, keyspace, key);
-    writer.varint(ttlMs);
-  },
-  readBody: (reader) => ({
-    type: "set-ttl",
-    ...splitStoreKey(readStoreKey(reader)),
-    ttlMs: reader.varint(),
-  }),
+  body: join(STORE_KEY, struct({ type: "set-ttl", ttlMs: varint })),
   apply(state, { keyspace, key, ttlMs }) {
     const storeKey = toStoreKey(keyspace, key);
     const entry = state.entry(storeKey);
     if (entry !== undefined) state.put(storeKey, entry.value, expiryAfter(state, ttlMs));
     return { type: "set-ttl", existed: entry !== undefined, revision: state.revision };
   },
-  writeResult: writeExisted,
-  readResult: (reader) => ({
-    type: "set-ttl",
-    existed: reader.flag(),
-    revision: readRevision(reader),
-  }),
+  result: struct({ type: "set-ttl", existed: flag, revision: REVISION }),
 };
 
 export const KEY_WRITES = {
@@ -364,11 +320,6 @@ function hasTtl({ ttlMs }: { readonly ttlMs: number }): boolean {
 
 function levelOfKeepTtl({ keepTtl }: Pick<Increment, "keepTtl">): FeatureLevel {
   return keepTtl === true ? FEATURE_LEVELS.expireAndTake : FEATURE_LEVELS.first;
-}
-
-function writeExisted(writer: ByteWriter, { existed, revision }: Existed<string>): void {
-  writer.flag(existed);
-  writer.varint(revision);
 }
 
 function meets(entry: Entry | undefined, expected: Expectation): boolean {

@@ -1,10 +1,20 @@
 /** Takes and range deletions. Each does a bounded step, and reads all it needs before it writes. */
 
-import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { checkTake, isStepFull, MAX_TAKE_BYTES, takenBytes } from "../../model/kv/limits.js";
 import type { ScanEntry } from "../../model/kv/requests.js";
+import {
+  checked,
+  flag,
+  join,
+  list,
+  malformed,
+  oneOf,
+  sizedBytes,
+  struct,
+  varint,
+} from "../../model/layout.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";
@@ -17,14 +27,7 @@ import {
   type ShardParts,
   type StoreCommand,
 } from "./definition.js";
-import {
-  readEntry,
-  readLastFlag,
-  readList,
-  readRange,
-  writeOptionalEntry,
-  writeRange,
-} from "./fields.js";
+import { lastFlag, OPTIONAL_ENTRY, RANGE } from "./fields.js";
 
 /** The phases of a take, in order; see `routing/take.ts`. */
 const TAKE_PHASES = ["plan", "share", "whole"] as const;
@@ -52,7 +55,7 @@ export interface ShardTake extends TakeStage {
   /** 0 removes the keys. */
   readonly holdMs: number;
   /** It takes the keys before an overdue lock instead of waiting. Needs feature level 7. */
-  readonly stopsAtLock?: boolean;
+  readonly stopsAtLock?: boolean | undefined;
 }
 
 export interface TakeResult extends TakeStage {
@@ -66,7 +69,16 @@ export interface TakeResult extends TakeStage {
 }
 
 const NOTHING = new Uint8Array(0);
-const MIN_SHARE_BYTES = 3;
+
+const STAGE_FIELDS = {
+  phase: oneOf(TAKE_PHASES, "an unknown phase of a take"),
+  plan: list(struct({ shard: varint, limit: varint, maxBytes: varint }), 3),
+};
+
+const TAKEN = join(
+  struct({ key: sizedBytes }),
+  checked(OPTIONAL_ENTRY, (entry) => entry ?? malformed("a taken key without an entry")),
+);
 
 export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
   type: "take",
@@ -74,50 +86,27 @@ export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
   freesSpace: false,
   walksKeys: true,
   startsTimer: ({ holdMs }) => holdMs > 0,
-  writeBody(writer, body) {
-    writeRange(writer, body.range);
-    writer.varint(body.limit);
-    writer.varint(body.maxBytes);
-    writer.varint(body.holdMs);
-    writeStage(writer, body);
-    if (body.stopsAtLock === true) writer.flag(true);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "take",
-    range: readRange(reader),
-    limit: reader.varint(),
-    maxBytes: reader.varint(),
-    holdMs: reader.varint(),
-    ...readStage(reader),
-    ...(readLastFlag(reader) && { stopsAtLock: true }),
+    range: RANGE,
+    limit: varint,
+    maxBytes: varint,
+    holdMs: varint,
+    ...STAGE_FIELDS,
+    stopsAtLock: lastFlag(),
   }),
   apply: take,
   resume(recorded, body) {
     const repeat = repeatTake(recorded, body);
     return repeat === undefined ? { run: { ...body, plan: recorded.plan } } : { repeat };
   },
-  writeResult(writer, result) {
-    writeStage(writer, result);
-    writer.varint(result.nowMs);
-    writer.flag(result.isUnfinished);
-    writer.flag(result.isRepeated);
-    writer.varint(result.entries.length);
-    for (const entry of result.entries) {
-      writer.sizedBytes(entry.key);
-      writeOptionalEntry(writer, entry);
-    }
-  },
-  readResult: (reader) => ({
+  result: struct({
     type: "take",
-    ...readStage(reader),
-    nowMs: reader.varint(),
-    isUnfinished: reader.flag(),
-    isRepeated: reader.flag(),
-    entries: readList(reader, 1, () => {
-      const key = reader.sizedBytes();
-      if (!reader.flag()) throw new MalformedBytes("a taken key without an entry");
-      return { key, ...readEntry(reader) };
-    }),
+    ...STAGE_FIELDS,
+    nowMs: varint,
+    isUnfinished: flag,
+    isRepeated: flag,
+    entries: list(TAKEN, 1),
   }),
 };
 
@@ -133,8 +122,7 @@ const DELETE_RANGE: StoreCommand<
   freesSpace: true,
   walksKeys: true,
   startsTimer: () => false,
-  writeBody: (writer, { range }) => writeRange(writer, range),
-  readBody: (reader) => ({ type: "delete-range", range: readRange(reader) }),
+  body: struct({ type: "delete-range", range: RANGE }),
   apply({ db, state }, { range }) {
     checkUserKeyspace(range.keyspace);
     const removals: Removal[] = [];
@@ -152,15 +140,7 @@ const DELETE_RANGE: StoreCommand<
     const deleted = removals.filter(({ kind }) => kind === "delete").length;
     return { type: "delete-range", deleted, resumeAfter };
   },
-  writeResult(writer, { deleted, resumeAfter }) {
-    writer.varint(deleted);
-    writer.sizedBytes(resumeAfter);
-  },
-  readResult: (reader) => ({
-    type: "delete-range",
-    deleted: reader.varint(),
-    resumeAfter: reader.sizedBytes(),
-  }),
+  result: struct({ type: "delete-range", deleted: varint, resumeAfter: sizedBytes }),
 };
 
 export const RANGE_COMMANDS = { take: TAKE, "delete-range": DELETE_RANGE };
@@ -248,25 +228,4 @@ function tooManyHolds(): KvError {
     message: `a shard keeps at most ${MAX_HOLDS} keys on hold: delete those that are done`,
     metadata: { limit: String(MAX_HOLDS) },
   });
-}
-
-function writeStage(writer: ByteWriter, { phase, plan }: TakeStage): void {
-  writer.u8(TAKE_PHASES.indexOf(phase));
-  writer.varint(plan.length);
-  for (const { shard, limit, maxBytes } of plan) {
-    writer.varint(shard);
-    writer.varint(limit);
-    writer.varint(maxBytes);
-  }
-}
-
-function readStage(reader: ByteReader): TakeStage {
-  const phase = TAKE_PHASES[reader.u8()];
-  if (phase === undefined) throw new MalformedBytes("an unknown phase of a take");
-  const plan = readList(reader, MIN_SHARE_BYTES, () => ({
-    shard: reader.varint(),
-    limit: reader.varint(),
-    maxBytes: reader.varint(),
-  }));
-  return { phase, plan };
 }

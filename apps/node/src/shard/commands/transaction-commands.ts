@@ -1,6 +1,20 @@
 /** The commands of cross-shard transactions, and those that let a backup find a cut between them. */
 
-import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import {
+  checked,
+  either,
+  flag,
+  list,
+  malformed,
+  oneOf,
+  optional,
+  signed,
+  sizedBytes,
+  struct,
+  trailing,
+  union,
+  varint,
+} from "../../model/layout.js";
 import type {
   Decide,
   DecideResult,
@@ -15,28 +29,30 @@ import type {
   Verdict,
 } from "../transaction-types.js";
 import type { StoreCommand } from "./definition.js";
-import { readLastFlag, readList, readRevision, readStepResult, writeStepResult } from "./fields.js";
-import {
-  readCredit,
-  readId,
-  readKeys,
-  readPart,
-  readShard,
-  readVerdict,
-  readVote,
-  writeCredit,
-  writeKeys,
-  writeList,
-  writePart,
-  writeVerdict,
-  writeVote,
-} from "./part-fields.js";
+import { DURATION, lastFlag, REVISION, STEP_RESULTS } from "./fields.js";
+import { KEYS, PART_FIELDS, VOTE } from "./part-fields.js";
 import { decide, finish, prepare, resolve } from "./transaction-steps.js";
 
-const PREPARE_STATUSES = ["voted", "locked", "gated"] as const;
+const MAX_ID_BYTES = 32;
+const MAX_SHARD = 0xffff;
 const MAX_GATE_MS = 60_000;
 /** These commands end waits, so nothing may refuse or delay them. */
 const ALWAYS_ADMITTED = { freesSpace: true, isIdempotent: true, startsTimer: () => false } as const;
+
+const ID = checked(sizedBytes, (id) =>
+  id.length > MAX_ID_BYTES ? malformed(`an id of ${id.length} bytes`) : id,
+);
+const SHARD = checked(varint, (shard) =>
+  shard > MAX_SHARD ? malformed(`a shard of number ${shard}`) : shard,
+);
+const VERDICT = oneOf(["abort", "then", "otherwise", "forgotten"], "an unknown verdict");
+/** It ends a command, and takes no byte if there is none. */
+const CREDIT = trailing(
+  checked(
+    optional(struct({ keys: signed, bytes: signed })),
+    (credit) => credit ?? malformed("a byte of 0 at the end"),
+  ),
+);
 
 const PREPARE: StoreCommand<Prepare, PrepareResult> = {
   kind: 10,
@@ -44,127 +60,70 @@ const PREPARE: StoreCommand<Prepare, PrepareResult> = {
   takesLocks: true,
   isIdempotent: true,
   startsTimer: hasTtl,
-  writeBody(writer, body) {
-    writer.sizedBytes(body.id);
-    writer.varint(body.home);
-    writer.flag(body.mayWait);
-    writer.flag(body.skipIfFalse);
-    writer.varint(Math.ceil(body.patienceMs));
-    writePart(writer, body);
-    writeCredit(writer, body);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "prepare",
-    id: readId(reader),
-    home: readShard(reader),
-    mayWait: reader.flag(),
-    skipIfFalse: reader.flag(),
-    patienceMs: reader.varint(),
-    ...readPart(reader),
-    ...readCredit(reader),
+    id: ID,
+    home: SHARD,
+    mayWait: flag,
+    skipIfFalse: flag,
+    patienceMs: DURATION,
+    ...PART_FIELDS,
+    credit: CREDIT,
   }),
   apply: prepare,
-  writeResult(writer, result) {
-    writer.u8(PREPARE_STATUSES.indexOf(result.status));
-    if (result.status !== "voted") return;
-    writer.varint(result.ticket);
-    writer.varint(result.finishedThrough);
-    writeVote(writer, result.vote);
-  },
-  readResult(reader) {
-    const type = "prepare";
-    const status = PREPARE_STATUSES[reader.u8()];
-    if (status === undefined) throw new MalformedBytes("an unknown status of a prepare");
-    if (status !== "voted") return { type, status };
-    const ticket = reader.varint();
-    return { type, status, ticket, finishedThrough: reader.varint(), vote: readVote(reader) };
-  },
+  result: union(
+    [
+      [
+        0,
+        { type: "prepare", status: "voted", ticket: varint, finishedThrough: varint, vote: VOTE },
+      ],
+      [1, { type: "prepare", status: "locked" }],
+      [2, { type: "prepare", status: "gated" }],
+    ],
+    () => "an unknown status of a prepare",
+  ),
 };
 
 const DECIDE: StoreCommand<Decide, DecideResult> = {
   kind: 11,
   freesSpace: false,
   startsTimer: hasTtl,
-  writeBody(writer, body) {
-    writer.sizedBytes(body.id);
-    writeList(writer, body.participants, (_, { shard, ticket, finishedThrough }) => {
-      writer.varint(shard);
-      writer.varint(ticket);
-      writer.varint(finishedThrough);
-    });
-    writer.flag(body.others.hold);
-    writer.varint(body.others.bytesIfTrue);
-    writer.varint(body.others.bytesIfFalse);
-    writer.sizedBytes(body.memo);
-    writePart(writer, body);
-    writeCredit(writer, body);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "decide",
-    id: readId(reader),
-    participants: readList(reader, 3, () => ({
-      shard: readShard(reader),
-      ticket: reader.varint(),
-      finishedThrough: reader.varint(),
-    })),
-    others: { hold: reader.flag(), bytesIfTrue: reader.varint(), bytesIfFalse: reader.varint() },
-    memo: reader.sizedBytes(),
-    ...readPart(reader),
-    ...readCredit(reader),
+    id: ID,
+    participants: list(struct({ shard: SHARD, ticket: varint, finishedThrough: varint }), 3),
+    others: struct({ hold: flag, bytesIfTrue: varint, bytesIfFalse: varint }),
+    memo: sizedBytes,
+    ...PART_FIELDS,
+    credit: CREDIT,
   }),
   apply: decide,
-  writeResult(writer, result) {
-    writer.flag(result.status === "committed");
-    if (result.status !== "committed") return;
-    writer.sizedBytes(result.id);
-    writer.flag(result.succeeded);
-    writeKeys(writer, result.failedKeys);
-    writeList(writer, result.results, writeStepResult);
-    writer.varint(result.revision);
-    writer.varint(result.nowMs);
-    writer.sizedBytes(result.memo);
-  },
-  readResult(reader) {
-    if (!reader.flag()) return { type: "decide", status: "aborted" };
-    return {
+  result: either(
+    { type: "decide", status: "aborted" },
+    {
       type: "decide",
       status: "committed",
-      id: readId(reader),
-      succeeded: reader.flag(),
-      failedKeys: readKeys(reader),
-      results: readList(reader, 1, readStepResult),
-      revision: readRevision(reader),
-      nowMs: reader.varint(),
-      memo: reader.sizedBytes(),
-    };
-  },
+      id: ID,
+      succeeded: flag,
+      failedKeys: KEYS,
+      results: STEP_RESULTS,
+      revision: REVISION,
+      nowMs: varint,
+      memo: sizedBytes,
+    },
+  ),
 };
 
 const FINISH: StoreCommand<Finish, FinishResult> = {
   kind: 12,
   ...ALWAYS_ADMITTED,
-  writeBody(writer, { parts, isRecorded }) {
-    writeList(writer, parts, (_, { ticket, verdict }) => {
-      writer.varint(ticket);
-      writeVerdict(writer, verdict);
-    });
-    if (isRecorded === true) writer.flag(true);
-  },
-  readBody: (reader) => ({
+  body: struct({
     type: "finish",
-    parts: readList(reader, 2, () => ({ ticket: reader.varint(), verdict: readVerdict(reader) })),
-    ...(readLastFlag(reader) && { isRecorded: true }),
+    parts: list(struct({ ticket: varint, verdict: VERDICT }), 2),
+    isRecorded: lastFlag(),
   }),
   apply: finish,
-  writeResult(writer, { applied, revision }) {
-    writer.varint(applied);
-    writer.varint(revision);
-  },
-  readResult: (reader) => ({
-    type: "finish",
-    applied: reader.varint(),
-    revision: readRevision(reader),
-  }),
+  result: struct({ type: "finish", applied: varint, revision: REVISION }),
 };
 
 const RESOLVE: StoreCommand<
@@ -173,28 +132,15 @@ const RESOLVE: StoreCommand<
 > = {
   kind: 13,
   ...ALWAYS_ADMITTED,
-  writeBody: (writer, { parts }) =>
-    writeList(writer, parts, (_, { shard, ticket }) => {
-      writer.varint(shard);
-      writer.varint(ticket);
-    }),
-  readBody: (reader) => ({
-    type: "resolve",
-    parts: readList(reader, 2, () => ({ shard: readShard(reader), ticket: reader.varint() })),
-  }),
+  body: struct({ type: "resolve", parts: list(struct({ shard: SHARD, ticket: varint }), 2) }),
   apply: (shard, { type, parts }) => ({ type, verdicts: parts.map((one) => resolve(shard, one)) }),
-  writeResult: (writer, { verdicts }) => writeList(writer, verdicts, writeVerdict),
-  readResult: (reader) => ({ type: "resolve", verdicts: readList(reader, 1, readVerdict) }),
+  result: struct({ type: "resolve", verdicts: list(VERDICT, 1) }),
 };
 
 const GATE: StoreCommand<Gate, GateResult> = {
   kind: 14,
   ...ALWAYS_ADMITTED,
-  writeBody(writer, { id, closeMs }) {
-    writer.sizedBytes(id);
-    writer.varint(Math.ceil(closeMs));
-  },
-  readBody: (reader) => ({ type: "gate", id: readId(reader), closeMs: reader.varint() }),
+  body: struct({ type: "gate", id: ID, closeMs: DURATION }),
   apply({ state }, { type, id, closeMs }) {
     const { transactions, prepared } = state;
     const untilMs = closeMs === 0 ? 0 : state.nowMs() + Math.min(closeMs, MAX_GATE_MS);
@@ -202,15 +148,7 @@ const GATE: StoreCommand<Gate, GateResult> = {
     const { lastCommit } = transactions;
     return { type, prepared: prepared.size, lastCommit };
   },
-  writeResult(writer, result) {
-    writer.varint(result.prepared);
-    writer.varint(result.lastCommit);
-  },
-  readResult: (reader) => ({
-    type: "gate",
-    prepared: reader.varint(),
-    lastCommit: reader.varint(),
-  }),
+  result: struct({ type: "gate", prepared: varint, lastCommit: varint }),
 };
 
 type Cut = { readonly type: "backup-cut"; readonly commits: readonly number[] };
@@ -219,17 +157,12 @@ type Cut = { readonly type: "backup-cut"; readonly commits: readonly number[] };
 const BACKUP_CUT: StoreCommand<Cut & { readonly id: Uint8Array }, Cut> = {
   kind: 15,
   ...ALWAYS_ADMITTED,
-  writeBody(writer, body) {
-    writer.sizedBytes(body.id);
-    writeCut(writer, body);
-  },
-  readBody: (reader) => ({ id: readId(reader), ...readCut(reader) }),
+  body: struct({ type: "backup-cut", id: ID, commits: list(varint, 1) }),
   apply: ({ state }, { type, id, commits }) => ({
     type,
     commits: state.transactions.keepCut(id, commits),
   }),
-  writeResult: writeCut,
-  readResult: readCut,
+  result: struct({ type: "backup-cut", commits: list(varint, 1) }),
 };
 
 export const TRANSACTION_COMMANDS = {
@@ -248,12 +181,4 @@ export function isAbortedResult(bytes: Uint8Array): boolean {
 
 function hasTtl({ then, otherwise }: Part): boolean {
   return [...then, ...otherwise].some((step) => step.type === "put" && step.ttlMs > 0);
-}
-
-function writeCut(writer: ByteWriter, { commits }: Cut): void {
-  writeList(writer, commits, (_, revision) => writer.varint(revision));
-}
-
-function readCut(reader: ByteReader): Cut {
-  return { type: "backup-cut", commits: readList(reader, 1, () => reader.varint()) };
 }

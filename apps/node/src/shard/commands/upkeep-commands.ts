@@ -4,11 +4,12 @@ import { keyspacePrefix } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { Revision } from "../../model/kv/requests.js";
+import { flag, sizedBytes, struct, varint } from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
 import { type BodyIn, checkUserKeyspace, type StoreCommand } from "./definition.js";
-import { readKeyspace, readRevision } from "./fields.js";
+import { KEYSPACE, REVISION } from "./fields.js";
 
 /** The result of a bounded step: while `isMore` is true, the command has to be proposed again. */
 type Step<Type> = {
@@ -19,24 +20,20 @@ type Step<Type> = {
 /** It leaves 10^15 revisions that are safe integers. */
 const MAX_REVISION_FLOOR = 8e15;
 
-const nothing = (): void => undefined;
-
 /** Advances the shard's clock, and ends the holds, keys and sessions that are due. */
 const EXPIRE: StoreCommand<{ readonly type: "expire" }, Step<"expire">> = {
   kind: 16,
   freesSpace: true,
   walksKeys: true,
   startsTimer: () => false,
-  writeBody: nothing,
-  readBody: () => ({ type: "expire" }),
+  body: struct({ type: "expire" }),
   apply({ db, state, sessions }) {
     const hasMoreHolds = state.holds.endLapsed(state.nowMs());
     const hasMoreKeys = expireKeys(db, state);
     const hasMoreSessions = sessions.endIdle(state);
     return { type: "expire", isMore: hasMoreHolds || hasMoreKeys || hasMoreSessions };
   },
-  writeResult: (writer, { isMore }) => writer.flag(isMore),
-  readResult: (reader) => ({ type: "expire", isMore: reader.flag() }),
+  result: struct({ type: "expire", isMore: flag }),
 };
 
 const DROP_KEYSPACE: StoreCommand<
@@ -47,8 +44,7 @@ const DROP_KEYSPACE: StoreCommand<
   freesSpace: true,
   walksKeys: true,
   startsTimer: () => false,
-  writeBody: (writer, { keyspace }) => writer.varint(keyspace),
-  readBody: (reader) => ({ type: "drop-keyspace", keyspace: readKeyspace(reader) }),
+  body: struct({ type: "drop-keyspace", keyspace: KEYSPACE }),
   apply({ db, state }, { type, keyspace }) {
     checkUserKeyspace(keyspace);
     let removed = 0;
@@ -61,8 +57,7 @@ const DROP_KEYSPACE: StoreCommand<
     }
     return { type, isMore: false };
   },
-  writeResult: (writer, { isMore }) => writer.flag(isMore),
-  readResult: (reader) => ({ type: "drop-keyspace", isMore: reader.flag() }),
+  result: struct({ type: "drop-keyspace", isMore: flag }),
 };
 
 const OPEN_SESSION: StoreCommand<
@@ -73,21 +68,12 @@ const OPEN_SESSION: StoreCommand<
   freesSpace: false,
   isIdempotent: true,
   startsTimer: () => true,
-  writeBody(writer, { sessionId, idleTimeoutMs }) {
-    writer.sizedBytes(sessionId);
-    writer.varint(idleTimeoutMs);
-  },
-  readBody: (reader) => ({
-    type: "open-session",
-    sessionId: reader.sizedBytes(),
-    idleTimeoutMs: reader.varint(),
-  }),
+  body: struct({ type: "open-session", sessionId: sizedBytes, idleTimeoutMs: varint }),
   apply({ state, sessions }, { type, sessionId, idleTimeoutMs }) {
     sessions.open(state, sessionId, idleTimeoutMs);
     return { type };
   },
-  writeResult: nothing,
-  readResult: () => ({ type: "open-session" }),
+  result: struct({ type: "open-session" }),
 };
 
 const CLOSE_SESSION: StoreCommand<
@@ -98,14 +84,12 @@ const CLOSE_SESSION: StoreCommand<
   freesSpace: true,
   isIdempotent: true,
   startsTimer: () => false,
-  writeBody: (writer, { sessionId }) => writer.sizedBytes(sessionId),
-  readBody: (reader) => ({ type: "close-session", sessionId: reader.sizedBytes() }),
+  body: struct({ type: "close-session", sessionId: sizedBytes }),
   apply({ state, sessions }, { type, sessionId }) {
     sessions.close(state, sessionId);
     return { type };
   },
-  writeResult: nothing,
-  readResult: () => ({ type: "close-session" }),
+  result: struct({ type: "close-session" }),
 };
 
 /** Changes nothing. Each replica works out a digest of its state as of this command. */
@@ -116,11 +100,9 @@ const CHECKSUM: StoreCommand<
   kind: 20,
   freesSpace: false,
   startsTimer: () => false,
-  writeBody: nothing,
-  readBody: () => ({ type: "checksum" }),
+  body: struct({ type: "checksum" }),
   apply: ({ state }) => ({ type: "checksum", revision: state.revision }),
-  writeResult: (writer, { revision }) => writer.varint(revision),
-  readResult: (reader) => ({ type: "checksum", revision: readRevision(reader) }),
+  result: struct({ type: "checksum", revision: REVISION }),
 };
 
 /** Moves revisions past those of the cluster that a backup came from. It never lowers them. */
@@ -132,8 +114,7 @@ const RAISE_REVISION: StoreCommand<
   freesSpace: false,
   isIdempotent: true,
   startsTimer: () => false,
-  writeBody: (writer, { floor }) => writer.varint(floor),
-  readBody: (reader) => ({ type: "raise-revision", floor: reader.varint() }),
+  body: struct({ type: "raise-revision", floor: varint }),
   apply({ state }, { type, floor }) {
     if (floor > MAX_REVISION_FLOOR) {
       throw invalidField("revision_floor", `${floor} is more than ${MAX_REVISION_FLOOR}`);
@@ -141,8 +122,7 @@ const RAISE_REVISION: StoreCommand<
     state.raiseRevision(floor);
     return { type };
   },
-  writeResult: nothing,
-  readResult: () => ({ type: "raise-revision" }),
+  result: struct({ type: "raise-revision" }),
 };
 
 export const UPKEEP_COMMANDS = {

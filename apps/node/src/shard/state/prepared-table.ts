@@ -2,6 +2,7 @@
 
 import { ByteReader, ByteWriter, ChurnMap } from "@titan/platform";
 import { KEYSPACE_PREFIX_BYTES, toMapKey } from "../../model/kv/keyspace.js";
+import { dictionary, flag, type Layout, list, struct, text, varint } from "../../model/layout.js";
 import type { BufferedStore } from "./buffered-store.js";
 import { type Footprint, LockIndex } from "./lock-index.js";
 import type { Usage } from "./shard-usage.js";
@@ -39,6 +40,21 @@ interface PartHead {
   readonly expiresAtMs: number;
   readonly footprint: Footprint;
 }
+
+const HEAD: Layout<PartHead> = struct({
+  id: text,
+  ticket: varint,
+  home: varint,
+  keyspace: varint,
+  atMs: varint,
+  patienceMs: varint,
+  expiresAtMs: varint,
+  footprint: struct({
+    keys: dictionary(flag),
+    spans: list(struct({ from: text, to: text }), 2),
+    writesSpans: false,
+  }),
+});
 
 export interface PreparedPart extends PartHead {
   readonly record: Uint8Array;
@@ -130,7 +146,8 @@ export class PreparedTable {
 
   add(head: PartHead, ifTrue: readonly Change[], ifFalse: readonly Change[]): void {
     const writer = new ByteWriter();
-    writeHead(writer, head);
+    writer.u8(VERSION);
+    HEAD.write(writer, head);
     const changesAt = writer.length;
     writeChanges(writer, ifTrue);
     writeChanges(writer, ifFalse);
@@ -216,47 +233,11 @@ function chunksOf(record: Uint8Array): number {
   return Math.ceil(record.length / CHUNK_BYTES);
 }
 
-function writeHead(writer: ByteWriter, head: PartHead): void {
-  const { keys, spans } = head.footprint;
-  writer.u8(VERSION);
-  writer.text(head.id);
-  writer.varint(head.ticket);
-  writer.varint(head.home);
-  writer.varint(head.keyspace);
-  writer.varint(head.atMs);
-  writer.varint(head.patienceMs);
-  writer.varint(head.expiresAtMs);
-  writer.varint(keys.size);
-  for (const [name, isWritten] of keys) {
-    writer.text(name);
-    writer.flag(isWritten);
-  }
-  writer.varint(spans.length);
-  for (const { from, to } of spans) {
-    writer.text(from);
-    writer.text(to);
-  }
-}
-
 function decodePart(record: Uint8Array): PreparedPart {
   const reader = new ByteReader(record);
   const version = reader.u8();
   if (version !== VERSION) throw new Error(`a prepared part has unknown version ${version}`);
-  const list = <Item>(read: () => Item): Item[] => Array.from({ length: reader.count(2) }, read);
-  const head: PartHead = {
-    id: reader.text(),
-    ticket: reader.varint(),
-    home: reader.varint(),
-    keyspace: reader.varint(),
-    atMs: reader.varint(),
-    patienceMs: reader.varint(),
-    expiresAtMs: reader.varint(),
-    footprint: {
-      keys: new Map(list(() => [reader.text(), reader.flag()] as const)),
-      spans: list(() => ({ from: reader.text(), to: reader.text() })),
-      writesSpans: false,
-    },
-  };
+  const head = HEAD.read(reader);
   return { record, changesAt: record.length - reader.remaining, growth: undefined, ...head };
 }
 
