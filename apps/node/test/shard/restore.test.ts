@@ -51,7 +51,7 @@ test("whatever byte of a snapshot is wrong, it is refused, and the state stays a
   for (let at = 0; at < bytes.length; at += at < 300 || at > bytes.length - 100 ? 1 : 7) {
     const wrong = Buffer.from(bytes);
     wrong[at] = (wrong[at] ?? 0) ^ 0x5a;
-    await expect(target.restore(index, wrong)).rejects.toThrow();
+    await expect(target.restore(index, wrong)).rejects.toThrow("damaged");
   }
   for (const cut of [0, 3, 20, bytes.length - 1]) {
     await expect(target.restore(index, bytes.subarray(0, cut))).rejects.toThrow("damaged");
