@@ -26,7 +26,7 @@ import {
 import { ClusterClock } from "../model/time/cluster-clock.js";
 import { WallClocks } from "../model/time/wall-clocks.js";
 import { PeerNetwork } from "../routing/peer/peer-network.js";
-import { type Cluster, runningCluster } from "../services/admin/cluster.js";
+import { type Cluster, runningCluster, Workers } from "../services/admin/cluster.js";
 import { BALANCER_DEFAULTS, Balancer } from "../services/balancer/balancer.js";
 import { ClusterPort, describeBalancer } from "../services/balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../services/balancer/replica-change.js";
@@ -42,6 +42,7 @@ import { NodeReports } from "../services/cluster/node-reports.js";
 import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import { TransactionReporter } from "../services/cluster/transaction-report.js";
+import type { WorkerDeps } from "../services/cluster/worker-deps.js";
 import { Auditor, serveAudits } from "../services/integrity/auditor.js";
 import { ReplicaRepairer } from "../services/integrity/replica-repairer.js";
 import { AddressReconciler } from "../services/join/address-reconciler.js";
@@ -90,7 +91,7 @@ interface ClusterSetup {
 export type ClusterFoundation = Pick<Cluster, "calls" | "replicas" | "map" | "self" | "quorum">;
 
 const MIB = 1024 * 1024;
-const LEAST_FRAME_BYTES = 32 * MIB;
+const MIN_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
 const META_STOPPED = "a disk error stopped the group that stores the cluster map";
@@ -120,12 +121,16 @@ type Foundation = ReturnType<typeof layFoundation>;
 export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const late: Late = {};
   const foundation = layFoundation(setup, await openClock(setup), late);
-  const { calls, replicas } = foundation;
+  const { self, map, calls, clock, clusterClock, replicas, quorum } = foundation;
   calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
   serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
   const repair = new QuorumRepair({
-    ...foundation,
+    self,
+    map,
+    clock,
+    clusterClock,
+    quorum,
     meta: () => started(late.meta),
     isReachable: (node) => calls.isReachable(node),
     random: setup.data.ports.random,
@@ -141,7 +146,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   try {
     return await startWork(setup, { ...foundation, repair }, host, late);
   } catch (error) {
-    await Promise.all([host.close(), foundation.quorum.close()]);
+    await Promise.all([host.close(), quorum.close()]);
     throw error;
   }
 }
@@ -359,7 +364,7 @@ async function startWork(
   late: Late,
 ): Promise<Cluster> {
   const { settings, data, log, dialer, logger } = setup;
-  const { self, map, replicas, reports, finder, quotas } = parts;
+  const { self, map, clock, calls, replicas, reports, finder, repair } = parts;
   const machine = new MetaMachine((next) => map.offer(next));
   const group = await host.openGroup({
     group: META_GROUP,
@@ -368,17 +373,21 @@ async function startWork(
     ...(setup.map.epoch === 1 && { founders: metaFounders(setup.map) }),
     options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
   });
-  const meta = new MetaGroup({ ...parts, group, machine, random: data.ports.random });
+  const { random } = data.ports;
+  const meta = new MetaGroup({ self, map, calls, clock, group, machine, random });
   late.meta = meta;
-  campaignEarly(group, () => group.status().config.voters, parts);
-  const deps = { ...parts, meta, logger };
-  const members = new MetaReconciler({ ...deps, group, machine });
+  campaignEarly(group, () => group.status().config.voters, { self, calls, clock });
+  const deps: WorkerDeps = { self, clock, map, meta, replicas, reports, calls, logger };
+  const workers = new Workers();
+  workers.start(new MetaReconciler({ ...deps, group, machine }));
+  // The replicas and the quorum store serve until the cluster closes, so they are not workers.
   replicas.start(presentShards(log, map.current));
-  for (const part of [parts.detector, reports, quotas, parts.quorum, parts.repair, parts.memory])
-    part.start();
-  parts.transactions.start();
-  const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
-  finder.start();
+  for (const worker of [parts.detector, reports, parts.quotas]) workers.start(worker);
+  parts.quorum.start();
+  for (const worker of [repair, parts.memory, parts.transactions]) workers.start(worker);
+  const address = { self: setup.self, number: self, map, meta, dialer, finder, clock, logger };
+  workers.start(new AddressReconciler(address));
+  workers.start(finder);
   map.onChange((next) => {
     if (nodeOf(next, self)?.state === "left") setup.onLeft();
     data.directory.writeMap(next).catch((error: unknown) => {
@@ -386,36 +395,17 @@ async function startWork(
       logger.warn({ error }, "the cluster map could not be saved in the data directory");
     });
   });
-  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", deps)), {
+  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", { ...deps, repair })), {
     ...BALANCER_DEFAULTS,
     replaceAfterMs: settings.replaceAfter === 0 ? Infinity : settings.replaceAfter,
   });
-  late.balancer = balancer;
-  balancer.start();
+  late.balancer = workers.start(balancer);
   map.onChange(() => balancer.nudge());
   const integrity = loggingAs("integrity", deps);
   const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
-  late.auditor = auditor;
-  auditor.start();
-  const repair = new ReplicaRepairer({ ...integrity, request: (shard) => auditor.request(shard) });
-  repair.start();
-  const dropped = new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout });
-  dropped.start();
-  const workers = [
-    parts.detector,
-    parts.repair,
-    parts.memory,
-    parts.transactions,
-    finder,
-    announcer,
-    reports,
-    members,
-    balancer,
-    auditor,
-    repair,
-    dropped,
-    quotas,
-  ];
+  late.auditor = workers.start(auditor);
+  workers.start(new ReplicaRepairer({ ...integrity, request: (shard) => auditor.request(shard) }));
+  workers.start(new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout }));
   return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
 }
 
@@ -424,7 +414,7 @@ function tcpTransport(
   onOtherCluster: (dialled: number | undefined) => void,
 ): Transport {
   const { clock, random } = data.ports;
-  const maxFrameBytes = Math.max(LEAST_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
+  const maxFrameBytes = Math.max(MIN_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
   const { clusterId: cluster, number: nodeId } = member;
   return new TcpTransport(
     { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },

@@ -44,31 +44,48 @@ export interface Cluster extends ClusterParts {
   close(): Promise<void>;
 }
 
-export function runningCluster(
-  parts: ClusterParts,
-  workers: readonly { stop(): void | Promise<void> }[],
-  logger: Logger,
-): Cluster {
+interface Worker {
+  /** Absent if the constructor starts the work. */
+  start?(): void;
+  stop(): void | Promise<void>;
+}
+
+/** A node's background workers. Starting one also enters it for stopping. */
+export class Workers {
+  readonly #started: Worker[] = [];
+  #stopped: Promise<unknown> | undefined;
+
+  start<Started extends Worker>(worker: Started): Started {
+    worker.start?.();
+    this.#started.push(worker);
+    return worker;
+  }
+
+  /** Stops all at once. Idempotent. */
+  stop(): Promise<unknown> {
+    return (this.#stopped ??= Promise.all(this.#started.map(async (worker) => worker.stop())));
+  }
+}
+
+export function runningCluster(parts: ClusterParts, workers: Workers, logger: Logger): Cluster {
   const { map, meta, calls, replicas, host } = parts;
-  let workEnded: Promise<unknown> | undefined;
   let closing: Promise<void> | undefined;
-  const endWork = () => (workEnded ??= Promise.all(workers.map(async (worker) => worker.stop())));
   const close = async (): Promise<void> => {
     meta.close();
     // A worker may wait for an answer that only the closing of the host brings.
-    void endWork();
+    const stopped = workers.stop();
     await replicas.close();
     try {
       await host.close();
     } finally {
       await parts.quorum.close();
     }
-    await workEnded;
+    await stopped;
   };
   return {
     ...parts,
     resign: async (timeoutMs) => {
-      void endWork();
+      void workers.stop();
       if (presentNodes(map.current).length < 2 || (await host.resign(timeoutMs))) return;
       logger.warn({ timeoutMs }, "could not transfer the leadership of all groups");
     },

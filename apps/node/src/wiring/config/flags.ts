@@ -1,5 +1,6 @@
 /** Settings from the command line. */
 
+import { parseArgs } from "node:util";
 import { quote } from "../../model/settings/quote.js";
 import { flagOf, helpOf, SETTING_NAMES, type SettingName } from "../../model/settings/settings.js";
 import { ConfigError } from "./sources.js";
@@ -27,6 +28,11 @@ const SETTINGS: ReadonlyMap<string, SettingName> = new Map(
   SETTING_NAMES.map((name) => [flagOf(name), name]),
 );
 const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG];
+const VALUE_OPTIONS = Object.fromEntries(
+  [...SETTING_NAMES.filter((name) => helpOf(name).placeholder !== "").map(flagOf), CONFIG_FLAG].map(
+    (flag) => [flag.slice(2), { type: "string" } as const],
+  ),
+);
 
 /**
  * `--name value` and `--name=value` are the same, but a boolean flag takes only the latter.
@@ -36,28 +42,33 @@ export function parseFlags(args: readonly string[]): Flags {
   const switches = new Set<Switch>();
   const values = new Map<SettingName, string>();
   let configFile: string | undefined;
-  const queue = [...args];
-  for (let argument = queue.shift(); argument !== undefined; argument = queue.shift()) {
-    if (!argument.startsWith("-")) {
-      throw unexpectedArgument(argument, args.at(-queue.length - 2) ?? "");
-    }
-    const [flag, inline] = splitOnce(argument);
+  const { tokens } = parseArgs({
+    args: [...args],
+    options: VALUE_OPTIONS,
+    strict: false,
+    tokens: true,
+  });
+  for (const token of tokens) {
+    const argument = args[token.index] ?? "";
+    if (!argument.startsWith("-")) throw unexpectedArgument(argument, args[token.index - 1] ?? "");
+    // The name is taken as it was typed, because `parseArgs` reads `-port` as four flags.
+    const [flag = ""] = argument.split("=");
+    const isInline = flag !== argument;
     const found = SWITCHES.get(flag);
     if (found !== undefined) {
-      if (inline !== undefined) throw new ConfigError(`${flag} takes no value`);
+      if (isInline) throw new ConfigError(`${flag} takes no value`);
       switches.add(found);
       continue;
     }
     const name = SETTINGS.get(flag);
-    if (name === undefined && flag !== CONFIG_FLAG) {
+    if (token.kind !== "option" || (name === undefined && flag !== CONFIG_FLAG)) {
       const advice = flag.includes(" ")
         ? "; a flag and its value must be separate arguments"
         : didYouMean(flag, ALL_FLAGS);
       throw new ConfigError(`unknown flag ${flag}${advice}`);
     }
-    const isOnOff = name !== undefined && helpOf(name).placeholder === "";
-    const value = inline ?? (isOnOff ? "true" : queue.shift());
-    if (value === undefined || (inline === undefined && value.startsWith("--"))) {
+    const value = token.value ?? (token.name in VALUE_OPTIONS ? undefined : "true");
+    if (value === undefined || (!isInline && value.startsWith("--"))) {
       throw new ConfigError(`${flag} needs a value`);
     }
     const before = name === undefined ? configFile : values.get(name);
@@ -78,9 +89,4 @@ function unexpectedArgument(argument: string, previous: string): ConfigError {
   else if (argument === "dev") advice = "it must be the first argument";
   else if (/:\d+$/.test(argument)) advice += ", and lists have commas without spaces";
   return new ConfigError(`unexpected argument ${quote(argument)}; ${advice}`);
-}
-
-function splitOnce(argument: string): readonly [string, string | undefined] {
-  const at = argument.indexOf("=");
-  return at < 0 ? [argument, undefined] : [argument.slice(0, at), argument.slice(at + 1)];
 }
