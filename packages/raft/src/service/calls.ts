@@ -19,9 +19,12 @@ export class Call {
   /** Ends the current wait. */
   wake: () => void = () => undefined;
   readonly ended: Promise<never>;
+  readonly lateAtMs: number;
   #reject: (error: Error) => void = () => undefined;
 
-  constructor() {
+  /** @param lateAtMs from then on, too little time is left to start a command */
+  constructor(lateAtMs: number) {
+    this.lateAtMs = lateAtMs;
     this.ended = new Promise((_, reject) => {
       this.#reject = reject;
     });
@@ -61,7 +64,8 @@ export class Calls {
       const message = `${size} calls with ${this.#bytes} bytes are waiting; the limits are maxPendingCalls and 64 MiB`;
       throw new RaftServiceError({ code: "RAFT_SERVICE_OVERLOADED", message });
     }
-    const call = new Call();
+    const marginMs = Math.min(timeoutMs / 4, this.#settings.electionMs);
+    const call = new Call(this.#clock.monotonicMs() + timeoutMs - marginMs);
     this.#running.add(call);
     this.#bytes += bytes;
     const cancel = this.#clock.schedule(timeoutMs, () => {
@@ -97,6 +101,10 @@ export class Calls {
       }
     }
     throw call.error;
+  }
+
+  isLate(call: Call): boolean {
+    return this.#clock.monotonicMs() >= call.lateAtMs;
   }
 
   /** Has every call try again now, because the way to the leader has changed. */

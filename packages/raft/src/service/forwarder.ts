@@ -81,8 +81,13 @@ export class Forwarder {
     const request = ++this.#lastRequest;
     try {
       if (request > this.#answeredThrough + MAX_OPEN_REQUESTS) {
+        const { reason } = call;
         call.reason = "earlier commands are still waiting for the leader";
         await new Promise<void>((resolve) => this.#queued.set(request, resolve));
+        // Otherwise each timeout would send another command that is about to time out, and so the
+        // whole queue at once. This is not awaited, which frees the command's place now.
+        if (this.#deps.calls.isLate(call)) return call.ended;
+        call.reason = reason;
       }
       for (;;) {
         const client = this.#client ?? (await this.#openSession(call));

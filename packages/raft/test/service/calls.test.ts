@@ -117,6 +117,22 @@ test("more commands than a session holds are applied once each when the leader d
   expect(positions.map((position) => items[position - 1])).toEqual(numbers);
 });
 
+test("commands that time out in the queue are not sent", async () => {
+  const cluster = new Cluster({ timeoutMs: 100 });
+  for (const id of [1, 2]) cluster.peers[id] = cluster.node(id).address;
+  for (const id of [1, 2]) await cluster.open(id);
+  await cluster.settled(cluster.member(1).execute("first", { timeoutMs: 3000 }));
+  cluster.node(2).process.pause();
+  const calls = Array.from({ length: 300 }, (_, at) => cluster.member(1).execute(at));
+  const errors = calls.map((call) => call.catch(({ outcome }: { outcome: string }) => outcome));
+  expect(await cluster.settled(Promise.all(errors))).toEqual(
+    calls.map((_, at) => (at < 256 ? "unknown" : "not-applied")),
+  );
+  cluster.node(2).process.resume();
+  const last = cluster.member(1).execute("last", { timeoutMs: 3000 });
+  expect(await cluster.settled(last)).toBeLessThanOrEqual(258);
+});
+
 test("without a majority, errors say whether the command may be applied, and waiting is bounded", async () => {
   const cluster = new Cluster({ maxPendingCalls: 2, timeoutMs: 1500 });
   const [leader, ...followers] = await cluster.found(3);
