@@ -26,7 +26,7 @@ export class Peers {
   /** The leader according to greetings, for a node that Raft does not talk to yet. */
   announcedLeader: number | undefined;
   readonly #member: Member;
-  readonly #greeted = new Map<number, { address: string; rounds: number }>();
+  readonly #greeted = new Map<number, { address: string; isForeign: boolean; rounds: number }>();
 
   constructor(member: Member) {
     this.#member = member;
@@ -42,7 +42,9 @@ export class Peers {
       if (address !== founding?.peers[Number(id)]) wanted.set(Number(id), address);
     }
     for (const id of this.gone()) wanted.delete(id);
-    for (const [id, { address }] of this.#greeted) wanted.set(id, address);
+    for (const [id, { address, isForeign }] of this.#greeted) {
+      if (!isForeign || !wanted.has(id)) wanted.set(id, address);
+    }
     wanted.delete(settings.nodeId);
     for (const id of channel.addresses.keys()) {
       if (!wanted.has(id)) channel.removePeer(id);
@@ -60,6 +62,7 @@ export class Peers {
     const { settings, machine, channel, group } = this.#member;
     const gone = this.gone();
     for (const peer of peers) {
+      if (this.#greeted.get(peer)?.isForeign === true) continue;
       channel.post(peer, {
         type: "greeting",
         address: settings.address,
@@ -84,7 +87,11 @@ export class Peers {
     const { address, founding: theirs } = greeting;
     const ours = machine.roster.founding;
     const isKnown = ours !== undefined && theirs !== undefined;
-    if (isKnown && ours.id !== theirs.id) return undefined;
+    if (isKnown && ours.id !== theirs.id) {
+      // The hosts must be able to answer each other to decide which side stops.
+      if (!(from in machine.roster.addresses)) this.#remember(from, address, true);
+      return undefined;
+    }
     if (greeting.isRemoved) return removedError(settings.nodeId);
     const isBlank = settings.peers !== undefined && group.status().lastIndex <= 1;
     if (isBlank && theirs !== undefined && !(settings.nodeId in theirs.peers)) {
@@ -97,12 +104,15 @@ export class Peers {
     else if (this.announcedLeader === from) this.announcedLeader = undefined;
     const isMove = channel.addresses.get(from) !== address;
     // A node that cannot show that it belongs here does not displace a working connection.
-    if (isMove && !isKnown && channel.connected.has(from)) return undefined;
-    if (this.#greeted.size >= 2 * MAX_MEMBERS && !this.#greeted.has(from)) return undefined;
-    toHostPort(address);
-    this.#greeted.set(from, { address, rounds: 0 });
-    if (isMove) this.update();
+    if (!isMove || isKnown || !channel.connected.has(from)) this.#remember(from, address, false);
     return undefined;
+  }
+
+  #remember(id: number, address: string, isForeign: boolean): void {
+    if (this.#greeted.size >= 2 * MAX_MEMBERS && !this.#greeted.has(id)) return;
+    toHostPort(address);
+    this.#greeted.set(id, { address, isForeign, rounds: 0 });
+    if (this.#member.channel.addresses.get(id) !== address) this.update();
   }
 }
 

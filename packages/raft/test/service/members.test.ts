@@ -84,6 +84,21 @@ test("a founder that has lost its directory stops, and says what to do", async (
   expect(await cluster.execute(leader, "b")).toBe(2);
 });
 
+test("a sole founder that has lost its directory stops when its former members reach it", async () => {
+  const cluster = new Cluster();
+  await cluster.found(1);
+  for (const id of [2, 3]) await cluster.open(id);
+  await cluster.execute(1, "a");
+  const failures: string[] = [];
+  await cluster.open(1, {
+    directory: "/empty",
+    onFailure: ({ message }) => failures.push(message),
+  });
+  await cluster.until(() => failures.length > 0);
+  expect(failures).toEqual([expect.stringContaining("leads another founding")]);
+  expect(await cluster.execute(2, "b")).toBe(2);
+});
+
 test("a member of another service at the leader's address applies no forwarded command", async () => {
   const cluster = new Cluster();
   const [leader, follower, third] = await cluster.found(3);
