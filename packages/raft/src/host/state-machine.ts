@@ -29,15 +29,15 @@ export interface InMemoryStateMachine {
   /** Applies one or more commands. Answering synchronously saves a turn. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
-   * The state as it is now. An array is copied at once. If this is a generator or an async
-   * generator, commands wait while it runs, so it may read the live state.
+   * The state as it is now. An array is copied at once. Commands wait while a generator, an
+   * iterator or a stream is read, so it may read the live state.
    */
   snapshot(): SnapshotChunks;
   /**
    * Whether the chunks of `snapshot` are unaffected by later commands. If true, commands do not
    * wait for them, except for a generator's first chunk. If false, they always wait for the last.
-   * If unset, they wait up to 2 seconds. Then a generator's snapshot is discarded, and the next gets
-   * twice the time, while an iterator that an ordinary function returned is trusted to read a copy.
+   * If unset, they wait up to 2 seconds. Then the snapshot is discarded, and the next gets twice the
+   * time.
    */
   readonly snapshotIsCopy?: boolean | undefined;
   /** Replaces the state. Called at start too, when there is a snapshot. */

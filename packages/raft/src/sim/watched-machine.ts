@@ -1,6 +1,6 @@
 /** A state machine whose every step is compared with that of the other members. */
 
-import { pauseOf } from "../host/group/state-capture.js";
+import { hasGenerator } from "../host/group/state-capture.js";
 import type {
   ApplyResults,
   Command,
@@ -58,9 +58,9 @@ export class MachineWatch {
     const inner = this.#inner;
     const apply = (commands: readonly Command[]) => this.#apply(commands);
     const close = async (): Promise<void> => inner.close?.();
-    // A snapshot that the host would trust to be a copy is tested without any pause.
-    const pause = pauseOf(inner);
-    const shared = { apply, close, snapshotIsCopy: pause === "none" || pause === "or-trust" };
+    // As in the conformance suite, a function that reads live state must declare that.
+    const snapshotIsCopy = inner.snapshotIsCopy !== false && !hasGenerator(inner);
+    const shared = { apply, close, snapshotIsCopy };
     if (inner.kind === "in-memory") return { ...this.#inMemory(inner), ...shared };
     return { ...this.#onDisk(inner), ...shared };
   }

@@ -1,6 +1,6 @@
 /** A snapshot holds the state at its index however `snapshot` is written, and closing ends it. */
 
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import type { StateMachine } from "../../src/index.js";
 import { HostWorld } from "./support/host-world.js";
 import { bytes, DiskJournalMachine, JournalMachine } from "./support/journal-machine.js";
@@ -9,7 +9,6 @@ let world = new HostWorld();
 
 afterEach(async () => {
   await world.close();
-  vi.restoreAllMocks();
 });
 
 function pause(ms: number): Promise<void> {
@@ -133,33 +132,40 @@ test("a state machine on disk may read its live state for a new member", async (
 
 test.each([
   [true, 0, 0],
-  [undefined, 2000, 1],
+  [undefined, 2010, 1],
   [false, 2400, 0],
-])("snapshotIsCopy %s delays commands by %d ms", async (snapshotIsCopy, delayMs, warnings) => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+])("snapshotIsCopy %s delays commands by %d ms", async (snapshotIsCopy, delayMs, discarded) => {
   const snapshot = () => slowly([bytes("[]")], 1200);
-  const { group } = await start({ snapshot, snapshotIsCopy }, 2);
+  const { group, failures } = await start({ snapshot, snapshotIsCopy }, 2);
   await world.settled(group.propose(bytes("a")));
   const startMs = world.clock.monotonicMs();
   await world.settled(group.propose(bytes("b")));
   expect(Math.abs(world.clock.monotonicMs() - startMs - delayMs)).toBeLessThan(20);
-  expect(warn).toHaveBeenCalledTimes(warnings);
+  expect(failures).toHaveLength(discarded);
 });
 
-test("a generator that keeps commands waiting is discarded, and the next gets more time", async () => {
-  async function* snapshot(this: Journal): AsyncGenerator<Uint8Array> {
-    await pause(2100);
-    yield* live(this);
-  }
-  const { group, failures, compactedAt } = await start({ snapshot }, 1);
-  await world.settled(group.waitForLeader());
-  await world.settled(group.propose(bytes("a")));
-  expect(compactedAt).toEqual([]);
-  for (const line of "bc") await world.settled(group.propose(bytes(line)));
-  await world.run(5);
-  expect(compactedAt).toHaveLength(1);
-  expect(failures.map(String)).toEqual([expect.stringMatching(/waited 2000 ms.*discarded/)]);
-});
+async function* late(this: Journal): AsyncGenerator<Uint8Array> {
+  await pause(2100);
+  yield* live(this);
+}
+
+function returnsLate(this: Journal): AsyncGenerator<Uint8Array> {
+  return late.call(this);
+}
+
+test.each([late, returnsLate])(
+  "a slow snapshot is discarded, and the next gets more time (%#)",
+  async (snapshot) => {
+    const { group, failures, compactedAt } = await start({ snapshot }, 1);
+    await world.settled(group.waitForLeader());
+    await world.settled(group.propose(bytes("a")));
+    expect(compactedAt).toEqual([]);
+    for (const line of "bc") await world.settled(group.propose(bytes(line)));
+    await world.run(5);
+    expect(compactedAt).toHaveLength(1);
+    expect(failures.map(String)).toEqual([expect.stringMatching(/waited 2000 ms.*discarded/)]);
+  },
+);
 
 test.each(["slow", "stuck", "stuck function"])("closing ends a %s snapshot", async (kind) => {
   let isCleanedUp = false;

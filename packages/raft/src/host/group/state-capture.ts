@@ -10,25 +10,19 @@ import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
 import type { SnapshotChunks, StateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/**
- * Until when commands wait. The last two end with the last chunk too, unless commands have waited
- * too long: then the snapshot is discarded, or it is trusted to read a copy.
- */
-type Pause = "none" | "first-chunk" | "last-chunk" | "or-discard" | "or-trust";
+/** Until when commands wait. "or-discard" is the last chunk too, unless they wait too long. */
+type Pause = "none" | "first-chunk" | "last-chunk" | "or-discard";
 
 const MAX_PAUSE_MS = 2000;
 
-/**
- * A generator always starts after the call, so it is never trusted. An iterator that an ordinary
- * function returns has always had to read a copy, and released programs rely on commands continuing.
- */
+/** A generator starts after the call, so even one that reads a copy needs time to make it. */
 export function pauseOf(machine: StateMachine): Pause {
-  const kind = tagOf((machine as { snapshot: unknown }).snapshot);
-  const isGenerator = kind.endsWith("GeneratorFunction");
-  if (machine.snapshotIsCopy === true) return isGenerator ? "first-chunk" : "none";
-  if (machine.snapshotIsCopy === false) return "last-chunk";
-  const isAsyncInMemory = kind === "AsyncFunction" && machine.kind === "in-memory";
-  return isGenerator || isAsyncInMemory ? "or-discard" : "or-trust";
+  if (machine.snapshotIsCopy === true) return hasGenerator(machine) ? "first-chunk" : "none";
+  return machine.snapshotIsCopy === false ? "last-chunk" : "or-discard";
+}
+
+export function hasGenerator(machine: { readonly snapshot: unknown }): boolean {
+  return tagOf(machine.snapshot).endsWith("GeneratorFunction");
 }
 
 /** How often each state machine has kept commands waiting too long. */
@@ -96,8 +90,7 @@ export class StateCapture {
     const { host, machine, pipeline } = this.#group;
     const { tickMs } = host.options;
     // The limit doubles with each discarded snapshot, so that one eventually succeeds.
-    const doublings = this.#pause === "or-discard" ? (overruns.get(machine) ?? 0) : 0;
-    const limitMs = MAX_PAUSE_MS * 2 ** doublings;
+    const limitMs = MAX_PAUSE_MS * 2 ** (overruns.get(machine) ?? 0);
     let waitedMs = 0;
     let cancel: (() => void) | undefined;
     const watch = (): void => {
@@ -105,9 +98,7 @@ export class StateCapture {
       if (waitedMs >= limitMs) this.#onOverrun(limitMs);
       else cancel = host.ports.clock.schedule(tickMs, watch);
     };
-    if (this.#pause === "or-discard" || this.#pause === "or-trust") {
-      cancel = host.ports.clock.schedule(tickMs, watch);
-    }
+    if (this.#pause === "or-discard") cancel = host.ports.clock.schedule(tickMs, watch);
     return new Promise((resolve) => {
       this.#resume = () => {
         this.#resume = undefined;
@@ -119,21 +110,12 @@ export class StateCapture {
 
   #onOverrun(limitMs: number): void {
     const { machine, id } = this.#group;
-    const earlier = overruns.get(machine) ?? 0;
-    overruns.set(machine, earlier + 1);
-    const what = `commands of group ${id} have waited ${limitMs} ms for stateMachine.snapshot()`;
-    const advice =
-      "Set stateMachine.snapshotIsCopy to true if its chunks come from a copy of the state, " +
-      "or to false if they come from the live state";
-    if (this.#pause === "or-discard") {
-      const message = `${what}, so it was discarded. ${advice}`;
-      this.#fail(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
-      return;
-    }
-    this.#resume?.();
-    if (earlier > 0) return;
-    const message = `${what}, and now continue, which is only correct for a copy. ${advice}`;
-    process.emitWarning(message, "TitanRaftWarning");
+    overruns.set(machine, (overruns.get(machine) ?? 0) + 1);
+    const message =
+      `commands of group ${id} have waited ${limitMs} ms for stateMachine.snapshot(), so it was ` +
+      "discarded. Set stateMachine.snapshotIsCopy to true if its chunks come from a copy of the " +
+      "state, or to false if they come from the live state";
+    this.#fail(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
   }
 
   #fail(error: RaftHostError): void {
