@@ -10,6 +10,7 @@ import { resolveGroupOptions, resolveHostOptions } from "../src/host/options.js"
 import { nodeHostPorts, openHost } from "../src/index.js";
 import { TcpTransport } from "../src/transport/index.js";
 import { DEFAULTS as TCP_DEFAULTS } from "../src/transport/tcp-options.js";
+import { dumpWal, NodeFileSystem, verifyWal } from "../src/wal/index.js";
 import { resolveWalOptions } from "../src/wal/options.js";
 import { HostWorld } from "./host/support/host-world.js";
 import { bytes, DiskJournalMachine, JournalMachine } from "./host/support/journal-machine.js";
@@ -161,6 +162,37 @@ test("a state machine on disk must return its index", async () => {
   await world.start(1);
   const silent = Object.assign(new DiskJournalMachine(), { open: async () => undefined });
   await expect(world.open(1, silent)).rejects.toThrow("the result of stateMachine.open()");
+});
+
+test("a restore that does not wait for its chunks causes a warning", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+  world = new HostWorld();
+  await world.start(1);
+  const options = { compaction: { everyEntries: 1 } };
+  const group = await world.open(1, new JournalMachine(), { founders: FOUNDERS, options });
+  await world.settled(group.propose(bytes("a")));
+  await world.run(10);
+  for (const members of [{}, { restore() {} }]) {
+    expect(warn).not.toHaveBeenCalled();
+    await world.settled(world.host(1).closeGroup(1));
+    await world.open(1, machine(members));
+  }
+  expect(warn.mock.calls[0]?.[0]).toContain("restore() returned before it had read all chunks");
+});
+
+test("a log in memory and the inspection of a log check their arguments", async () => {
+  const storage = new MemoryStorage();
+  const entry = { index: 1, term: 1, type: "normal", data: "a" };
+  expect(() => new MemoryStorage(untyped({ voters: [1] }))).toThrow("foundingConfig()");
+  expect(() => storage.append(untyped([entry]))).toThrow("the data of an entry must be");
+  expect(() => storage.setHardState(untyped({ term: "1" }))).toThrow("hardState.term");
+  expect(() => storage.applySnapshot(untyped({}))).toThrow("snapshot.meta must be");
+  expect(() => storage.compact(untyped("1"))).toThrow("index must be an integer");
+  expect(storage.lastIndex()).toBe(0);
+  const files = new NodeFileSystem();
+  await expect(verifyWal(untyped("log"), "log")).rejects.toThrow("such as a NodeFileSystem");
+  await expect(verifyWal(files, untyped(undefined))).rejects.toThrow("directory must be");
+  await expect(dumpWal(files, "log", untyped(undefined))).rejects.toThrow("onRecord must be");
 });
 
 test("unknown options cause one warning each, which says what to write", async () => {

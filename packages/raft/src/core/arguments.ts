@@ -152,7 +152,7 @@ const warned = new Set<string>();
 const MAX_WARNED = 256;
 
 /** The core also runs where there is no `process`. */
-function warnOnce(message: string): void {
+export function warnOnce(message: string): void {
   if (warned.has(message) || warned.size >= MAX_WARNED) return;
   warned.add(message);
   const { process } = globalThis as { process?: { emitWarning?(...args: string[]): void } };

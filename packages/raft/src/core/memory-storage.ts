@@ -4,6 +4,7 @@
  * Invariant: the entries are contiguous and begin right after `#compacted`.
  */
 
+import { requireInteger } from "./arguments.js";
 import { countWithin, type Entry, NO_BYTES } from "./entry.js";
 import { invariant, RaftError } from "./errors.js";
 import {
@@ -16,6 +17,7 @@ import {
 } from "./ids.js";
 import { type ConfigState, EMPTY_CONFIG_STATE } from "./membership.js";
 import type { HardState, LogStorage, Snapshot } from "./storage.js";
+import { checkConfig, checkEntries, checkHardState, checkSnapshot } from "./storage-checks.js";
 
 export const INITIAL_HARD_STATE: HardState = {
   term: TERM_ZERO,
@@ -32,6 +34,7 @@ export class MemoryStorage implements LogStorage {
 
   /** @param config who is in the group before the first entry; nobody, for one that will join */
   constructor(config: ConfigState = EMPTY_CONFIG_STATE) {
+    checkConfig(config);
     this.#snapshot = { meta: { index: INDEX_ZERO, term: TERM_ZERO, config }, data: NO_BYTES };
     this.#config = config;
   }
@@ -70,16 +73,19 @@ export class MemoryStorage implements LogStorage {
   }
 
   setHardState(hardState: HardState): void {
+    checkHardState(hardState);
     this.#hardState = hardState;
   }
 
   /** Keeps the configuration that was just applied. */
   setConfig(config: ConfigState): void {
+    checkConfig(config);
     this.#config = config;
   }
 
   /** Appends, replacing everything from the first entry's index on. Compacted ones are skipped. */
   append(entries: readonly Entry[]): void {
+    checkEntries(entries);
     const fresh = entries.filter((entry) => entry.index > this.#compacted.index);
     const first = fresh[0];
     if (first === undefined) return;
@@ -91,6 +97,7 @@ export class MemoryStorage implements LogStorage {
 
   /** Replaces log and state by a snapshot. An older one than the present is refused. */
   applySnapshot(snapshot: Snapshot): void {
+    checkSnapshot("snapshot", snapshot);
     if (this.#snapshot.meta.index >= snapshot.meta.index) {
       throw new RaftError({ code: "RAFT_LOG_COMPACTED", message: "the snapshot is out of date" });
     }
@@ -102,6 +109,7 @@ export class MemoryStorage implements LogStorage {
 
   /** Keeps `snapshot`, made from this log by its owner, to be sent to members that need one. */
   saveSnapshot(snapshot: Snapshot): void {
+    checkSnapshot("snapshot", snapshot);
     if (this.#snapshot.meta.index < snapshot.meta.index) this.#snapshot = snapshot;
   }
 
@@ -110,6 +118,7 @@ export class MemoryStorage implements LogStorage {
    * @throws RaftError `RAFT_LOG_COMPACTED` when that has been done already
    */
   compact(index: LogIndex): void {
+    requireInteger("index", index, 0);
     if (index <= this.#compacted.index) {
       throw new RaftError({ code: "RAFT_LOG_COMPACTED", message: `entry ${index} is compacted` });
     }

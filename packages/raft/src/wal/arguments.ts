@@ -3,17 +3,18 @@
 import {
   checkOptions,
   requireArray,
-  requireBytes,
-  requireInteger,
   requireMethods,
   requireObject,
-  requireOneOf,
   wrongType,
 } from "../core/arguments.js";
-import type { Entry } from "../core/entry.js";
-import type { Snapshot } from "../core/storage.js";
+import {
+  checkConfig,
+  checkEntries,
+  checkHardState,
+  checkSnapshot,
+} from "../core/storage-checks.js";
 import type { GroupUpdate } from "./group-update.js";
-import type { WalPorts } from "./ports.js";
+import type { FileSystem, WalPorts } from "./ports.js";
 
 const UPDATE_FIELDS = {
   group: true,
@@ -26,7 +27,6 @@ const UPDATE_FIELDS = {
   remove: true,
 };
 const APPEND_OPTIONS = { sync: true };
-const ENTRY_TYPES: readonly Entry["type"][] = ["normal", "config-change", "single-config-change"];
 
 export function checkWalOpen(path: string, ports: WalPorts): void {
   if (typeof path !== "string" || path === "") throw wrongType("path", "a directory", path);
@@ -35,6 +35,11 @@ export function checkWalOpen(path: string, ports: WalPorts): void {
   requireMethods("ports.clock", ports.clock, ["schedule"], "nodePorts().clock");
   requireMethods("ports.random", ports.random, ["nextInt"], "nodePorts().random");
   requireMethods("ports.processes", ports.processes, ["self"], "nodePorts().processes");
+}
+
+export function checkInspection(fileSystem: FileSystem, directory: string): void {
+  requireMethods("fileSystem", fileSystem, ["open"], "a NodeFileSystem");
+  if (typeof directory !== "string") throw wrongType("directory", "the path of a log", directory);
 }
 
 export function checkBatch(updates: readonly GroupUpdate[], options: object): void {
@@ -51,29 +56,10 @@ function checkUpdate(update: GroupUpdate): void {
     if (remove !== true) throw wrongType("remove", "true or absent", remove);
     return;
   }
-  const { hardState, installSnapshot, entries, saveSnapshot } = update;
-  if (hardState !== undefined) {
-    requireObject("hardState", hardState);
-    requireInteger("hardState.term", hardState.term, 0);
-    requireInteger("hardState.commit", hardState.commit, 0);
-    if (hardState.vote !== undefined) requireInteger("hardState.vote", hardState.vote, 1);
-  }
+  const { hardState, installSnapshot, entries, config, saveSnapshot } = update;
+  if (hardState !== undefined) checkHardState(hardState);
   if (installSnapshot !== undefined) checkSnapshot("installSnapshot", installSnapshot);
+  if (entries !== undefined) checkEntries(entries);
+  if (config !== undefined) checkConfig(config);
   if (saveSnapshot !== undefined) checkSnapshot("saveSnapshot", saveSnapshot);
-  if (entries === undefined) return;
-  requireArray("entries", entries, "log entries");
-  for (const { index, term, type, data } of entries) {
-    requireInteger("the index of an entry", index, 0);
-    requireInteger("the term of an entry", term, 0);
-    if (type !== "normal") requireOneOf("the type of an entry", type, ENTRY_TYPES);
-    requireBytes("the data of an entry", data);
-  }
-}
-
-function checkSnapshot(name: string, snapshot: Snapshot): void {
-  requireObject(name, snapshot, "{ meta, data }");
-  requireObject(`${name}.meta`, snapshot.meta, "{ index, term, config }");
-  requireInteger(`${name}.meta.index`, snapshot.meta.index, 0);
-  requireInteger(`${name}.meta.term`, snapshot.meta.term, 0);
-  requireBytes(`${name}.data`, snapshot.data);
 }

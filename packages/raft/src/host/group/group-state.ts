@@ -1,6 +1,7 @@
 /** Opens, restores and snapshots a group's replicated state: its state machine and its sessions. */
 
 import { isError } from "@titan/platform";
+import { warnOnce } from "../../core/arguments.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import { RaftHostError } from "../errors.js";
 import { catchUp } from "../logged-commands.js";
@@ -13,6 +14,10 @@ import type { StateMachine } from "../state-machine.js";
 import type { GroupHost } from "./group-host.js";
 import type { HostedGroup } from "./hosted-group.js";
 import { StateCapture } from "./state-capture.js";
+
+const RESTORE_UNFINISHED =
+  "stateMachine.restore() returned before it had read all chunks, so the state may be incomplete: " +
+  "read them with `for await`, and return a promise that resolves when the state is replaced";
 
 export interface GroupState {
   readonly machine: StateMachine;
@@ -69,7 +74,7 @@ export async function restoreState(
     if (machine.kind === "in-memory") await machine.restore(state);
     else await machine.restore({ index: snapshot.meta.index, chunks: state });
     // Only the end proves that nothing is damaged, so read what the state machine has left unread.
-    for await (const _ of state);
+    for await (const unread of state) if (unread.length > 0) warnOnce(RESTORE_UNFINISHED);
   } finally {
     await chunks.return(undefined);
   }

@@ -1,5 +1,7 @@
 /** Verifies or dumps a log without opening or locking it. */
 
+import { requireType } from "../../core/arguments.js";
+import { checkInspection } from "../arguments.js";
 import type { DamageReport } from "../damage.js";
 import { RaftWalError, toReadError } from "../errors.js";
 import { LogsByGroup } from "../logs-by-group.js";
@@ -42,6 +44,7 @@ export interface DumpedRecord {
  * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
  */
 export async function verifyWal(fileSystem: FileSystem, directory: string): Promise<VerifyReport> {
+  checkInspection(fileSystem, directory);
   const logs = new LogsByGroup(new SegmentFiles(fileSystem, directory));
   let records = 0;
   const onFrame: OnFrame = (segment, frame) => {
@@ -78,6 +81,8 @@ export async function dumpWal(
   directory: string,
   onRecord: (item: DumpedRecord) => void | Promise<void>,
 ): Promise<void> {
+  checkInspection(fileSystem, directory);
+  requireType("onRecord", onRecord, "function");
   await scanDirectory(fileSystem, directory, async (segment, frame) => {
     const { sequence } = frame.header;
     for (const { record, offset } of frame.records) {
