@@ -1,4 +1,4 @@
-/** The calls under way on one member: their deadlines, their retries and their bounds. */
+/** The calls in progress on one member: their deadlines, their retries and their bounds. */
 
 import { reasonOf } from "@titan/platform";
 import type { Clock } from "../wal/ports.js";
@@ -6,12 +6,13 @@ import { isRaftServiceError, RaftServiceError } from "./errors.js";
 import type { Settings } from "./options.js";
 
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
+export const NO_ANSWER = "no answer yet; a majority of the members must be running";
 
 export class Call {
   /** An attempt may have taken effect. */
   isUncertain = false;
   /** Why the last attempt failed. */
-  reason = "no answer yet; a majority of the members must be running";
+  reason = NO_ANSWER;
   /** Another call whose work this one is waiting for. */
   blocker: Call | undefined;
   /** Set once the caller has been told of a timeout or a stop. */
@@ -19,12 +20,11 @@ export class Call {
   /** Ends the current wait. */
   wake: () => void = () => undefined;
   readonly ended: Promise<never>;
-  readonly lateAtMs: number;
+  /** From then on, too little time is left to start a command. */
+  lateAtMs = 0;
   #reject: (error: Error) => void = () => undefined;
 
-  /** @param lateAtMs from then on, too little time is left to start a command */
-  constructor(lateAtMs: number) {
-    this.lateAtMs = lateAtMs;
+  constructor() {
     this.ended = new Promise((_, reject) => {
       this.#reject = reject;
     });
@@ -65,7 +65,8 @@ export class Calls {
       throw new RaftServiceError({ code: "RAFT_SERVICE_OVERLOADED", message });
     }
     const marginMs = Math.min(timeoutMs / 4, this.#settings.electionMs);
-    const call = new Call(this.#clock.monotonicMs() + timeoutMs - marginMs);
+    const call = new Call();
+    call.lateAtMs = this.#clock.monotonicMs() + timeoutMs - marginMs;
     this.#running.add(call);
     this.#bytes += bytes;
     const cancel = this.#clock.schedule(timeoutMs, () => {

@@ -6,7 +6,7 @@ import type { SessionRequest } from "../host/envelope.js";
 import type { ProposalOutcome } from "../host/errors.js";
 import { MAX_OPEN_REQUESTS } from "../host/session/session-table.js";
 import type { Random } from "../wal/ports.js";
-import type { Call, Calls } from "./calls.js";
+import { type Call, type Calls, NO_ANSWER } from "./calls.js";
 import type { Channel } from "./channel.js";
 import { membershipRefused, RaftServiceError } from "./errors.js";
 import { type Packet, unpack } from "./packet.js";
@@ -80,26 +80,13 @@ export class Forwarder {
   async execute(call: Call, command: Uint8Array): Promise<Uint8Array> {
     const request = ++this.#lastRequest;
     try {
-      if (request > this.#answeredThrough + MAX_OPEN_REQUESTS) {
-        const { reason } = call;
+      const isQueued = request > this.#answeredThrough + MAX_OPEN_REQUESTS;
+      if (isQueued) {
         call.reason = "earlier commands are still waiting for the leader";
         await new Promise<void>((resolve) => this.#queued.set(request, resolve));
-        // Otherwise each timeout would send another command that is about to time out, and so the
-        // whole queue at once. This is not awaited, which frees the command's place now.
-        if (this.#deps.calls.isLate(call)) return call.ended;
-        call.reason = reason;
       }
-      for (;;) {
-        const client = this.#client ?? (await this.#openSession(call));
-        const session = { client, request, answeredThrough: this.#answeredThrough };
-        try {
-          return await this.ask(call, { type: "command", session }, command);
-        } catch (error) {
-          if (this.#client === client && hasExpired(error)) this.#client = undefined;
-          // A new session would not know whether the old one has applied the command.
-          if (!hasExpired(error) || call.isUncertain) throw error;
-        }
-      }
+      if (!isQueued || !this.#deps.calls.isLate(call))
+        return await this.#submit(call, request, command);
     } finally {
       this.#answered.add(request);
       while (this.#answered.delete(this.#answeredThrough + 1)) {
@@ -108,6 +95,9 @@ export class Forwarder {
         this.#queued.delete(next);
       }
     }
+    // A late command only waits for its timeout. If it were sent, each timeout would send another
+    // that is about to time out, and so the whole queue at once.
+    return call.ended;
   }
 
   /** Repeats a request until a leader has served or refused it, or the call ends. */
@@ -133,6 +123,21 @@ export class Forwarder {
       });
     } finally {
       this.#awaited.delete(id);
+    }
+  }
+
+  async #submit(call: Call, request: number, command: Uint8Array): Promise<Uint8Array> {
+    call.reason = NO_ANSWER;
+    for (;;) {
+      const client = this.#client ?? (await this.#openSession(call));
+      const session = { client, request, answeredThrough: this.#answeredThrough };
+      try {
+        return await this.ask(call, { type: "command", session }, command);
+      } catch (error) {
+        if (this.#client === client && hasExpired(error)) this.#client = undefined;
+        // A new session would not know whether the old one has applied the command.
+        if (!hasExpired(error) || call.isUncertain) throw error;
+      }
     }
   }
 

@@ -8,6 +8,7 @@ import {
   type ValueCodec,
 } from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames, reasonOf } from "@titan/platform";
+import { requireType, tagOf } from "../core/arguments.js";
 import {
   type CompactionOptions,
   type RaftHostOptions,
@@ -119,13 +120,13 @@ export function resolveOptions<State, Command, Result>(
   for (const [name, text] of Object.entries({ directory, cluster })) {
     must(typeof text === "string" && text !== "", `${name} must be a non-empty string`);
   }
-  must(typeof apply === "function", "apply must be a function (state, command) => result");
+  requireType("apply", apply, "function");
   must(
-    Object.prototype.toString.call(apply) === "[object Function]",
+    tagOf(apply) === "Function",
     "apply must be synchronous: do asynchronous work first, and put its result into the command",
   );
   for (const name of ["onChange", "onLeaderChange", "onFailure"] as const) {
-    must(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);
+    if (options[name] !== undefined) requireType(name, options[name], "function");
   }
   must(
     (peers === undefined) !== (join === undefined),
@@ -160,7 +161,7 @@ export function resolveOptions<State, Command, Result>(
 }
 
 function resolveAddress({ nodeId, peers, join, address, listen }: AnyOptions): string {
-  if (listen !== undefined) hostOf("listen", listen);
+  if (listen !== undefined) toHostPort(listen, 1, "listen");
   if (peers !== undefined) {
     must(isRecord(peers), 'peers must be an object such as { 1: "10.0.0.1:7101" }');
     must(nodeId in peers, `peers must include this member, node ${nodeId}; a new member uses join`);
@@ -186,17 +187,9 @@ function checkTls(tls: TcpTlsOptions): void {
   );
 }
 
-function hostOf(name: string, address: unknown): string {
-  try {
-    return toHostPort(address as string).host;
-  } catch {
-    throw new TypeError(`${name} must be "host:port", not ${JSON.stringify(address)}`);
-  }
-}
-
 function reachable(name: string, address: unknown): string {
   must(
-    !UNSPECIFIED_HOSTS.includes(hostOf(name, address)),
+    !UNSPECIFIED_HOSTS.includes(toHostPort(address as string, 1, name).host),
     `${name} must be reachable by other members; use listen to bind all interfaces`,
   );
   return address as string;
@@ -229,9 +222,9 @@ export function encode(
   throw new RaftServiceError({ code: "RAFT_SERVICE_TOO_LARGE", message });
 }
 
-export function count(name: string, value: number, most = MAX_COUNT): number {
-  if (Number.isInteger(value) && value >= 1 && value <= most) return value;
-  throw new RangeError(`${name} must be an integer from 1 to ${most}: ${inspect(value)}`);
+export function count(name: string, value: number, max = MAX_COUNT): number {
+  if (Number.isInteger(value) && value >= 1 && value <= max) return value;
+  throw new RangeError(`${name} must be an integer from 1 to ${max}: ${inspect(value)}`);
 }
 
 export function must(holds: boolean, message: string): void {

@@ -45,9 +45,20 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
   };
   if (settings.onChange === undefined) changed.state = () => undefined;
   const machine = new ServiceMachine(settings, (what) => changed[what]());
-  const observer = observe(settings, changed.roster, () => {
-    ports.defer(() => service?.fail(host?.group(GROUP)?.failure));
-  });
+  const names = Object.keys(OBSERVER_METHODS) as (keyof HostObserver)[];
+  const observer: HostObserver = {
+    ...Object.fromEntries(names.map((name) => [name, settings.host.observer[name]])),
+    onGroupEvent: (group, event) => {
+      if (["configuration-changed", "snapshot-restored"].includes(event.type)) changed.roster();
+      settings.host.observer.onGroupEvent?.(group, event);
+    },
+    // The service reports these two failures, so the host's default warnings are left out.
+    onGroupFailed: (group, error) => {
+      ports.defer(() => service?.fail(host?.group(GROUP)?.failure));
+      settings.observer.onGroupFailed?.(group, error);
+    },
+    onLogFailed: (error) => settings.observer.onLogFailed?.(error),
+  };
   const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
   let host: RaftHost | undefined;
   const release = async (): Promise<void> => {
@@ -108,28 +119,6 @@ async function seekAdmission(
       throw refusal === undefined ? error : membershipRefused(refusal);
     }
   });
-}
-
-/** Adds the service's own interests to the user's observer. */
-function observe(
-  { host, observer: given }: Settings,
-  onMembers: () => void,
-  onFailed: () => void,
-): HostObserver {
-  const names = Object.keys(OBSERVER_METHODS) as (keyof HostObserver)[];
-  return {
-    ...Object.fromEntries(names.map((name) => [name, host.observer[name]])),
-    onGroupEvent: (group, event) => {
-      if (event.type === "configuration-changed" || event.type === "snapshot-restored") onMembers();
-      host.observer.onGroupEvent?.(group, event);
-    },
-    // The service reports these two failures, so the host's default warnings are left out.
-    onGroupFailed: (group, error) => {
-      onFailed();
-      given.onGroupFailed?.(group, error);
-    },
-    onLogFailed: (error) => given.onLogFailed?.(error),
-  };
 }
 
 /** Returns a function that has `run` called soon, once for all calls until then. */
