@@ -55,7 +55,7 @@ export {
   unlinkIfPresent,
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
-export { readVarint, varintBytes, writeVarint } from "./varint.js";
+export { varintBytes, writeVarint } from "./varint.js";
 export {
   Deadline,
   onTimeoutOrAbort,

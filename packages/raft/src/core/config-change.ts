@@ -11,7 +11,7 @@
  * configuration is stored as no bytes at all, so that no size limit can ever refuse it.
  */
 
-import { readVarint, writeVarint } from "@titan/platform";
+import { readVarint, writeVarint } from "@titan/platform/varint";
 import {
   checkOptions,
   type Names,

@@ -1,6 +1,6 @@
 /** Log entries and their sizes. */
 
-import { varintBytes } from "@titan/platform";
+import { varintBytes } from "@titan/platform/varint";
 import type { LogIndex, Term } from "./ids.js";
 
 /**
