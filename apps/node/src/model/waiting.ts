@@ -1,7 +1,7 @@
 /** Cancellation and background work, on the injected clock. */
 
 import { setMaxListeners } from "node:events";
-import { type Clock, equalJitterMs, type Random } from "@titan/platform";
+import type { Clock } from "@titan/platform";
 
 export { sleep, type Timers, waitFor } from "@titan/platform";
 
@@ -92,8 +92,4 @@ export class BackgroundLoop<Result> {
     this.#cancel?.();
     await this.#running;
   }
-}
-
-export function backoffMs(random: Random, round: number, baseMs: number, maxMs: number): number {
-  return equalJitterMs(random, round + 1, { baseMs, maxMs });
 }

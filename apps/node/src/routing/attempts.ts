@@ -6,10 +6,10 @@
  * have been applied, the outcome of the whole is unknown, whatever the last attempt says.
  */
 
-import type { Random } from "@titan/platform";
+import { equalJitterMs, type Random } from "@titan/platform";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
-import { backoffMs, type Timers } from "../model/waiting.js";
+import type { Timers } from "../model/waiting.js";
 import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
@@ -71,8 +71,7 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
 const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
-const FIRST_PAUSE_MS = 10;
-const MAX_PAUSE_MS = 250;
+const BACKOFF = { baseMs: 10, maxMs: 250 };
 /** With less time left, waiting for a lock again could only blur the error and its outcome. */
 const MIN_LOCK_WAIT_MS = 300;
 
@@ -109,7 +108,7 @@ export async function runAttempts<Answer>(
         const blocksOthers = deadline.memory?.isContended === true;
         if (routes.waits.isExcessive(shard, nowMs, blocksOthers))
           throw tooManyWaiting(shard, state);
-        const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, MAX_PAUSE_MS);
+        const pauseMs = equalJitterMs(random, round + 1, BACKOFF);
         if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
         round += 1;
         tried.nodes.clear();
