@@ -7,14 +7,14 @@
  *   node <file>.mjs [keys, default 1000000]
  */
 import { performance } from "node:perf_hooks";
+import { KeyProbe } from "../src/index/keys/key-probe.js";
+import type { KeyWords } from "../src/index/keys/key-words.js";
+import { createLocation } from "../src/index/location.js";
 import { KeyOrder } from "../src/index/memory/key-order.js";
 import { LeafSort } from "../src/index/memory/leaf-sort.js";
-import { createLocation } from "../src/index/memory/location.js";
 import { RecordTable } from "../src/index/memory/record-table.js";
 import { Separators } from "../src/index/memory/separators.js";
-import { KeyProbe } from "../src/index/memory/tables/key-probe.js";
-import type { KeyWords } from "../src/index/memory/tables/key-words.js";
-import { MemoryBudget } from "../src/index/memory/tables/memory-budget.js";
+import { MemoryBudget } from "../src/index/tables/memory-budget.js";
 
 interface Order {
   insert(id: number, key: KeyWords): void;

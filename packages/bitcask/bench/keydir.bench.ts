@@ -10,9 +10,9 @@
 import { spawnSync } from "node:child_process";
 import { PerformanceObserver, performance } from "node:perf_hooks";
 import { fileURLToPath } from "node:url";
+import type { KeySlice } from "../src/index/keys/key-probe.js";
+import { createLocation } from "../src/index/location.js";
 import { Keydir } from "../src/index/memory/keydir.js";
-import { createLocation } from "../src/index/memory/location.js";
-import type { KeySlice } from "../src/index/memory/tables/key-probe.js";
 
 const SEED = 20_240_607;
 const KEY_BYTES = 16;

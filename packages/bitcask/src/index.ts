@@ -78,11 +78,10 @@ export type {
 export type { MergeResult } from "./engine/merge/merge.js";
 export { resizeCacheGroup } from "./engine/read/cache-budget.js";
 export { Snapshot } from "./engine/read/snapshot.js";
-export { brotliCodec, type Codec, deflateCodec } from "./files/compression/codec.js";
-export type { CompressionOptions } from "./files/compression/value-packer.js";
-export type { EncryptionKeySource, EncryptionOptions } from "./files/encryption/key-ring.js";
-export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./index/disk/index-memory.js";
 export type { KeysOption, ViewOptions } from "./model/coding.js";
+export { brotliCodec, type Codec, deflateCodec } from "./model/compression/codec.js";
+export type { CompressionOptions } from "./model/compression/value-packer.js";
+export type { EncryptionKeySource, EncryptionOptions } from "./model/encryption-options.js";
 export type { Key, StoredEntry, TxnAnswer, TxnResult } from "./model/entries.js";
 export {
   BitcaskError,
@@ -91,6 +90,7 @@ export {
   type WriteOutcome,
 } from "./model/errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./model/events.js";
+export { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "./model/index-memory.js";
 export type {
   BatchOperation,
   BitcaskOptions,

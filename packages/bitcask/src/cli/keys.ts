@@ -3,7 +3,7 @@
  * which other users of the machine can read. Messages never show a key.
  */
 import { reasonOf } from "@titan/platform";
-import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../files/encryption/key-ring.js";
+import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../model/encryption-options.js";
 import type { CliPorts } from "./ports.js";
 import { UsageError } from "./usage.js";
 

@@ -2,7 +2,7 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/kv-common/import";
 import { parseQuantity, reasonOf, SIZE_UNITS } from "@titan/platform";
-import { MIN_INDEX_MEMORY_BYTES } from "../index/disk/index-memory.js";
+import { MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 

@@ -18,6 +18,8 @@ import type { StoreTime } from "../model/time/store-time.js";
 import type { DataFile } from "./data-file.js";
 import {
   encodeManifest,
+  type IndexedFile,
+  type IndexState,
   MANIFEST_NAME,
   type Manifest,
   type ManifestFile,
@@ -233,4 +235,21 @@ export function withFiles(
   }));
   const others = listed.filter(({ id }) => !files.some((file) => file.id === id));
   return [...others, ...entries].sort((a, b) => a.id - b.id);
+}
+
+export function indexedFileOf({ id, liveBytes, minSequence }: DataFile): IndexedFile {
+  return Number.isFinite(minSequence) ? { id, liveBytes, minSequence } : { id, liveBytes };
+}
+
+/**
+ * `manifest` with a changed index state, if it has one. Files that `change` omits keep their counters
+ * while they are listed: a merge may add its output during a flush.
+ */
+export function withIndexState(manifest: Manifest, change: Partial<IndexState>): Manifest {
+  const { indexState } = manifest;
+  if (indexState === undefined) return manifest;
+  const known = [...indexState.files, ...(change.files ?? [])];
+  const byId = new Map(known.map((file) => [file.id, file]));
+  const files = manifest.files.flatMap(({ id }) => byId.get(id) ?? []);
+  return { ...manifest, indexState: { ...indexState, ...change, files } };
 }

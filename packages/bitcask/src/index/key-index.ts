@@ -12,13 +12,13 @@
 import { BitcaskError } from "../model/errors.js";
 import type { ScanOptions } from "../model/options.js";
 import type { ExpiryCorrection } from "../model/time/time-record.js";
-import type { Location, RecordPlace } from "./memory/location.js";
-import type { FrozenTables } from "./memory/tables/frozen-tables.js";
-import type { KeyInput, KeyProbe, KeySlice } from "./memory/tables/key-probe.js";
-import type { KeyWords } from "./memory/tables/key-words.js";
-import type { TableReader, TableWriter } from "./memory/tables/table-image.js";
+import type { KeyInput, KeyProbe, KeySlice } from "./keys/key-probe.js";
+import type { KeyWords } from "./keys/key-words.js";
+import type { Location, RecordPlace } from "./location.js";
+import type { FrozenTables } from "./tables/frozen-tables.js";
+import type { TableReader, TableWriter } from "./tables/table-image.js";
 
-export { createLocation, type Location, type RecordPlace } from "./memory/location.js";
+export { createLocation, type Location, type RecordPlace } from "./location.js";
 
 export function unordered(): BitcaskError {
   const message = "the store was opened with `ordered: false`: scans are not supported";

@@ -75,6 +75,14 @@ export function asBuffer(bytes: Uint8Array): Buffer {
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** The first `count` elements of a typed array as bytes, in the same memory. */
+export function bytesOf(
+  array: Int32Array | Float64Array,
+  count: number = array.length,
+): Uint8Array {
+  return new Uint8Array(array.buffer, array.byteOffset, count * array.BYTES_PER_ELEMENT);
+}
+
 /** ES2024's `String.prototype.isWellFormed`, in Node since 20.0 but not yet in the type library. */
 function isWellFormed(text: string): boolean {
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();

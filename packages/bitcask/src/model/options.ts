@@ -15,17 +15,17 @@ import {
   SystemRandom,
   unknownOption,
 } from "@titan/platform";
-import type { Codec } from "../files/compression/codec.js";
+import type { Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
   checkCodec,
   ValuePacker,
   ValueUnpacker,
-} from "../files/compression/value-packer.js";
-import { checkEncryption, type EncryptionOptions } from "../files/encryption/key-ring.js";
-import { checkIndexMemory, IndexMemory } from "../index/disk/index-memory.js";
+} from "./compression/value-packer.js";
+import { checkEncryption, type EncryptionOptions } from "./encryption-options.js";
 import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
+import { checkIndexMemory, IndexMemory } from "./index-memory.js";
 import type { OpenProgress } from "./stats.js";
 
 /**

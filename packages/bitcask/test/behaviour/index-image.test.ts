@@ -3,7 +3,7 @@ import { setImmediate as turnOfEventLoop } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { decodeManifest } from "../../src/files/format/manifest.js";
-import { HashIndex } from "../../src/index/memory/tables/hash-index.js";
+import { HashIndex } from "../../src/index/tables/hash-index.js";
 import type { BatchOperation, Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { type OperationKind, SeededRandom } from "../../src/testing/index.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setImmediate as turnOfEventLoop } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { decodeManifest, encodeManifest } from "../../src/files/format/manifest.js";
-import { FrozenTables } from "../../src/index/memory/tables/frozen-tables.js";
+import { FrozenTables } from "../../src/index/tables/frozen-tables.js";
 import { type Bitcask, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { isChange, type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";

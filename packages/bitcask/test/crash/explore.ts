@@ -9,7 +9,7 @@
  * 4. the store takes a durable write, which the next power cut spares; and a merge changes nothing.
  */
 import { createHash } from "node:crypto";
-import { runFileName } from "../../src/index/disk/runs/run-format.js";
+import { runFileName } from "../../src/files/format/run-format.js";
 import type { BitcaskOptions, Random } from "../../src/index.js";
 import {
   type CrashBounds,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Random } from "@titan/platform";
 import { describe, expect, it } from "vitest";
 import type { Location } from "../../src/index/key-index.js";
-import { MAX_KEY_BYTES } from "../../src/index/memory/tables/key-probe.js";
+import { MAX_KEY_BYTES } from "../../src/index/keys/key-probe.js";
 import { assertHolds, type Entries, get, live, nameOf, numbered, Rig, scan, seed } from "./rig.js";
 
 const binary = (random: Random): string =>

@@ -14,7 +14,6 @@ import type { FrozenView } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
 import type { RecordBuffer } from "../../engine/write/record-buffer.js";
 import type { QueuedRecord, WriteBacklog, WriteCohort } from "../../engine/write/write-backlog.js";
-import type { ValueUnpacker } from "../../files/compression/value-packer.js";
 import {
   COMPRESSED,
   CONTROL,
@@ -22,6 +21,7 @@ import {
   TOMBSTONE,
 } from "../../files/format/record-format.js";
 import { createLocation } from "../../index/key-index.js";
+import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { StoredEntry } from "../../model/entries.js";
 import { asNotApplied, notApplied } from "../../model/errors.js";
 import type { SyncMode } from "../../model/options.js";

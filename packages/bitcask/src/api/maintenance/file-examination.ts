@@ -4,7 +4,6 @@
  */
 
 import type { FileHandle } from "@titan/platform";
-import { unsupported } from "../../engine/open/file-loader.js";
 import type { ManifestFile } from "../../files/format/manifest.js";
 import {
   BATCH_END,
@@ -32,10 +31,11 @@ import {
   type ScanSource,
   scanRecords,
 } from "../../files/record-scanner.js";
+import type { RecordObserver } from "../../index/disk/index-check.js";
+import { unsupported } from "../../index/load/file-loader.js";
 import type { TornTail } from "../../model/stats.js";
 import type { DamageList, LostRecord } from "./damage.js";
 import { type BatchState, HintComparison, type HintedLoss } from "./hint-comparison.js";
-import type { RecordObserver } from "./index-check.js";
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;

@@ -6,15 +6,19 @@ import { dataFileName, hintFileName } from "../../files/data-file.js";
 import type { KeyRing } from "../../files/encryption/key-ring.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import { MANIFEST_NAME } from "../../files/format/manifest.js";
+import { runFileName, runIdOf } from "../../files/format/run-format.js";
 import { COVERS_MORE, HintCursor } from "../../files/hint-cursor.js";
 import type { ByteRange } from "../../files/record-scanner.js";
 import { openIfPresent } from "../../files/unreadable-blocks.js";
-import { runFileName, runIdOf } from "../../index/disk/runs/run-format.js";
+import {
+  type CheckContext,
+  IndexCheck,
+  type RecordObserver,
+} from "../../index/disk/index-check.js";
 import { isBitcaskError } from "../../model/errors.js";
 import { DamageList } from "./damage.js";
 import { FileExamination } from "./file-examination.js";
 import { type FileSecrets, secretsOf } from "./file-secrets.js";
-import { type CheckContext, IndexCheck, type RecordObserver } from "./index-check.js";
 import { type MemberFile, readManifest, type StoreSurvey, surveyStore } from "./store-survey.js";
 
 /** How far `verify` or `repair` has come, in bytes. Parts of a damaged file may be read twice. */
@@ -122,7 +126,7 @@ async function examineData(
     const before = doneBytes;
     const progress = (position: number): void =>
       report?.({ file: member.path, doneBytes: before + position, totalBytes });
-    const observer = check?.observerOf(member);
+    const observer = check?.observerOf(member.id, member.header?.isMerged === true);
     const examined = await examineFile(context, survey, member, {
       damages,
       progress,

@@ -1,8 +1,9 @@
 /** Reads all files of a store and reports damage. It changes nothing. */
 import { checkOptions, readSmallFile } from "@titan/platform";
 import { absolutePath, type DirectoryContext } from "../../engine/open/directory.js";
-import { type EncryptionOptions, KeyRing } from "../../files/encryption/key-ring.js";
+import { KeyRing } from "../../files/encryption/key-ring.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../../files/format/manifest.js";
+import type { EncryptionOptions } from "../../model/encryption-options.js";
 import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../../model/options.js";
 import type { TornTail } from "../../model/stats.js";
 import { readFailure } from "../../model/system/io-errors.js";

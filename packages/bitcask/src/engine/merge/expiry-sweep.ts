@@ -4,7 +4,7 @@
  */
 
 import { type Clock, turnOfEventLoop } from "@titan/platform";
-import { textOfWords } from "../../index/memory/tables/key-words.js";
+import { textOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import type { MergeParts } from "./merge-step.js";
 

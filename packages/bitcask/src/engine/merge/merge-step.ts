@@ -30,12 +30,16 @@ import {
   storedValueOf,
   TOMBSTONE,
 } from "../../files/format/record-format.js";
-import { withFiles, withProgress } from "../../files/manifest-store.js";
+import {
+  indexedFileOf,
+  withFiles,
+  withIndexState,
+  withProgress,
+} from "../../files/manifest-store.js";
 import type { RecordVisitor, ScanPauses } from "../../files/record-scanner.js";
 import type { IndexFlusher } from "../../index/disk/index-flusher.js";
-import { indexedFileOf, withIndexState } from "../../index/disk/index-state.js";
 import { createLocation } from "../../index/key-index.js";
-import { KeySlice } from "../../index/memory/tables/key-probe.js";
+import { KeySlice } from "../../index/keys/key-probe.js";
 import { corruption, storeClosed } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";

@@ -25,9 +25,9 @@ import {
   MANIFEST_NAME,
   type Manifest,
 } from "../../files/format/manifest.js";
+import { runIdOf } from "../../files/format/run-format.js";
 import type { ManifestStore } from "../../files/manifest-store.js";
 import { SPARE_NAME } from "../../files/spare-space.js";
-import { runIdOf } from "../../index/disk/runs/run-format.js";
 import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import { writeFailure } from "../../model/system/io-errors.js";
 import type { StoreLock } from "./lock-file.js";

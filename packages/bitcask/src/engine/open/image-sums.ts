@@ -3,7 +3,7 @@
 import { crc32 } from "node:zlib";
 import type { ReadableFile } from "../../files/encryption/sealed-file.js";
 import { crc32Joiner } from "../../files/format/crc32.js";
-import { bytesOf } from "../../index/memory/tables/table-image.js";
+import { bytesOf } from "../../model/bytes.js";
 
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 1024 * 1024;

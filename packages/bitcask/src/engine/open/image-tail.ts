@@ -7,10 +7,10 @@ import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ImagedFile } from "../../files/format/image-format.js";
 import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
 import { createLocation, type KeyIndex } from "../../index/key-index.js";
-import type { KeySlice } from "../../index/memory/tables/key-probe.js";
+import type { KeySlice } from "../../index/keys/key-probe.js";
+import { HeldRecords } from "../../index/load/batch-assembler.js";
+import type { LoadedRecord, RecordSink } from "../../index/load/index-loader.js";
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
-import { HeldRecords } from "./batch-assembler.js";
-import type { LoadedRecord, RecordSink } from "./index-loader.js";
 
 /** One tail record is allowed per this many keys; replaying so many doubles the time to open. */
 const KEYS_PER_RECORD = 2048;

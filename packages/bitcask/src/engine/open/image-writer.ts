@@ -12,8 +12,8 @@ import {
   type ImageHeader,
 } from "../../files/format/image-format.js";
 import type { Manifest } from "../../files/format/manifest.js";
-import type { FrozenTables } from "../../index/memory/tables/frozen-tables.js";
-import type { TableWriter } from "../../index/memory/tables/table-image.js";
+import type { FrozenTables } from "../../index/tables/frozen-tables.js";
+import type { TableWriter } from "../../index/tables/table-image.js";
 import type { StoreParts } from "../store-parts.js";
 
 /** Small blocks are joined into writes of at least this size. */

@@ -12,7 +12,7 @@ import {
 } from "@titan/platform";
 import { IMAGE_NAME, type ImageHeader } from "../../files/format/image-format.js";
 import type { KeyIndex } from "../../index/key-index.js";
-import { TableWriter } from "../../index/memory/tables/table-image.js";
+import { TableWriter } from "../../index/tables/table-image.js";
 import type { StoreParts } from "../store-parts.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
 import { subjectOf, writeImage } from "./image-writer.js";

@@ -26,7 +26,8 @@ import {
 } from "../../files/format/image-format.js";
 import type { Manifest } from "../../files/format/manifest.js";
 import type { KeyIndex } from "../../index/key-index.js";
-import { bytesOf, type PieceSource, TableReader } from "../../index/memory/tables/table-image.js";
+import { type PieceSource, TableReader } from "../../index/tables/table-image.js";
+import { bytesOf } from "../../model/bytes.js";
 import { corruption, isBitcaskError } from "../../model/errors.js";
 import type { Health } from "../../model/health.js";
 import type { ResolvedOptions } from "../../model/options.js";

@@ -18,20 +18,20 @@ import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
 import { readHintFile } from "../../files/hint-file.js";
 import { endOfContent } from "../../files/record-scanner.js";
+import { createKeyIndex } from "../../index/create-key-index.js";
+import { type LoadedDiskIndex, loadDiskIndex } from "../../index/disk/disk-index-loader.js";
 import type { KeyIndex } from "../../index/key-index.js";
-import { createKeyIndex } from "../../index/memory/create-key-index.js";
+import { type FileScan, loadHint, loadRecords } from "../../index/load/file-loader.js";
+import { IndexLoader, type RecordSink } from "../../index/load/index-loader.js";
 import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IgnoredFile, OpenReport } from "../../model/stats.js";
 import { readFailure, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import type { StoreParts } from "../store-parts.js";
-import { type LoadedDiskIndex, loadDiskIndex } from "./disk-index-loader.js";
-import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
 import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
 import type { OpenedImage } from "./index-image-file.js";
-import { IndexLoader, type RecordSink } from "./index-loader.js";
 
 const REWRITE_CHUNK_BYTES = 1024 * 1024;
 /** A shorter tail is scanned even if its file has a hint. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
-import { KeyProbe } from "../../index/memory/tables/key-probe.js";
+import { KeyProbe } from "../../index/keys/key-probe.js";
 import { createDefaultBudget, GhostTable } from "./cache-budget.js";
 import { ReadSlab } from "./read-slab.js";
 import { ValueCache } from "./value-cache.js";

@@ -11,7 +11,7 @@
  * at the keydir's record.
  */
 import type { ByteView } from "../../files/format/byte-view.js";
-import type { KeyProbe } from "../../index/memory/tables/key-probe.js";
+import type { KeyProbe } from "../../index/keys/key-probe.js";
 import type { ReadSlab } from "./read-slab.js";
 
 /** An entry's first word, counted through all segments, plus 1; 0 for none. */

@@ -1,6 +1,5 @@
 /** Point reads: from the value cache, or else by the keydir and one checked read of the disk. */
 
-import type { ValueUnpacker } from "../../files/compression/value-packer.js";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";
 import { ByteView } from "../../files/format/byte-view.js";
@@ -22,6 +21,7 @@ import {
   PREFETCH_KEYS,
 } from "../../index/key-index.js";
 import { toBytes } from "../../model/bytes.js";
+import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { Entry, Key } from "../../model/entries.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import type { ReadOptions } from "../../model/options.js";

@@ -9,7 +9,7 @@ import {
   type IndexCursor,
   type IndexSnapshot,
 } from "../../index/key-index.js";
-import { MAX_KEY_BYTES } from "../../index/memory/tables/key-probe.js";
+import { MAX_KEY_BYTES } from "../../index/keys/key-probe.js";
 import { toBytes } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";

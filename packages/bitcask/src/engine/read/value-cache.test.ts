@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
-import { KeyProbe } from "../../index/memory/tables/key-probe.js";
-import { MemoryBudget } from "../../index/memory/tables/memory-budget.js";
+import { KeyProbe } from "../../index/keys/key-probe.js";
+import { MemoryBudget } from "../../index/tables/memory-budget.js";
 import { SeededRandom } from "../../testing/index.js";
 import { CacheBudget } from "./cache-budget.js";
 import { CacheEntries } from "./cache-entries.js";

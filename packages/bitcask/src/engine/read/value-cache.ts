@@ -21,9 +21,9 @@
  */
 
 import { PREFETCH_KEYS } from "../../index/key-index.js";
-import { HashIndex } from "../../index/memory/tables/hash-index.js";
-import { KeyProbe } from "../../index/memory/tables/key-probe.js";
-import { MemoryBudget } from "../../index/memory/tables/memory-budget.js";
+import { KeyProbe } from "../../index/keys/key-probe.js";
+import { HashIndex } from "../../index/tables/hash-index.js";
+import { MemoryBudget } from "../../index/tables/memory-budget.js";
 import type { BudgetMember, CacheBudget } from "./cache-budget.js";
 import {
   type Address,

@@ -4,7 +4,6 @@
  * `record-format.ts`.
  */
 
-import type { ValuePacker } from "../../files/compression/value-packer.js";
 import type { DataFile } from "../../files/data-file.js";
 import { ByteView } from "../../files/format/byte-view.js";
 import { crc32Of } from "../../files/format/crc32.js";
@@ -23,6 +22,7 @@ import {
   TOMBSTONE,
 } from "../../files/format/record-format.js";
 import { toBytes } from "../../model/bytes.js";
+import type { ValuePacker } from "../../model/compression/value-packer.js";
 import type { RecordEncoding } from "../../model/options.js";
 import type { QueuedRecord } from "./write-backlog.js";
 

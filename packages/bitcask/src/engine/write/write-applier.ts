@@ -11,7 +11,7 @@ import {
   TOMBSTONE,
 } from "../../files/format/record-format.js";
 import { createLocation, type KeyIndex, PREFETCH_KEYS } from "../../index/key-index.js";
-import { KeySlice } from "../../index/memory/tables/key-probe.js";
+import { KeySlice } from "../../index/keys/key-probe.js";
 import { asBuffer } from "../../model/bytes.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import {

@@ -2,7 +2,8 @@
  * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
  * versions 3 and 4; described byte by byte in docs/formats/index-image.md.
  */
-import { bytesOf } from "../../index/memory/tables/table-image.js";
+
+import { bytesOf } from "../../model/bytes.js";
 import { fileHeaderFault, sealHeader } from "./file-header.js";
 import { readUint64, writeUint64 } from "./record-format.js";
 

@@ -9,10 +9,10 @@
  * ```
  */
 import { crc32 } from "node:zlib";
-import { isRunLayout, type RunLayout } from "../../index/disk/runs/run-format.js";
 import { type BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ExpiryCorrection, TimeRecord } from "../../model/time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
+import { isRunLayout, type RunLayout } from "./run-format.js";
 
 export const MANIFEST_NAME = "manifest";
 const CRC_POLYNOMIAL = 0xedb88320;

@@ -27,6 +27,7 @@
  * A control record has CONTROL, no key, and a value that starts with its kind.
  */
 import { crc32 } from "node:zlib";
+import { COMPRESSED_PREFIX_BYTES } from "../../model/compression/value-packer.js";
 import { ByteView } from "./byte-view.js";
 
 export const RECORD_HEADER_BYTES = 24;
@@ -35,8 +36,6 @@ export const NONCE_BYTES = 12;
 export const TAG_BYTES = 16;
 /** What encryption adds to a record. */
 export const SEAL_BYTES = NONCE_BYTES + TAG_BYTES;
-/** Codec and size ahead of a compressed value. */
-export const COMPRESSED_PREFIX_BYTES = 5;
 export const MAX_UINT32 = 0xffff_ffff;
 
 /** The key is deleted; there is no value. */

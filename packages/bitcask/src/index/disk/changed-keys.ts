@@ -1,4 +1,4 @@
-import type { KeyProbe } from "../memory/tables/key-probe.js";
+import type { KeyProbe } from "../keys/key-probe.js";
 
 const MAX_BYTES = 1024 * 1024;
 

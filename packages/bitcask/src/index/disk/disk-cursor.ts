@@ -6,8 +6,8 @@ import {
   type IndexCursor,
   type Location,
 } from "../key-index.js";
-import { type RangeEnd, toKeyRange } from "../memory/tables/key-range.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import { type RangeEnd, toKeyRange } from "../key-range.js";
+import type { KeyWords } from "../keys/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { DiskSnapshot } from "./disk-snapshot.js";
 import type { LayerEntry } from "./layer-merge.js";

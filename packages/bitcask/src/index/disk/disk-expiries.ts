@@ -9,7 +9,7 @@ import {
   withCorrection,
 } from "../../model/time/time-record.js";
 import { createLocation, type IndexExpiries, type Location } from "../key-index.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyWords } from "../keys/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";

@@ -7,6 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { IndexState, Manifest } from "../../files/format/manifest.js";
+import { type RunLayout, runFileName } from "../../files/format/run-format.js";
 import type { BitcaskError } from "../../model/errors.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IndexStats } from "../../model/stats.js";
@@ -21,8 +22,8 @@ import {
   type RecordPlace,
   unordered,
 } from "../key-index.js";
-import { type KeyInput, KeyProbe } from "../memory/tables/key-probe.js";
-import { SnapshotRegistry } from "../memory/tables/snapshot-registry.js";
+import { type KeyInput, KeyProbe } from "../keys/key-probe.js";
+import { SnapshotRegistry } from "../snapshot-registry.js";
 import type { ChangedKeys } from "./changed-keys.js";
 import { DiskCursor } from "./disk-cursor.js";
 import { DiskExpiries } from "./disk-expiries.js";
@@ -34,7 +35,6 @@ import { PinnedLayers, type Table } from "./pinned-layers.js";
 import type { ReplayCounts } from "./replay-counts.js";
 import { ABSENT, DELETED, FOUND, type Lookup, UNCACHED } from "./runs/run.js";
 import type { RunFiles } from "./runs/run-files.js";
-import { type RunLayout, runFileName } from "./runs/run-format.js";
 import { RunKey } from "./runs/run-key.js";
 import type { RunSet } from "./runs/run-set.js";
 import { RunTree } from "./runs/run-tree.js";

@@ -1,5 +1,5 @@
 import type { IndexSnapshot } from "../key-index.js";
-import { snapshotGone } from "../memory/tables/snapshot-registry.js";
+import { snapshotGone } from "../snapshot-registry.js";
 import { Memtable } from "./memtable.js";
 import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 

@@ -2,7 +2,7 @@
  * Ranges in which scans found only tombstones. Later scans jump over them; otherwise every read of a
  * queue's head would pass all entries removed since the last compaction.
  */
-import { compareKeyWords, type KeyWords, prefixOf } from "../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords, prefixOf } from "../keys/key-words.js";
 import type { MemoryPool } from "./memory-pool.js";
 
 /** A store keeps this many even if other stores have used up the pool's share. */

@@ -4,11 +4,11 @@
  * removes after a crash because no manifest names them.
  */
 
+import type { RunInfo } from "../../files/format/run-format.js";
 import type { WorkSlices } from "../../model/work-slices.js";
 import { createLocation, type Location } from "../key-index.js";
-import { compareKeyWords, type KeyWords } from "../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords } from "../keys/key-words.js";
 import type { RunFiles } from "./runs/run-files.js";
-import type { RunInfo } from "./runs/run-format.js";
 import { RunKey } from "./runs/run-key.js";
 import { RunSet } from "./runs/run-set.js";
 import { RunWriter } from "./runs/run-writer.js";

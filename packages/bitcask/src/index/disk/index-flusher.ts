@@ -11,16 +11,15 @@ import { guardListener } from "@titan/platform";
 import type { StoreParts } from "../../engine/store-parts.js";
 import type { WriteQueue } from "../../engine/write/write-queue.js";
 import type { IndexState } from "../../files/format/manifest.js";
-import { withProgress } from "../../files/manifest-store.js";
+import type { RunInfo, RunLayout } from "../../files/format/run-format.js";
+import { indexedFileOf, withIndexState, withProgress } from "../../files/manifest-store.js";
 import type { BitcaskError } from "../../model/errors.js";
 import { isOutOfSpace, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { type DiskIndex, type IndexListener, isRunDamage } from "./disk-index.js";
 import { reservedBytes, surplusBytes } from "./index-space.js";
-import { indexedFileOf, withIndexState } from "./index-state.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";
-import type { RunInfo, RunLayout } from "./runs/run-format.js";
 import { RunWriter } from "./runs/run-writer.js";
 
 /** The most data that one memtable covers. Opening replays at most two. */

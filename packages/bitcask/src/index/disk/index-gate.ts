@@ -5,7 +5,7 @@ import type { RecordBuffer } from "../../engine/write/record-buffer.js";
 import { CONTROL, createRecordHeader } from "../../files/format/record-format.js";
 import { asNotApplied, rejection } from "../../model/errors.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
-import { KeySlice } from "../memory/tables/key-probe.js";
+import { KeySlice } from "../keys/key-probe.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { IndexFlusher } from "./index-flusher.js";
 

@@ -1,11 +1,11 @@
 /** Merges the memtables and runs of a snapshot. For each key, the newest layer wins. */
 
+import { PAGE_BYTES } from "../../files/format/run-format.js";
 import type { Location } from "../key-index.js";
-import type { RangeEnd } from "../memory/tables/key-range.js";
-import { compareKeyWords, type KeyWords } from "../memory/tables/key-words.js";
+import type { RangeEnd } from "../key-range.js";
+import { compareKeyWords, type KeyWords } from "../keys/key-words.js";
 import { MemtableCursor } from "./memtable-cursor.js";
 import type { Layers, Table } from "./pinned-layers.js";
-import { PAGE_BYTES } from "./runs/run-format.js";
 import { SpilledCursor, SpilledTable } from "./spilled-table.js";
 
 export interface LayerEntry {

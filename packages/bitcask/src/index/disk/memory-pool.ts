@@ -1,6 +1,6 @@
 /** Divides an `IndexMemory` between the block cache and the memtables and scans of its stores. */
 
-import type { IndexMemory } from "./index-memory.js";
+import type { IndexMemory } from "../../model/index-memory.js";
 import { BlockCache } from "./runs/block-cache.js";
 
 /** The share of all active memtables. Those being flushed take as much again. */

@@ -1,5 +1,5 @@
 import { createLocation, type Location } from "../key-index.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyWords } from "../keys/key-words.js";
 import type { Memtable } from "./memtable.js";
 import { compareEntries, KEY, LENGTH_MASK, META, rankOf } from "./memtable-order.js";
 import { RunKey } from "./runs/run-key.js";

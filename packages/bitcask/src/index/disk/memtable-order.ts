@@ -2,7 +2,7 @@
  * The key order of a memtable. New entries are sorted in small batches, and segments of similar size
  * are merged up to a limit, so that neither a write nor a scan ever sorts the whole table.
  */
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyWords } from "../keys/key-words.js";
 
 /** Where an entry has its key and the key's length; see `memtable.ts`. */
 export const META = 9;

@@ -9,8 +9,8 @@
  * ```
  */
 import type { Location } from "../key-index.js";
-import type { KeyProbe } from "../memory/tables/key-probe.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyProbe } from "../keys/key-probe.js";
+import type { KeyWords } from "../keys/key-words.js";
 import { KEY, LENGTH_MASK, META, MemtableOrder } from "./memtable-order.js";
 
 const POSITION = 4;

@@ -1,21 +1,21 @@
 /** Builds the disk index from hints and data files. It counts only once a manifest names it. */
 
-import { type FileScan, hintEntryFault, loadRecords } from "../../engine/open/file-loader.js";
-import type { LoadedRecord } from "../../engine/open/index-loader.js";
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import { hintedRecordSize } from "../../files/format/hint-format.js";
 import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
+import type { RunLayout } from "../../files/format/run-format.js";
 import { HintCursor } from "../../files/hint-cursor.js";
 import type { LogParts } from "../../files/log-parts.js";
 import type { IgnoredFile } from "../../model/stats.js";
 import { readFault } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { createLocation, type Location } from "../key-index.js";
-import type { KeySlice } from "../memory/tables/key-probe.js";
+import type { KeySlice } from "../keys/key-probe.js";
+import { type FileScan, hintEntryFault, loadRecords } from "../load/file-loader.js";
+import type { LoadedRecord } from "../load/index-loader.js";
 import { ExternalSort, type SortLimits } from "./external-sort.js";
 import type { RunFiles } from "./runs/run-files.js";
-import type { RunLayout } from "./runs/run-format.js";
 import { RunKey } from "./runs/run-key.js";
 import { layoutOf } from "./runs/run-sizes.js";
 

@@ -4,7 +4,7 @@
  * spreads the cost of the seek that resumes it.
  */
 import { createLocation, type Location } from "../key-index.js";
-import type { RangeEnd } from "../memory/tables/key-range.js";
+import type { RangeEnd } from "../key-range.js";
 import { type LayerEntry, LayerMerge } from "./layer-merge.js";
 import type { MemoryPool } from "./memory-pool.js";
 import { copyLocation } from "./memtable-cursor.js";

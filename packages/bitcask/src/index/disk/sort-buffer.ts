@@ -1,5 +1,5 @@
 import type { Location } from "../key-index.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyWords } from "../keys/key-words.js";
 
 /** An entry has three doubles (sequence, position, expiry), and then these 32-bit words. */
 const FILE_ID = 6;

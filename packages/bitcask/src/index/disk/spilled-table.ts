@@ -7,14 +7,15 @@
  * versions: number, ~epoch  → location or tombstone
  * ```
  */
+
+import type { RunInfo } from "../../files/format/run-format.js";
 import { createLocation, type Location } from "../key-index.js";
-import type { KeyWords } from "../memory/tables/key-words.js";
+import type { KeyWords } from "../keys/key-words.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";
 import type { MergeCursor } from "./runs/merge-cursor.js";
 import { ABSENT, DELETED, FOUND, type Lookup, Run } from "./runs/run.js";
 import type { RunFiles } from "./runs/run-files.js";
-import type { RunInfo } from "./runs/run-format.js";
 import { RunKey } from "./runs/run-key.js";
 import { RunSet } from "./runs/run-set.js";
 import { RunWriter } from "./runs/run-writer.js";

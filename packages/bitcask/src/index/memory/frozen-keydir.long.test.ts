@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { SeededRandom, seedFrom } from "../../testing/index.js";
+import { createLocation } from "../location.js";
+import { TableWriter } from "../tables/table-image.js";
 import { Keydir } from "./keydir.js";
-import { createLocation } from "./location.js";
-import { TableWriter } from "./tables/table-image.js";
 
 const SEED = seedFrom(process.env, 1);
 

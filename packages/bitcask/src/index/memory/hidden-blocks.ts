@@ -4,10 +4,10 @@
  * newer than the cursor's snapshot.
  */
 
+import type { KeyWords } from "../keys/key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
 import { DEAD } from "./record-table.js";
-import type { KeyWords } from "./tables/key-words.js";
 
 export const BLOCK_RECORDS = 256;
 

@@ -1,13 +1,13 @@
 import type { CursorOptions, IndexCursor, IndexSnapshot } from "../key-index.js";
+import { type RangeEnd, toKeyRange } from "../key-range.js";
+import type { Location } from "../location.js";
+import { snapshotGone } from "../snapshot-registry.js";
 import { BLOCK_RECORDS } from "./hidden-blocks.js";
 import type { KeyOrder } from "./key-order.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
-import type { Location } from "./location.js";
 import { touchRecords } from "./record-batch.js";
 import { DEAD } from "./record-table.js";
-import { type RangeEnd, toKeyRange } from "./tables/key-range.js";
-import { snapshotGone } from "./tables/snapshot-registry.js";
 
 /** Rows that are prefetched at once. */
 const ROWS_AHEAD = 32;

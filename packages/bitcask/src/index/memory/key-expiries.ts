@@ -2,11 +2,11 @@
 
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
 import type { IndexExpiries } from "../key-index.js";
+import type { KeyProbe } from "../keys/key-probe.js";
+import type { KeyWords } from "../keys/key-words.js";
+import { createLocation, type Location } from "../location.js";
 import type { KeydirTables } from "./keydir-tables.js";
-import { createLocation, type Location } from "./location.js";
 import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";
-import type { KeyProbe } from "./tables/key-probe.js";
-import type { KeyWords } from "./tables/key-words.js";
 
 /** How keys are taken out of the keydir. */
 interface KeyRemoval {

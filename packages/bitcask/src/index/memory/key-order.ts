@@ -11,16 +11,17 @@
  * have become small join a neighbour.
  */
 
+import { bytesOf } from "../../model/bytes.js";
 import type { IdRange } from "../key-index.js";
+import { MAX_KEY_BYTES } from "../keys/key-probe.js";
+import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "../keys/key-words.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf.js";
 import { LeafSort } from "./leaf-sort.js";
 import { sweepDead } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
-import { MAX_KEY_BYTES } from "./tables/key-probe.js";
-import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "./tables/key-words.js";
-import type { MemoryBudget } from "./tables/memory-budget.js";
-import { bytesOf, type TableReader, type TableWriter } from "./tables/table-image.js";
 
 /** Records sampled to find quartiles. The parts then nearly always hold 11 to 39 % each. */
 const SAMPLE_RECORDS = 63;

@@ -1,10 +1,10 @@
 import type { BulkLoad, IdRange } from "../key-index.js";
+import { KeySlice } from "../keys/key-probe.js";
+import { compareKeyWords, type KeyWords, shortestBetween } from "../keys/key-words.js";
+import { checkLocation, createLocation, type Location } from "../location.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { LEAF_RECORDS, Leaf } from "./leaf.js";
-import { checkLocation, createLocation, type Location } from "./location.js";
 import { BYTES_PER_KEY, type RecordTable, TOMBSTONE } from "./record-table.js";
-import { KeySlice } from "./tables/key-probe.js";
-import { compareKeyWords, type KeyWords, shortestBetween } from "./tables/key-words.js";
 
 /** Entries are collected in batches of this size, whose hash slots fit the first-level cache. */
 const BATCH = 256;

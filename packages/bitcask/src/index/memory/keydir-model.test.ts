@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { isBitcaskError } from "../../model/errors.js";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation, type Location } from "../location.js";
+import type { KeydirSnapshot } from "../snapshot-registry.js";
 import { Keydir } from "./keydir.js";
-import { createLocation, type Location } from "./location.js";
-import type { KeydirSnapshot } from "./tables/snapshot-registry.js";
 
 // A crowded machine may take long; what is tested is not time.
 vi.setConfig({ testTimeout: 120_000 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation, type Location } from "../location.js";
 import { Keydir } from "./keydir.js";
-import { createLocation, type Location } from "./location.js";
 
 /** `TITAN_SEED` or a fresh one, printed so that a failure can be replayed. */
 const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);

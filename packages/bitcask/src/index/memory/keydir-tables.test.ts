@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation } from "../location.js";
+import { TableReader, TableWriter } from "../tables/table-image.js";
 import { Keydir } from "./keydir.js";
-import { createLocation } from "./location.js";
-import { TableReader, TableWriter } from "./tables/table-image.js";
 
 function savedNumbers(): number[] {
   const keydir = new Keydir({ random: new SeededRandom(1) });

@@ -1,13 +1,13 @@
+import type { HashSeed } from "../keys/half-siphash.js";
+import { KeyProbe } from "../keys/key-probe.js";
+import { SnapshotRegistry } from "../snapshot-registry.js";
+import { HashIndex } from "../tables/hash-index.js";
+import { MemoryBudget } from "../tables/memory-budget.js";
+import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { HiddenBlocks } from "./hidden-blocks.js";
 import { KeyOrder } from "./key-order.js";
 import type { ResolvedKeydirOptions } from "./keydir-options.js";
 import { RecordTable } from "./record-table.js";
-import type { HashSeed } from "./tables/half-siphash.js";
-import { HashIndex } from "./tables/hash-index.js";
-import { KeyProbe } from "./tables/key-probe.js";
-import { MemoryBudget } from "./tables/memory-budget.js";
-import { SnapshotRegistry } from "./tables/snapshot-registry.js";
-import type { TableReader, TableWriter } from "./tables/table-image.js";
 import { VersionHistory } from "./version-history.js";
 
 /**

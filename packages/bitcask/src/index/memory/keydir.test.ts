@@ -4,8 +4,8 @@ import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
 import { isBitcaskError } from "../../model/errors.js";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation, type Location } from "../location.js";
 import { Keydir } from "./keydir.js";
-import { createLocation, type Location } from "./location.js";
 
 function createKeydir(options = {}): Keydir {
   return new Keydir({ random: new SeededRandom(1) }, options);

@@ -20,19 +20,25 @@ import type {
   MemoryIndex,
 } from "../key-index.js";
 import { unordered } from "../key-index.js";
-import { KeyCursor } from "./key-cursor.js";
-import { KeyExpiries } from "./key-expiries.js";
-import type { KeyOrder } from "./key-order.js";
-import { KeydirLoader } from "./keydir-loader.js";
-import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
-import { KeydirTables } from "./keydir-tables.js";
+import { type KeyInput, KeyProbe } from "../keys/key-probe.js";
 import {
   checkLocation,
   checkPlace,
   createLocation,
   type Location,
   type RecordPlace,
-} from "./location.js";
+} from "../location.js";
+import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "../snapshot-registry.js";
+import { FrozenTables } from "../tables/frozen-tables.js";
+import type { HashIndex } from "../tables/hash-index.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import type { TableReader, TableWriter } from "../tables/table-image.js";
+import { KeyCursor } from "./key-cursor.js";
+import { KeyExpiries } from "./key-expiries.js";
+import type { KeyOrder } from "./key-order.js";
+import { KeydirLoader } from "./keydir-loader.js";
+import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
+import { KeydirTables } from "./keydir-tables.js";
 import { Prefetcher } from "./record-batch.js";
 import {
   BYTES_PER_KEY,
@@ -43,16 +49,6 @@ import {
   TOMBSTONE,
 } from "./record-table.js";
 import { suffixBytes } from "./suffix-arena.js";
-import { FrozenTables } from "./tables/frozen-tables.js";
-import type { HashIndex } from "./tables/hash-index.js";
-import { type KeyInput, KeyProbe } from "./tables/key-probe.js";
-import type { MemoryBudget } from "./tables/memory-budget.js";
-import {
-  type KeydirSnapshot,
-  type SnapshotRegistry,
-  snapshotGone,
-} from "./tables/snapshot-registry.js";
-import type { TableReader, TableWriter } from "./tables/table-image.js";
 import type { VersionHistory } from "./version-history.js";
 
 /** At the memory limit, dead records are swept once they exceed this share of the live ones. */

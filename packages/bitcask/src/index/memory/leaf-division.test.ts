@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { KeyProbe } from "../keys/key-probe.js";
+import { MemoryBudget } from "../tables/memory-budget.js";
 import { createLeaf, LEAF_RECORDS, LeafDivision, PARTS } from "./leaf.js";
 import { RecordTable } from "./record-table.js";
-import { KeyProbe } from "./tables/key-probe.js";
-import { MemoryBudget } from "./tables/memory-budget.js";
 
 test.each([
   ["of chance", 8, ""],

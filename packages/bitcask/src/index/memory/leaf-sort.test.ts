@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation } from "../location.js";
 import { Keydir } from "./keydir.js";
-import { createLocation } from "./location.js";
 
 /** The keys as the order has them, by way of its sorting. */
 function sorted(keys: readonly Buffer[]): Buffer[] {

@@ -1,9 +1,9 @@
 import type { IdRange } from "../key-index.js";
+import { headOf, type KeyWords, wordAt } from "../keys/key-words.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import type { ImageBlock } from "../tables/table-image.js";
 import { gatherHeads } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
-import { headOf, type KeyWords, wordAt } from "./tables/key-words.js";
-import type { MemoryBudget } from "./tables/memory-budget.js";
-import type { ImageBlock } from "./tables/table-image.js";
 
 /** Most records per leaf. The first scan of a leaf sorts them, which takes about 1 ms. */
 export const LEAF_RECORDS = 8192;

@@ -1,10 +1,10 @@
 /** Work on many records at once, in tight loops whose cache misses overlap. */
 
 import { type IdRange, type KeyPrefetcher, PREFETCH_KEYS } from "../key-index.js";
+import type { KeyInput } from "../keys/key-probe.js";
+import { headOf } from "../keys/key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { RecordTable } from "./record-table.js";
-import type { KeyInput } from "./tables/key-probe.js";
-import { headOf } from "./tables/key-words.js";
 
 /** Records freed at once: their numbers stay in the first-level cache. */
 const SWEEP_RECORDS = 1024;

@@ -3,8 +3,9 @@
  * an image are made, and read, when one of their records is first needed.
  */
 
-import type { MemoryBudget } from "./tables/memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./tables/table-image.js";
+import { bytesOf } from "../../model/bytes.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import { ImageBlocks, type TableReader, type TableWriter } from "../tables/table-image.js";
 
 export const RECORD_WORDS = 10;
 export const CHUNK_BITS = 15;

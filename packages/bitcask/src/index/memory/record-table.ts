@@ -19,14 +19,14 @@
  * key, a kept old version (`VersionHistory`), or dead (left the hash, still named by the order).
  */
 
-import type { Location } from "./location.js";
+import type { KeyProbe } from "../keys/key-probe.js";
+import { compareWords, type KeyWords } from "../keys/key-words.js";
+import type { Location } from "../location.js";
+import { indexFull, type MemoryBudget } from "../tables/memory-budget.js";
+import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { CHUNK_MASK, moveRecords, RECORD_WORDS, RecordChunks } from "./record-chunks.js";
 import { SparseColumn } from "./sparse-column.js";
 import { SuffixArena, suffixBytes } from "./suffix-arena.js";
-import type { KeyProbe } from "./tables/key-probe.js";
-import { compareWords, type KeyWords } from "./tables/key-words.js";
-import { indexFull, type MemoryBudget } from "./tables/memory-budget.js";
-import type { TableReader, TableWriter } from "./tables/table-image.js";
 
 const MAX_RECORDS = 0x7fff_ffff;
 /** A record with its average share of the hash table and the order. A key's suffix comes on top. */

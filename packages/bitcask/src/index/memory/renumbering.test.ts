@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { createLocation, type Location } from "../location.js";
+import { TableReader, TableWriter } from "../tables/table-image.js";
 import { Keydir } from "./keydir.js";
-import { createLocation, type Location } from "./location.js";
-import { TableReader, TableWriter } from "./tables/table-image.js";
 
 type Model = Map<string, Location>;
 

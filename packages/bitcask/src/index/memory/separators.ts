@@ -6,14 +6,8 @@
  */
 
 import type { IdRange } from "../key-index.js";
+import { compareKeyWords, compareWords, headOf, type KeyWords, wordAt } from "../keys/key-words.js";
 import type { RecordTable } from "./record-table.js";
-import {
-  compareKeyWords,
-  compareWords,
-  headOf,
-  type KeyWords,
-  wordAt,
-} from "./tables/key-words.js";
 
 /** A coarse head is the first 31 bits of a head. */
 const HEADS_PER_COARSE = 2 ** 21;

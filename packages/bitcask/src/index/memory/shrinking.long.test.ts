@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "@titan/platform/testing";
 import { expect, test } from "vitest";
+import { createLocation } from "../location.js";
 import { Keydir } from "./keydir.js";
-import { createLocation } from "./location.js";
 
 const MAX_BYTES = 6 * 1024 * 1024;
 

@@ -1,6 +1,7 @@
+import { bytesOf } from "../../model/bytes.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import { ImageBlocks, type TableReader, type TableWriter } from "../tables/table-image.js";
 import { CHUNK_BITS, CHUNK_MASK } from "./record-chunks.js";
-import type { MemoryBudget } from "./tables/memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./tables/table-image.js";
 
 /** Most blocks in a column; enough for 2^31 rows. */
 const MAX_BLOCKS = 2 ** 16;

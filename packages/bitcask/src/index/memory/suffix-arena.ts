@@ -13,8 +13,9 @@
  * about to give back. Above the budget's limit, a 32nd of that limit takes the place of the third.
  */
 
-import { indexFull, type MemoryBudget } from "./tables/memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./tables/table-image.js";
+import { bytesOf } from "../../model/bytes.js";
+import { indexFull, type MemoryBudget } from "../tables/memory-budget.js";
+import { ImageBlocks, type TableReader, type TableWriter } from "../tables/table-image.js";
 
 const ARENA_BITS = 18;
 const CHUNK_WORDS = 1 << ARENA_BITS;

@@ -1,7 +1,7 @@
 import { SeededRandom } from "@titan/platform/testing";
 import { expect, test, vi } from "vitest";
+import { createLocation } from "../location.js";
 import { Keydir } from "./keydir.js";
-import { createLocation } from "./location.js";
 import { RecordTable } from "./record-table.js";
 
 test("a write does not walk the versions that many snapshots keep of a hot key", () => {

@@ -19,10 +19,10 @@
  * open or recently closed snapshots; the front of the queue is the end of its key's chain.
  */
 
+import type { SnapshotRegistry } from "../snapshot-registry.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
 import { SparseColumn } from "./sparse-column.js";
-import type { SnapshotRegistry } from "./tables/snapshot-registry.js";
 
 const OLDER = 0;
 const OWNER = 1;

@@ -1,8 +1,8 @@
 import { ByteView } from "../../../files/format/byte-view.js";
-import type { KeyWords } from "../../memory/tables/key-words.js";
+import { BLOCK_HEADER_BYTES } from "../../../files/format/run-format.js";
+import type { KeyWords } from "../../keys/key-words.js";
 import { Header, LONG_KEY } from "./block-reader.js";
 import { expiryOf, Tag } from "./entry-value.js";
-import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 
 /** Builds one block after another from entries in ascending order. */

@@ -6,7 +6,7 @@
  * A page number is valid only until the next call of `take`, `resize` or `charge`.
  */
 import { ByteView } from "../../../files/format/byte-view.js";
-import { PAGE_BYTES } from "./run-format.js";
+import { PAGE_BYTES } from "../../../files/format/run-format.js";
 
 const SLAB_SHIFT = 7;
 const SLAB_PAGES = 1 << SLAB_SHIFT;

@@ -3,9 +3,10 @@
  * and copied four bytes at a time. The restart table follows the entries, which makes it safe to
  * read up to three bytes beyond one.
  */
-import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
+
+import { BLOCK_HEADER_BYTES } from "../../../files/format/run-format.js";
+import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { Tag } from "./entry-value.js";
-import { BLOCK_HEADER_BYTES } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 
 /** A first byte of this value announces the long form of an entry's header. */

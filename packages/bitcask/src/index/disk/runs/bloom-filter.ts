@@ -2,7 +2,7 @@
  * A blocked Bloom filter: all bits of a key lie in one line of 64 bytes. The hash selects the page
  * and the line, so a probe needs no search and touches one cache line.
  */
-import type { KeyWords } from "../../memory/tables/key-words.js";
+import type { KeyWords } from "../../keys/key-words.js";
 
 export const LINE_BYTES = 64;
 /** Large allocations start 16 bytes into a page of memory, so this aligns the lines. */

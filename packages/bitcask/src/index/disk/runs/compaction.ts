@@ -7,7 +7,7 @@
  */
 
 import type { WorkSlices } from "../../../model/work-slices.js";
-import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { Tag } from "./entry-value.js";
 import { type MergeInput, MergeQueue } from "./merge-queue.js";
 import { Run, runIndexFor, sumOf, type Tier } from "./run.js";

@@ -1,6 +1,6 @@
 import type { ByteView } from "../../../files/format/byte-view.js";
 import type { Location } from "../../key-index.js";
-import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { type BlockCache, DATA, METADATA } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
 import { readLocation, Tag } from "./entry-value.js";

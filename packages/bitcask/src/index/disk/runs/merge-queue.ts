@@ -1,4 +1,4 @@
-import { compareKeyWords } from "../../memory/tables/key-words.js";
+import { compareKeyWords } from "../../keys/key-words.js";
 import type { BlockReader } from "./block-reader.js";
 
 export interface MergeInput<Source> {

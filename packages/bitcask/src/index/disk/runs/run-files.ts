@@ -10,10 +10,15 @@ import type { Descriptors, Reopenable } from "../../../files/descriptors.js";
 import { FileCipher } from "../../../files/encryption/file-cipher.js";
 import type { KeyRing } from "../../../files/encryption/key-ring.js";
 import { WHOLE_STORE } from "../../../files/encryption/sealed-file.js";
+import {
+  type RunInfo,
+  type RunLayout,
+  runFileName,
+  runIdOf,
+} from "../../../files/format/run-format.js";
 import { type BitcaskError, corruption, storeClosed } from "../../../model/errors.js";
 import { readFailure, writeFailure } from "../../../model/system/io-errors.js";
 import type { BlockCache } from "./block-cache.js";
-import { type RunInfo, type RunLayout, runFileName, runIdOf } from "./run-format.js";
 import { type RunSizes, sizesFor } from "./run-sizes.js";
 
 export interface RunFilesOptions {

@@ -1,4 +1,4 @@
-import type { KeyWords } from "../../memory/tables/key-words.js";
+import type { KeyWords } from "../../keys/key-words.js";
 
 /** A reusable key that grows as needed. */
 export class RunKey implements KeyWords {

@@ -1,10 +1,15 @@
 import { type FileHandle, syncNames } from "@titan/platform";
 import { ByteView } from "../../../files/format/byte-view.js";
 import { TAG_BYTES } from "../../../files/format/record-format.js";
+import {
+  BlockSeal,
+  encodeFooter,
+  FOOTER_BYTES,
+  type RunInfo,
+} from "../../../files/format/run-format.js";
 import type { BitcaskError } from "../../../model/errors.js";
 import { toBitcaskError, writeFailure } from "../../../model/system/io-errors.js";
 import type { RunFiles } from "./run-files.js";
-import { BlockSeal, encodeFooter, FOOTER_BYTES, type RunInfo } from "./run-format.js";
 
 interface OpenRun {
   readonly id: number;

@@ -1,5 +1,6 @@
+import type { RunLayout } from "../../../files/format/run-format.js";
 import { createLocation, type Location } from "../../key-index.js";
-import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { pageStart } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
 import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
@@ -7,7 +8,6 @@ import { expiryOf, readLocation } from "./entry-value.js";
 import { MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
 import { ABSENT, type Lookup, MissingBlock, Run, runIndexFor, type Tier, UNCACHED } from "./run.js";
 import type { RunFiles } from "./run-files.js";
-import type { RunLayout } from "./run-format.js";
 import { TierScanner } from "./tier-scanner.js";
 
 /** As {@link RunLayout}. */

@@ -1,6 +1,6 @@
 /** The sizes of blocks, runs and levels. Readers do not depend on them. */
 import { TAG_BYTES } from "../../../files/format/record-format.js";
-import { PAGE_BYTES, type RunInfo, type RunLayout } from "./run-format.js";
+import { PAGE_BYTES, type RunInfo, type RunLayout } from "../../../files/format/run-format.js";
 
 export interface RunSizes {
   readonly memtableEntries: number;

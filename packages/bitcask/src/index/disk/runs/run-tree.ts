@@ -2,6 +2,8 @@
  * The current runs of a store, and their compaction in the background. Changes are committed one at
  * a time. Compactions of different levels run concurrently, so a long one does not hold up flushes.
  */
+
+import type { RunInfo, RunLayout } from "../../../files/format/run-format.js";
 import { storeClosed } from "../../../model/errors.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../../model/work-slices.js";
 import {
@@ -14,7 +16,6 @@ import {
 import { backlogBytes, dueLevels, pressureOf } from "./compaction-policy.js";
 import { Run, sumOf, type Tier } from "./run.js";
 import type { LookupCounters, RunFiles } from "./run-files.js";
-import type { RunInfo, RunLayout } from "./run-format.js";
 import { type Levels, RunSet } from "./run-set.js";
 import type { RunSizes } from "./run-sizes.js";
 

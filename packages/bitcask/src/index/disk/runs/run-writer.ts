@@ -1,7 +1,8 @@
 import { ByteView } from "../../../files/format/byte-view.js";
+import { FOOTER_BYTES, type RunInfo, SUMMARY } from "../../../files/format/run-format.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../../model/work-slices.js";
 import type { Location } from "../../key-index.js";
-import { compareKeyWords, type KeyWords, shortestBetween } from "../../memory/tables/key-words.js";
+import { compareKeyWords, type KeyWords, shortestBetween } from "../../keys/key-words.js";
 import { BlockBuilder } from "./block-builder.js";
 import {
   addToLine,
@@ -15,7 +16,6 @@ import {
 } from "./bloom-filter.js";
 import { Tag, writeLocation, writePointer, writeTombstone } from "./entry-value.js";
 import type { RunFiles } from "./run-files.js";
-import { FOOTER_BYTES, type RunInfo, SUMMARY } from "./run-format.js";
 import { RunKey } from "./run-key.js";
 import { RunOutput } from "./run-output.js";
 import type { RunSizes } from "./run-sizes.js";

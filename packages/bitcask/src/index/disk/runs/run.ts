@@ -1,12 +1,5 @@
 /** Reads one run. Nothing is read before its first use, and the cache may unload it again. */
 import { ByteView } from "../../../files/format/byte-view.js";
-import type { Location } from "../../key-index.js";
-import { compareKeyWords, type KeyWords } from "../../memory/tables/key-words.js";
-import { type BlockCache, type BlockClass, DATA, METADATA, pageStart } from "./block-cache.js";
-import { BlockReader, findValue } from "./block-reader.js";
-import { FIRST_LINE, LINE_BYTES, lineMayHold, lineOf, pageOf } from "./bloom-filter.js";
-import { pointerOffset, pointerSize, readLocation } from "./entry-value.js";
-import type { RunFiles } from "./run-files.js";
 import {
   BlockSeal,
   FOOTER_BYTES,
@@ -15,7 +8,14 @@ import {
   PAGE_BYTES,
   type RunInfo,
   SUMMARY,
-} from "./run-format.js";
+} from "../../../files/format/run-format.js";
+import type { Location } from "../../key-index.js";
+import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
+import { type BlockCache, type BlockClass, DATA, METADATA, pageStart } from "./block-cache.js";
+import { BlockReader, findValue } from "./block-reader.js";
+import { FIRST_LINE, LINE_BYTES, lineMayHold, lineOf, pageOf } from "./bloom-filter.js";
+import { pointerOffset, pointerSize, readLocation } from "./entry-value.js";
+import type { RunFiles } from "./run-files.js";
 import { RunKey } from "./run-key.js";
 
 export const ABSENT = 0;

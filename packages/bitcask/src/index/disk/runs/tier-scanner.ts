@@ -1,7 +1,7 @@
 import { ByteView } from "../../../files/format/byte-view.js";
+import { BLOCK_HEADER_BYTES } from "../../../files/format/run-format.js";
 import { BlockReader } from "./block-reader.js";
 import type { Run, Tier } from "./run.js";
-import { BLOCK_HEADER_BYTES } from "./run-format.js";
 
 const EMPTY = ByteView.allocate(0);
 

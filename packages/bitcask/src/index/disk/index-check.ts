@@ -7,27 +7,25 @@
  *   deletion shares its bucket.
  */
 
-import type { DirectoryContext } from "../../engine/open/directory.js";
 import { dataFileName } from "../../files/data-file.js";
 import { Descriptors } from "../../files/descriptors.js";
 import type { KeyRing } from "../../files/encryption/key-ring.js";
 import { type IndexState, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
 import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
 import type { RecordVisitor } from "../../files/record-scanner.js";
-import { BlockCache } from "../../index/disk/runs/block-cache.js";
-import { FOUND } from "../../index/disk/runs/run.js";
-import { RunFiles } from "../../index/disk/runs/run-files.js";
-import { RunKey } from "../../index/disk/runs/run-key.js";
-import { RunSet } from "../../index/disk/runs/run-set.js";
-import { runSizes } from "../../index/disk/runs/run-sizes.js";
-import { SortBuffer } from "../../index/disk/sort-buffer.js";
-import { createLocation, type Location } from "../../index/key-index.js";
-import { halfSipHash } from "../../index/memory/tables/half-siphash.js";
-import type { KeyWords } from "../../index/memory/tables/key-words.js";
 import type { BitcaskPorts } from "../../model/options.js";
 import { isDamage } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import type { MemberFile } from "./store-survey.js";
+import { createLocation, type Location } from "../key-index.js";
+import { halfSipHash } from "../keys/half-siphash.js";
+import type { KeyWords } from "../keys/key-words.js";
+import { BlockCache } from "./runs/block-cache.js";
+import { FOUND } from "./runs/run.js";
+import { RunFiles } from "./runs/run-files.js";
+import { RunKey } from "./runs/run-key.js";
+import { RunSet } from "./runs/run-set.js";
+import { runSizes } from "./runs/run-sizes.js";
+import { SortBuffer } from "./sort-buffer.js";
 
 /** Records are looked up in sorted batches of this size, so that runs are read in order. */
 const BATCH_BYTES = 32 * 1024 * 1024;
@@ -36,7 +34,9 @@ const MAX_BUCKETS = 2 ** 20;
 const ENTRIES_PER_STEP = 64;
 const SEED = { k0: 0, k1: 0 };
 
-export type CheckContext = DirectoryContext & Pick<BitcaskPorts, "clock" | "random">;
+export interface CheckContext extends Pick<BitcaskPorts, "fileSystem" | "clock" | "random"> {
+  readonly directory: string;
+}
 
 /** Receives the valid records of one data file. */
 export interface RecordObserver {
@@ -97,9 +97,9 @@ export class IndexCheck {
     return check;
   }
 
-  observerOf({ id, header }: MemberFile): RecordObserver {
+  observerOf(id: number, isMerged: boolean): RecordObserver {
     const { replayFileId, replayPosition, highestSequence } = this.#state;
-    const isCovered = header?.isMerged === true || id < replayFileId;
+    const isCovered = isMerged || id < replayFileId;
     const end = isCovered ? Number.POSITIVE_INFINITY : id === replayFileId ? replayPosition : 0;
     const key = new RunKey();
     const location = { ...createLocation(), fileId: id };
@@ -107,7 +107,7 @@ export class IndexCheck {
       visit: (record, buffer, at, position) => {
         if (position >= end || record.flags & CONTROL || this.damage !== undefined) return;
         // A merge may have copied records that are still to be replayed from its inputs.
-        if (header?.isMerged && record.sequence > highestSequence) return;
+        if (isMerged && record.sequence > highestSequence) return;
         location.position = position;
         location.size = record.flags & TOMBSTONE ? 0 : record.recordSize;
         location.sequence = record.sequence;

@@ -4,9 +4,9 @@
  */
 import type { DataFile } from "../../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
-import { type BulkLoad, createLocation, type MemoryIndex } from "../../index/key-index.js";
-import { copyKey, KeySlice } from "../../index/memory/tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
+import { type BulkLoad, createLocation, type MemoryIndex } from "../key-index.js";
+import { copyKey, KeySlice } from "../keys/key-probe.js";
 
 /** A record, seen in a data file or in a hint. */
 export interface LoadedRecord {

@@ -2,10 +2,10 @@
 
 import type { KeyObject } from "node:crypto";
 import { seal, unseal } from "@titan/platform";
-import type { ByteView } from "../../../files/format/byte-view.js";
-import { crc32Of } from "../../../files/format/crc32.js";
-import { fileHeaderFault, sealHeader } from "../../../files/format/file-header.js";
-import { NONCE_BYTES, TAG_BYTES } from "../../../files/format/record-format.js";
+import type { ByteView } from "./byte-view.js";
+import { crc32Of } from "./crc32.js";
+import { fileHeaderFault, sealHeader } from "./file-header.js";
+import { NONCE_BYTES, TAG_BYTES } from "./record-format.js";
 
 /** What the manifest records about a run. It reveals no key. */
 export interface RunInfo {

@@ -1,6 +1,6 @@
-import type { ResolvedOptions } from "../../model/options.js";
-import type { MemoryIndex } from "../key-index.js";
-import { Keydir } from "./keydir.js";
+import type { ResolvedOptions } from "../model/options.js";
+import type { MemoryIndex } from "./key-index.js";
+import { Keydir } from "./memory/keydir.js";
 
 type IndexOptions = Pick<ResolvedOptions, "random" | "ordered" | "maxKeydirBytes">;
 

@@ -1,7 +1,7 @@
 /** The bounds of a scan as key words. */
-import type { CursorOptions } from "../../key-index.js";
-import type { KeyProbe } from "./key-probe.js";
-import { compareKeyWords, type KeyWords, prefixOf } from "./key-words.js";
+import type { CursorOptions } from "./key-index.js";
+import type { KeyProbe } from "./keys/key-probe.js";
+import { compareKeyWords, type KeyWords, prefixOf } from "./keys/key-words.js";
 
 export interface RangeEnd {
   readonly key: KeyWords;

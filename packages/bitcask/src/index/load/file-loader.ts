@@ -36,9 +36,9 @@ import {
   type ScanSource,
   scanRecords,
 } from "../../files/record-scanner.js";
-import { KeySlice } from "../../index/memory/tables/key-probe.js";
 import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { WorkSlices } from "../../model/work-slices.js";
+import { KeySlice } from "../keys/key-probe.js";
 import { BatchAssembler } from "./batch-assembler.js";
 import type { RecordSink } from "./index-loader.js";
 

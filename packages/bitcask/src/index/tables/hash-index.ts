@@ -14,10 +14,11 @@
  * Invariant: between a slot and the home of the hash in it no slot is empty.
  */
 
+import { bytesOf } from "../../model/bytes.js";
+import type { KeyProbe } from "../keys/key-probe.js";
 import { grownSlots, MAX_SLOTS, MIN_SLOTS, SegmentScratch, slotsFor } from "./hash-segment.js";
-import type { KeyProbe } from "./key-probe.js";
 import { indexFull, type MemoryBudget } from "./memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
+import { ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 const SEGMENT_BITS = 14;
 const SEGMENT_BYTES = 4 * (1 << SEGMENT_BITS);

@@ -3,7 +3,7 @@
  * pass straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../../files/format/record-format.js";
-import { copyKey, KeySlice } from "../../index/memory/tables/key-probe.js";
+import { copyKey, KeySlice } from "../keys/key-probe.js";
 import type { LoadedRecord } from "./index-loader.js";
 
 /** Records delivered in one step, which takes some tenths of a millisecond. */

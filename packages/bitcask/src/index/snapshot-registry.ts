@@ -1,5 +1,5 @@
-import { BitcaskError } from "../../../model/errors.js";
-import type { IndexSnapshot } from "../../key-index.js";
+import { BitcaskError } from "../model/errors.js";
+import type { IndexSnapshot } from "./key-index.js";
 
 interface Releasable {
   /** True once the snapshot holds only disk space. */

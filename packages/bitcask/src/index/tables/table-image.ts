@@ -89,14 +89,6 @@ export class TableReader {
   }
 }
 
-/** The first `count` elements of a typed array as bytes, in the same memory. */
-export function bytesOf(
-  array: Int32Array | Float64Array,
-  count: number = array.length,
-): Uint8Array {
-  return new Uint8Array(array.buffer, array.byteOffset, count * array.BYTES_PER_ELEMENT);
-}
-
 /** Reads the pieces of an image. */
 export interface PieceSource {
   /**

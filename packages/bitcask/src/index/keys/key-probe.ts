@@ -1,4 +1,4 @@
-import { toBytes } from "../../../model/bytes.js";
+import { toBytes } from "../../model/bytes.js";
 import { type HashSeed, halfSipHash } from "./half-siphash.js";
 import type { KeyWords } from "./key-words.js";
 

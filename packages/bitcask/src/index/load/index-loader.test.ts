@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { DataFile } from "../../files/data-file.js";
 import { TOMBSTONE } from "../../files/format/record-format.js";
-import { createLocation } from "../../index/key-index.js";
-import { createKeyIndex } from "../../index/memory/create-key-index.js";
 import { SeededRandom } from "../../testing/index.js";
+import { createKeyIndex } from "../create-key-index.js";
+import { createLocation } from "../key-index.js";
 import { IndexLoader } from "./index-loader.js";
 
 function loaderOf(count: number) {

@@ -1,4 +1,4 @@
-import { BitcaskError } from "../../../model/errors.js";
+import { BitcaskError } from "../../model/errors.js";
 import type { FrozenTables } from "./frozen-tables.js";
 
 /** Headroom for one further chunk of each table. */

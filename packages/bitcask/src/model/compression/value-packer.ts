@@ -9,11 +9,12 @@
  * Values are compressed first and encrypted after: ciphertext cannot be compressed. The stored size
  * of an encrypted value tells how well it compressed; leave compression off if that leak matters.
  */
-import { asBuffer } from "../../model/bytes.js";
-import { BitcaskError } from "../../model/errors.js";
-import { COMPRESSED_PREFIX_BYTES } from "../format/record-format.js";
+import { asBuffer } from "../bytes.js";
+import { BitcaskError } from "../errors.js";
 import { brotliCodec, type Codec, deflateCodec } from "./codec.js";
 
+/** Codec and size ahead of a compressed value. */
+export const COMPRESSED_PREFIX_BYTES = 5;
 /** No value is larger; a size beyond it is damage. */
 const MAX_VALUE_BYTES = 2 ** 30;
 
