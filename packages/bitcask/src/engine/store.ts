@@ -2,9 +2,8 @@
 
 import type { FileSet } from "../files/file-set.js";
 import { withFiles, withProgress, withTime } from "../files/manifest-store.js";
-import { IndexFlusher } from "../index/disk/index-flusher.js";
-import { IndexGate } from "../index/disk/index-gate.js";
 import type { KeyIndex } from "../index/key-index.js";
+import type { Flusher } from "../index/persistent-index.js";
 import { storeClosed } from "../model/errors.js";
 import type { Health } from "../model/health.js";
 import type { ResolvedOptions } from "../model/options.js";
@@ -48,7 +47,7 @@ export class Store {
   readonly queue: WriteQueue;
   readonly merger: Merger;
   /** Present in a writable store with a disk index. */
-  readonly flusher: IndexFlusher | undefined;
+  readonly flusher: Flusher | undefined;
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
   readonly #saver: ImageSaver;
@@ -57,7 +56,7 @@ export class Store {
   #isClosing = false;
 
   constructor(parts: OpenedParts) {
-    const { options, keydir, diskIndex, files, health, time, log } = parts;
+    const { options, keydir, files, health, time, log } = parts;
     this.parts = parts;
     this.options = options;
     this.keydir = keydir;
@@ -69,10 +68,8 @@ export class Store {
     const applier = new WriteApplier(parts, this.feed, this.#cache);
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);
-    if (diskIndex !== undefined && !this.isReadOnly) {
-      this.flusher = new IndexFlusher(parts, diskIndex, this.queue);
-      this.queue.setGate(new IndexGate(diskIndex, this.flusher, options.clock));
-    }
+    this.flusher = this.isReadOnly ? undefined : keydir.persistent?.attach(parts, this.queue);
+    if (this.flusher !== undefined) this.queue.setGate(this.flusher.gate);
     this.merger = new Merger({
       ...parts,
       queue: this.queue,
@@ -82,7 +79,7 @@ export class Store {
     this.#saver = new ImageSaver(parts, this.queue);
     this.merger.onMerged = (created) => this.#saver.noteMerge(created);
     log.onAppend = (records, bytes) => {
-      if (this.flusher !== undefined) this.flusher.coveredBytes += bytes;
+      this.flusher?.noteAppend(bytes);
       parts.image.noteAppend(records, bytes, log.disk.freeBytes);
       this.#saver.noteAppend(records, bytes);
     };
@@ -106,7 +103,7 @@ export class Store {
   }
 
   stats(): BitcaskStats {
-    this.parts.diskIndex?.replayCounts?.finishNow();
+    this.keydir.persistent?.replayCounts?.finishNow();
     const files = this.files.list().map((file) => ({
       id: file.id,
       bytes: file.size,
@@ -136,7 +133,7 @@ export class Store {
         hits: this.#cache?.hits ?? 0,
         misses: this.#cache?.misses ?? 0,
       },
-      ...(this.parts.diskIndex && { index: this.parts.diskIndex.stats() }),
+      ...(this.keydir.persistent && { index: this.keydir.persistent.stats() }),
       merge: this.merger.stats(),
       open: this.parts.report,
     };
@@ -228,14 +225,11 @@ export class Store {
   }
 }
 
-function createCache({
-  options,
-  keydir: { probe },
-  diskIndex,
-}: StoreParts): ValueCache | undefined {
+function createCache({ options, keydir }: StoreParts): ValueCache | undefined {
+  const { probe, persistent } = keydir;
   const { valueCacheBytes: bytes, cacheGroup } = options;
   if (bytes === 0) return undefined;
-  if (bytes === undefined && diskIndex !== undefined) {
+  if (bytes === undefined && persistent !== undefined) {
     const { indexMemory } = options;
     const share = Math.min(Math.floor(indexMemory.maxBytes / 4), 1024 ** 3);
     return new ValueCache(budgetOf(share, indexMemory), probe);

@@ -1,6 +1,11 @@
+/** The only module that names the implementations of `KeyIndex`. */
+
 import type { ResolvedOptions } from "../model/options.js";
 import type { MemoryIndex } from "./key-index.js";
 import { Keydir } from "./memory/keydir.js";
+
+export { type LoadedDiskIndex, loadDiskIndex } from "./disk/disk-index-loader.js";
+export { type CheckContext, IndexCheck, type RecordObserver } from "./disk/index-check.js";
 
 type IndexOptions = Pick<ResolvedOptions, "random" | "ordered" | "maxKeydirBytes">;
 

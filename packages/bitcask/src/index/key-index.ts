@@ -1,6 +1,6 @@
 /**
- * What the store needs of its index: which record is the newest of each key. Code outside this
- * folder imports only this module and `create-key-index.ts`.
+ * What the store needs of its index: which record is the newest of each key. Only
+ * `create-key-index.ts` names the implementations, `memory/` and `disk/`.
  * Lookups may read the disk and throw.
  *
  * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
@@ -15,6 +15,7 @@ import type { ExpiryCorrection } from "../model/time/time-record.js";
 import type { KeyInput, KeyProbe, KeySlice } from "./keys/key-probe.js";
 import type { KeyWords } from "./keys/key-words.js";
 import type { Location, RecordPlace } from "./location.js";
+import type { PersistentIndex } from "./persistent-index.js";
 import type { FrozenTables } from "./tables/frozen-tables.js";
 import type { TableReader, TableWriter } from "./tables/table-image.js";
 
@@ -35,6 +36,8 @@ export interface KeyIndex {
   readonly expiries: IndexExpiries;
   /** Absent if the index is not saved as an image. */
   readonly image?: ImagedIndex;
+  /** Absent if the index is filled at every opening. */
+  readonly persistent?: PersistentIndex;
   readonly size: number;
   /** The highest sequence number of any write so far; 0 before the first. */
   readonly highestSequence: number;
@@ -164,6 +167,8 @@ export interface IndexCursor {
    * @returns whether more may follow; `key` is then the last one passed
    */
   skip?(): boolean;
+  /** The number of deleted or expired keys passed so far; present with `skip`. */
+  readonly hiddenKeys?: number;
   /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
   key(): Uint8Array;
   /** Where that key's record lay when the snapshot was taken, or where a merge has put it since. */

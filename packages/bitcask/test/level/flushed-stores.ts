@@ -45,6 +45,7 @@ export class FlushedStores {
   readonly tests: TestWork[] = [];
   /** The indexes that the current test has changed, each with its forced work once that has begun. */
   readonly #changed = new Map<DiskIndex, Promise<void> | undefined>();
+  readonly #flushers = new WeakMap<DiskIndex, IndexFlusher>();
 
   observe(test: TapeTest): TapeTest {
     return (title, body) =>
@@ -71,6 +72,9 @@ export class FlushedStores {
     vi.spyOn(RunFiles, "open").mockImplementation((options, layout) =>
       openRuns({ ...options, sizes: { ...options.sizes, runEntries: 64, growth: 64 } }, layout),
     );
+    after(DiskIndex.prototype, "attach", (index, flusher) =>
+      this.#flushers.set(index, flusher as IndexFlusher),
+    );
     after(DiskIndex.prototype, "set", (index) => this.#noteChange(index));
     after(DiskIndex.prototype, "delete", (index, displaced) => {
       if (displaced !== "none") this.#noteChange(index);
@@ -94,15 +98,15 @@ export class FlushedStores {
   }
 
   #noteChange(index: DiskIndex): void {
-    // An index has no listener while it replays its log.
-    if (index.listener === undefined) return;
+    // An index has no flusher while it replays its log.
+    if (!this.#flushers.has(index)) return;
     this.#current.changes += 1;
     if (!this.#changed.has(index)) this.#changed.set(index, undefined);
   }
 
   async #force(): Promise<void> {
     for (const [index, begun] of this.#changed) {
-      const flusher = index.listener as IndexFlusher;
+      const flusher = this.#flushers.get(index)!;
       const work = begun ?? flusher.flush().then(() => index.tree.compactAll(true));
       this.#changed.set(index, work);
       await work;

@@ -31,7 +31,7 @@ import {
   type ScanSource,
   scanRecords,
 } from "../../files/record-scanner.js";
-import type { RecordObserver } from "../../index/disk/index-check.js";
+import type { RecordObserver } from "../../index/create-key-index.js";
 import { unsupported } from "../../index/load/file-loader.js";
 import type { TornTail } from "../../model/stats.js";
 import type { DamageList, LostRecord } from "./damage.js";

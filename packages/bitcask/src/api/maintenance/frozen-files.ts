@@ -37,7 +37,7 @@ export function freezeFiles(
   maxTailBytes: number,
   keepsRuns = false,
 ): Promise<FrozenFiles> {
-  const { files, manifest, log, time, diskIndex } = store.parts;
+  const { files, manifest, log, time, keydir } = store.parts;
   if (store.isReadOnly) {
     const { current } = manifest;
     // Without a record of time, the copy corrects its expiries as this store did.
@@ -53,10 +53,10 @@ export function freezeFiles(
     // The manifest lists new data files and runs some microtasks before they are in use.
     const isInUse = () =>
       manifest.current.files.every(({ id }) => files.has(id)) &&
-      diskIndex?.matches(manifest.current) !== false;
+      keydir.persistent?.matches(manifest.current) !== false;
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
-    const runs = keepsRuns ? diskIndex?.pinRuns() : undefined;
+    const runs = keepsRuns ? keydir.persistent?.pinRuns() : undefined;
     return freeze(files, listed, withProgress(manifest.current, time, log), runs);
   });
 }

@@ -14,7 +14,7 @@ import {
   type CheckContext,
   IndexCheck,
   type RecordObserver,
-} from "../../index/disk/index-check.js";
+} from "../../index/create-key-index.js";
 import { isBitcaskError } from "../../model/errors.js";
 import { DamageList } from "./damage.js";
 import { FileExamination } from "./file-examination.js";

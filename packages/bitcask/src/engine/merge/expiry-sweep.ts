@@ -88,7 +88,7 @@ export class ExpirySweep {
     let count = 0;
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
-    const { keydir, diskIndex, files, time, feed } = this.#parts;
+    const { keydir, files, time, feed } = this.#parts;
     const steps = keydir.expiries.forget(time.certainNow(), (from, key = keydir.probe) => {
       count += 1;
       files.get(from.fileId).liveBytes -= from.size;
@@ -105,7 +105,7 @@ export class ExpirySweep {
       steps.return(0);
       this.#earliest = Math.min(this.#earliest, earliest);
       this.#sweptAtMs = this.#clock.monotonicMs();
-      const usefulMs = diskIndex === undefined ? 0 : count * DISK_MS_PER_KEY;
+      const usefulMs = keydir.persistent === undefined ? 0 : count * DISK_MS_PER_KEY;
       const factor = usefulMs > 0 ? PAUSE_FACTOR / 10 : PAUSE_FACTOR;
       this.#pauseMs = Math.max(MIN_PAUSE_MS, (this.#sweptAtMs - startedAt - usefulMs) * factor);
       if (count > 0 && !this.#isStopped) this.#onSwept();

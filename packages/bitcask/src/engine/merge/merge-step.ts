@@ -37,9 +37,9 @@ import {
   withProgress,
 } from "../../files/manifest-store.js";
 import type { RecordVisitor, ScanPauses } from "../../files/record-scanner.js";
-import type { IndexFlusher } from "../../index/disk/index-flusher.js";
 import { createLocation } from "../../index/key-index.js";
 import { KeySlice } from "../../index/keys/key-probe.js";
+import type { Flusher } from "../../index/persistent-index.js";
 import { corruption, storeClosed } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
@@ -54,7 +54,7 @@ import type { MergePace } from "./merge-pace.js";
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
   readonly feed: ChangeFeed;
-  readonly flusher: IndexFlusher | undefined;
+  readonly flusher: Flusher | undefined;
 }
 
 /** Entries between two turns of the event loop while the keydir is moved over. */
@@ -113,7 +113,7 @@ export class MergeStep implements ScanPauses {
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
     const spare = inputs.length === 1 ? this.#space : undefined;
-    const hasHint = parts.diskIndex === undefined;
+    const hasHint = parts.keydir.persistent === undefined;
     const { fileSystem } = parts.options;
     this.#output = new MergeOutput(fileSystem, parts.directory, identity, spare, hasHint);
   }
@@ -173,7 +173,7 @@ export class MergeStep implements ScanPauses {
   }
 
   /** Adds pauses for a disk index: when its lookups have taken long, and when it needs a flush. */
-  #withIndexPauses(flusher: IndexFlusher, pace: ScanPauses | undefined): ScanPauses {
+  #withIndexPauses(flusher: Flusher, pace: ScanPauses | undefined): ScanPauses {
     const slices = new WorkSlices(this.#parts.options.clock);
     let unpaced = 0;
     let limit = pace?.sliceBytes ?? 0;
@@ -226,7 +226,7 @@ export class MergeStep implements ScanPauses {
     const expiry = this.#found.expiresAt;
     if (expiry !== 0 && expiry <= time.certainNow()) {
       time.judge(expiry);
-      if (this.#parts.diskIndex !== undefined) this.#forget(key, sequence);
+      if (this.#parts.keydir.persistent !== undefined) this.#forget(key, sequence);
       else this.#expired.push({ key: Uint8Array.from(key), sequence });
       this.#keepTombstone(key, sequence);
       return;
@@ -295,7 +295,7 @@ export class MergeStep implements ScanPauses {
       while (position >= (this.#outputEnds[inputIndex] as number)) inputIndex += 1;
       const input = this.#inputs[inputIndex] as DataFile;
       const hasSameSize = (input.cipher === undefined) === (created.cipher === undefined);
-      if (hasSameSize && this.#parts.diskIndex?.relocateUnchanged(key, to)) {
+      if (hasSameSize && this.#parts.keydir.persistent?.relocateUnchanged(key, to)) {
         input.liveBytes -= to.size;
         created.liveBytes += to.size;
       } else this.#moveKey(key, created, to.sequence, position, to.size);

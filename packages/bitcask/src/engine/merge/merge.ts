@@ -10,8 +10,7 @@ import { posixCode } from "@titan/platform";
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { writeHintOf } from "../../files/hint-file.js";
 import type { ScanPauses } from "../../files/record-scanner.js";
-import { ChangedKeys } from "../../index/disk/changed-keys.js";
-import type { IndexFlusher } from "../../index/disk/index-flusher.js";
+import type { Flusher } from "../../index/persistent-index.js";
 import { type BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import type { ResolvedOptions } from "../../model/options.js";
@@ -112,7 +111,7 @@ export class Merger {
   /** Checks a store that has just been opened for garbage and expired keys. */
   begin(): void {
     this.sweep.expect(0);
-    const counts = this.#parts.diskIndex?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.replayCounts;
     if (counts === undefined) this.#collect();
     else void this.#enqueue(() => counts.start().then(() => this.#collect()));
   }
@@ -185,8 +184,8 @@ export class Merger {
    * so the next open need not read it. Costs about half of what it saves. Never rejects.
    */
   async hintActive(): Promise<void> {
-    const { log, health, diskIndex } = this.#parts;
-    if (diskIndex !== undefined) return;
+    const { log, health, keydir } = this.#parts;
+    if (keydir.persistent !== undefined) return;
     const unhinted = log.file.size - log.file.hintedBytes;
     const worthwhile = Math.min(MIN_HINTED_BYTES, this.#options.dataFileMaxBytes / 4);
     if (unhinted < worthwhile || unhinted * 4 < log.file.size || health.isPoisoned) return;
@@ -198,7 +197,7 @@ export class Merger {
     this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
-    const counts = this.#parts.diskIndex?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.replayCounts;
     if (counts !== undefined && this.#parts.flusher !== undefined) await counts.start();
     // Programs that run only briefly must still keep the garbage within its bound.
     if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
@@ -238,7 +237,7 @@ export class Merger {
   #sealed(file: DataFile): void {
     if (this.#isStopping) return;
     // Opening a disk index reads no hints.
-    if (this.#parts.diskIndex !== undefined) return this.#mergeIfDue();
+    if (this.#parts.keydir.persistent !== undefined) return this.#mergeIfDue();
     void this.#enqueue(async () => {
       if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
         return;
@@ -331,7 +330,7 @@ export class Merger {
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
-    const counts = this.#parts.diskIndex?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.replayCounts;
     if (counts !== undefined) await counts.finish();
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
@@ -364,10 +363,7 @@ export class Merger {
   }
 
   /** Moved keys enlarge a disk index, so on a full disk earlier steps may have used up the room. */
-  #runStepWithRoom(
-    inputs: readonly DataFile[],
-    flusher: IndexFlusher,
-  ): Promise<DataFile | undefined> {
+  #runStepWithRoom(inputs: readonly DataFile[], flusher: Flusher): Promise<DataFile | undefined> {
     return this.#runStep(inputs).catch(async (error: unknown) => {
       const mayRetry = isOutOfSpace(error) && inputs.length === 1 && !this.#isStopping;
       if (mayRetry && (await flusher.reclaim())) return this.#runStep(inputs);
@@ -383,8 +379,7 @@ export class Merger {
       this.#abortAtMs !== undefined && this.#options.clock.monotonicMs() > this.#abortAtMs;
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
-    const { diskIndex } = this.#parts;
-    if (diskIndex !== undefined) diskIndex.changedKeys = new ChangedKeys(totalBytes);
+    this.#parts.keydir.persistent?.trackChanges(totalBytes);
     notify(observer, { type: "merge-begun", fileIds, totalBytes });
     this.#throttle.enter("reading");
     try {
@@ -412,7 +407,7 @@ export class Merger {
     } finally {
       this.#throttle.enter("idle");
       this.#step = undefined;
-      if (diskIndex !== undefined) diskIndex.changedKeys = undefined;
+      this.#parts.keydir.persistent?.trackChanges(undefined);
       await this.#parts.log.disk.refresh();
     }
   }

@@ -5,11 +5,13 @@
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ImagedFile } from "../../files/format/image-format.js";
-import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
+import { TOMBSTONE } from "../../files/format/record-format.js";
 import { createLocation, type KeyIndex } from "../../index/key-index.js";
 import type { KeySlice } from "../../index/keys/key-probe.js";
-import { HeldRecords } from "../../index/load/batch-assembler.js";
-import type { LoadedRecord, RecordSink } from "../../index/load/index-loader.js";
+import { HeldRecords, type LoadedRecord } from "../../index/load/batch-assembler.js";
+import type { HintReceiver } from "../../index/load/file-loader.js";
+import type { RecordSink } from "../../index/load/index-loader.js";
+import { RecordSink } from "../../index/load/record-sink.js";
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
 
 /** One tail record is allowed per this many keys; replaying so many doubles the time to open. */
@@ -63,9 +65,7 @@ export function canReplay(imaged: readonly ImagedFile[], files: readonly DataFil
  * Applies a tail to a restored keydir, and updates the files' live bytes. Merges reorder records,
  * so the highest sequence number of a key wins and deletions are applied last.
  */
-export class ImageTail implements RecordSink {
-  highestSequence = 0;
-  timeFloorMs = 0;
+export class ImageTail extends RecordSink implements HintReceiver {
   recordCount = 0;
   /** Whether keys were dropped because their files are gone. */
   hasDropped = false;
@@ -89,6 +89,7 @@ export class ImageTail implements RecordSink {
     files: readonly DataFile[],
     corrections: readonly ExpiryCorrection[] = [],
   ) {
+    super();
     this.#keydir = keydir;
     this.#corrections = corrections;
     this.#imagedSequence = keydir.highestSequence;
@@ -113,16 +114,9 @@ export class ImageTail implements RecordSink {
   }
 
   loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
-    const { sequence, flags } = record;
     this.recordCount += 1;
-    if (sequence > this.highestSequence) this.highestSequence = sequence;
-    if (sequence < file.minSequence) file.minSequence = sequence;
-    if (flags & CONTROL) this.timeFloorMs = Math.max(this.timeFloorMs, record.expiresAt);
-    else (flags & TOMBSTONE ? this.#deletions : this.#puts).push(record, key);
-  }
-
-  flush(): void {
-    // Keys are copied as they arrive.
+    if (this.note(file, record, record.recordSize) === undefined) return;
+    (record.flags & TOMBSTONE ? this.#deletions : this.#puts).push(record, key);
   }
 
   applying(): Generator<void> {

@@ -7,7 +7,7 @@ import { FileSet } from "../../files/file-set.js";
 import { decodeManifest, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
 import { ManifestStore, withFiles, withTime } from "../../files/manifest-store.js";
 import { SpareSpace } from "../../files/spare-space.js";
-import { reservedBytes } from "../../index/disk/index-space.js";
+import type { LoadTarget } from "../../index/load/record-sink.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { Health } from "../../model/health.js";
@@ -29,7 +29,7 @@ import {
 } from "./directory.js";
 import { IndexImageFile } from "./index-image-file.js";
 import { lockStore, type StoreLock } from "./lock-file.js";
-import { type RecoveredState, Recovery, type RecoveryTarget } from "./recovery.js";
+import { type RecoveredState, Recovery } from "./recovery.js";
 
 /** How often a read-only opening starts over because a writer's merge removed a file under it. */
 const MAX_READ_ONLY_ATTEMPTS = 32;
@@ -97,11 +97,11 @@ async function openLocked(
   await (hasSameIndex ? unlessFull(replaced, () => manifest.renew()) : replaced);
   if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
-  await disk?.keydir.runFiles.removeUnnamed(disk.state.layout);
+  await disk?.removeUnnamedRuns();
   if (keptImage === undefined) await image.remove();
   // A file has one encryption key, so another key needs a new file.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
-  if (disk !== undefined) manifest.spare.compactionBytes = () => reservedBytes(disk.keydir);
+  if (disk !== undefined) manifest.spare.compactionBytes = disk.reservedBytes;
   await log.disk.refresh();
   const report: OpenReport = {
     ...state.report,
@@ -132,7 +132,7 @@ async function openReadOnly(directory: string, options: ResolvedOptions): Promis
       const store = new Store({ ...parts, lock: undefined, report: state.report });
       // Otherwise the queue would try to record the expiries that reads have seen.
       store.queue.stop();
-      void state.disk?.keydir.replayCounts?.start();
+      void state.keydir.persistent?.replayCounts?.start();
       return store;
     } catch (error) {
       await files.closeAll();
@@ -165,21 +165,21 @@ async function readExistingManifest(fileSystem: FileSystem, directory: string): 
   return decodeManifest(bytes, path);
 }
 
-/** @param leastFileId new files get no lower id, so that they take no name of a stray file */
+/** @param minFileId new files get no lower id, so that they take no name of a stray file */
 function createParts(
-  target: RecoveryTarget,
+  target: LoadTarget,
   found: Manifest,
   state: RecoveredState,
   time: StoreTime,
-  leastFileId = 0,
+  minFileId = 0,
 ): Omit<OpenedParts, "lock" | "report"> {
   const { directory, options } = target;
   const { keydir, active, nextSequence } = state;
   const health = new Health();
   state.image?.source.reportTo(health);
   const manifest = new ManifestStore(options.fileSystem, directory, health, found);
-  const parts = { ...target, health, manifest, time, keydir, diskIndex: state.disk?.keydir };
-  const log = new ActiveLog(parts, active, nextSequence, Math.max(found.nextFileId, leastFileId));
+  const parts = { ...target, health, manifest, time, keydir };
+  const log = new ActiveLog(parts, active, nextSequence, Math.max(found.nextFileId, minFileId));
   const image = new IndexImageFile(options.fileSystem, directory, keydir, state.image);
   return { ...parts, log, image };
 }

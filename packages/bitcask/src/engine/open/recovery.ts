@@ -3,7 +3,7 @@
  * written before everything has been read and found sound.
  * 1. The manifest names the files; one that is missing or too short is corruption.
  * 2. The image of the index fills the keydir, or else hints do. Later records follow.
- *    For a disk index, see `disk-index-loader.ts`.
+ *    For a disk index, see `index/disk/disk-index-loader.ts`.
  * 3. A torn end of the active file is cut. What may have been in the page cache only is written
  *    once more and synced: after a failed fsync the cache can hold bytes that the disk never got.
  * 4. The caller removes the leftovers of an interrupted rotation or merge.
@@ -11,24 +11,26 @@
 
 import type { FileHandle, FileSystem } from "@titan/platform";
 import { DataFile, dataFileName, hintFileName } from "../../files/data-file.js";
-import type { KeyRing } from "../../files/encryption/key-ring.js";
 import type { FileSet } from "../../files/file-set.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
 import { readHintFile } from "../../files/hint-file.js";
 import { endOfContent } from "../../files/record-scanner.js";
-import { createKeyIndex } from "../../index/create-key-index.js";
-import { type LoadedDiskIndex, loadDiskIndex } from "../../index/disk/disk-index-loader.js";
+import {
+  createKeyIndex,
+  type LoadedDiskIndex,
+  loadDiskIndex,
+} from "../../index/create-key-index.js";
 import type { KeyIndex } from "../../index/key-index.js";
-import { type FileScan, loadHint, loadRecords } from "../../index/load/file-loader.js";
-import { IndexLoader, type RecordSink } from "../../index/load/index-loader.js";
+import { type FileScan, type HintReceiver, loadHint } from "../../index/load/file-loader.js";
+import { IndexLoader } from "../../index/load/index-loader.js";
+import type { LoadTarget, RecordSink } from "../../index/load/record-sink.js";
 import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IgnoredFile, OpenReport } from "../../model/stats.js";
 import { readFailure, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import type { StoreParts } from "../store-parts.js";
 import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
 import type { OpenedImage } from "./index-image-file.js";
@@ -49,39 +51,30 @@ export interface RecoveredState {
   readonly image: OpenedImage | undefined;
 }
 
-/** Where recovery reads, and the set of files that it fills. */
-export type RecoveryTarget = Pick<StoreParts, "directory" | "options" | "files" | "keys">;
-
 /** A filled index, and what was learnt on the way. */
 interface Loaded {
   readonly keydir: KeyIndex;
-  /** The scan of the active file; `undefined` when an image covers all of it. */
-  readonly scan: FileScan | undefined;
-  readonly highestSequence: number;
-  readonly timeFloorMs: number;
+  readonly sink: RecordSink;
   readonly image?: OpenedImage;
 }
 
 /** With the option `readOnly` it mends nothing, writes nothing, and keeps every file open. */
 export class Recovery {
+  readonly #target: LoadTarget;
   readonly #options: ResolvedOptions;
   readonly #fileSystem: FileSystem;
-  readonly #directory: string;
   readonly #manifest: Manifest;
   readonly #files: FileSet;
-  readonly #keys: KeyRing;
   readonly #slices: WorkSlices;
   readonly #ignoredHints: IgnoredFile[] = [];
-  #recordsScanned = 0;
-  #hintEntriesLoaded = 0;
 
-  constructor({ directory, options, files, keys }: RecoveryTarget, manifest: Manifest) {
+  constructor(target: LoadTarget, manifest: Manifest) {
+    const { options, files } = target;
+    this.#target = target;
     this.#options = options;
     this.#fileSystem = options.fileSystem;
-    this.#directory = directory;
     this.#manifest = manifest;
     this.#files = files;
-    this.#keys = keys;
     this.#slices = new WorkSlices(options.clock);
   }
 
@@ -99,13 +92,13 @@ export class Recovery {
     const disk = await this.#loadDiskIndex();
     const loaded: Loaded =
       disk ?? (await this.#loadImage(files)) ?? (await this.#loadBounded(files));
-    const { scan } = loaded;
+    const { scan, highestSequence, timeFloorMs, recordsScanned, hintEntriesLoaded } = loaded.sink;
     const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
     return {
       keydir: loaded.keydir,
       disk,
-      nextSequence: Math.max(this.#manifest.nextSequence, loaded.highestSequence + 1),
-      timeFloorMs: Math.max(this.#manifest.timeFloorMs, loaded.timeFloorMs),
+      nextSequence: Math.max(this.#manifest.nextSequence, highestSequence + 1),
+      timeFloorMs: Math.max(this.#manifest.timeFloorMs, timeFloorMs),
       active,
       image: loaded.image,
       report: {
@@ -114,8 +107,8 @@ export class Recovery {
         ignoredHints: this.#ignoredHints,
         removedFiles: [],
         foreignFiles: [],
-        recordsScanned: this.#recordsScanned,
-        hintEntriesLoaded: this.#hintEntriesLoaded,
+        recordsScanned,
+        hintEntriesLoaded,
         staleLockTakenOver: false,
         ...disk?.report,
       },
@@ -129,13 +122,12 @@ export class Recovery {
     const isOnDisk = options.readOnly
       ? indexState !== undefined && options.index !== "memory"
       : (options.index ?? index) === "disk";
-    const target = { directory: this.#directory, options, files: this.#files, keys: this.#keys };
-    return isOnDisk ? loadDiskIndex(target, this.#manifest) : undefined;
+    return isOnDisk ? loadDiskIndex(this.#target, this.#manifest) : undefined;
   }
 
   /** Opens a data file, and checks its size and header against the manifest. */
   async #openFile(listed: ManifestFile): Promise<DataFile> {
-    const path = this.#fileSystem.join(this.#directory, dataFileName(listed.id));
+    const path = this.#fileSystem.join(this.#target.directory, dataFileName(listed.id));
     const stat = await this.#fileSystem.stat(path);
     if (stat === undefined) throw unusable(path, "it is missing, with all its records");
     if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
@@ -154,7 +146,7 @@ export class Recovery {
         throw unusable(path, "its header names another file: it was renamed, swapped or copied in");
       }
       const { salt, isMerged } = header;
-      const cipher = await this.#keys.cipherOf(header, path);
+      const cipher = await this.#target.keys.cipherOf(header, path);
       const file = new DataFile({ id: listed.id, path, salt, isMerged, cipher, size: stat.size });
       file.durableSize = Math.max(listed.durableBytes, DATA_HEADER_BYTES);
       file.isSealed = listed.isSealed;
@@ -169,8 +161,8 @@ export class Recovery {
 
   /** @returns `undefined` when there is no image, or none that is of use */
   async #loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
-    const path = this.#fileSystem.join(this.#directory, IMAGE_NAME);
-    const cipher = this.#keys.cipherOfStore(this.#manifest.storeId);
+    const path = this.#fileSystem.join(this.#target.directory, IMAGE_NAME);
+    const cipher = this.#target.keys.cipherOfStore(this.#manifest.storeId);
     const image = await openIndexImage(this.#fileSystem, path, this.#manifest, cipher);
     if (image === undefined) return undefined;
     if (typeof image === "string") return this.#ignoreHint(path, image);
@@ -178,8 +170,6 @@ export class Recovery {
     const loaded = await this.#loadTables(path, image, files);
     if (loaded !== undefined) return loaded;
     await image.close();
-    this.#recordsScanned = 0;
-    this.#hintEntriesLoaded = 0;
     for (const file of files) {
       file.liveBytes = 0;
       file.minSequence = Number.POSITIVE_INFINITY;
@@ -204,23 +194,22 @@ export class Recovery {
     const keys = keydir.size;
     const limit = tailLimit(keys, this.#options.minImagedKeys);
     const tail = new ImageTail(keydir, image.files, files, this.#manifest.expiryCorrections);
-    let scan: FileScan | undefined;
     try {
       if (image.cleanup !== undefined) await this.#slices.run(image.cleanup);
-      scan = await this.#replay(tail, files);
+      await this.#replay(tail, files);
     } catch (error) {
       if (!isBitcaskError(error) || error.file !== path) throw error;
       return this.#ignoreHint(path, "a block could not be read a second time");
     }
     if (tail.hasDropped && (await this.#mayPrecedeRepair(image))) return undefined;
-    const { highestSequence, timeFloorMs, recordCount: replayedRecords } = tail;
+    const replayedRecords = tail.recordCount;
     const bytes = limit.bytes - tailBytes(image.files, files);
     const room = { records: limit.records - replayedRecords, bytes };
     // Replaying does not enforce the memory limit, so a full load decides whether the keys fit.
     if (room.records < 0 && keydir.allocatedBytes > this.#options.maxKeydirBytes) return undefined;
-    this.#hintEntriesLoaded += keys;
+    tail.hintEntriesLoaded += keys;
     const opened = { source: image, replayedRecords, room, minKeys: keys - limit.records };
-    return { keydir, scan, highestSequence, timeFloorMs, image: opened };
+    return { keydir, sink: tail, image: opened };
   }
 
   /**
@@ -230,30 +219,20 @@ export class Recovery {
    */
   async #mayPrecedeRepair({ header }: IndexImage): Promise<boolean> {
     if (!header.isOnline) return true;
-    const names = await this.#fileSystem.list(this.#directory);
+    const names = await this.#fileSystem.list(this.#target.directory);
     return names.some((name) => name.startsWith("damaged-"));
   }
 
-  /** @returns the scan of the active file, if it has grown since the image */
-  async #replay(tail: ImageTail, files: readonly DataFile[]): Promise<FileScan | undefined> {
-    let scan: FileScan | undefined;
+  async #replay(tail: ImageTail, files: readonly DataFile[]): Promise<void> {
     for (const file of files) {
-      const range = { from: tail.begin(file), to: file.size };
-      if (range.from === range.to) continue;
-      const isLong = range.to - range.from > Math.max(MIN_HINTED_TAIL_BYTES, file.size / 4);
-      if (isLong || file.isMerged) {
-        range.from = Math.max(range.from, await this.#loadHintOf(tail, file));
-      }
-      const found = await this.#files.withHandle(file, (handle) =>
-        loadRecords(tail, file, handle, range, this.#slices),
-      );
+      let from = tail.begin(file);
+      if (from === file.size) continue;
+      const isLong = file.size - from > Math.max(MIN_HINTED_TAIL_BYTES, file.size / 4);
+      if (isLong || file.isMerged) from = Math.max(from, await this.#loadHintOf(tail, file));
+      await tail.scanFile(this.#target, file, from, this.#slices);
       await this.#slices.run(tail.applying());
-      this.#recordsScanned += found.recordCount;
-      if (!file.isSealed) scan = found;
-      else if (!this.#options.readOnly) this.#files.closeIdle(file);
     }
     await this.#slices.run(tail.finishing());
-    return scan;
   }
 
   /** A read-only store that lacks its disk index keeps to that index's budget. */
@@ -263,9 +242,9 @@ export class Recovery {
     return this.#loadFiles(files, indexMemory.maxBytes).catch((error: unknown) => {
       if (!isBitcaskError(error) || error.code !== "BITCASK_INDEX_FULL") throw error;
       const message =
-        `${this.#directory} has no usable disk index, and its keys exceed indexMemoryBytes; ` +
+        `${this.#target.directory} has no usable disk index, and its keys exceed indexMemoryBytes; ` +
         'open it for writing with index: "disk" once, or read it with index: "memory"';
-      throw new BitcaskError({ code: error.code, message, file: this.#directory });
+      throw new BitcaskError({ code: error.code, message, file: this.#target.directory });
     });
   }
 
@@ -273,23 +252,15 @@ export class Recovery {
     const keydir = createKeyIndex({ ...this.#options, maxKeydirBytes });
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
-    const totalBytes = files.reduce((sum, { size }) => sum + size, 0);
+    const { totalBytes } = this.#files;
     let loadedBytes = 0;
-    let scan: FileScan | undefined;
     for (const file of files) {
-      const range = { from: await this.#loadHintOf(loader, file), to: file.size };
-      const found = await this.#files.withHandle(file, (handle) =>
-        loadRecords(loader, file, handle, range, this.#slices),
-      );
-      this.#recordsScanned += found.recordCount;
-      if (!file.isSealed) scan = found;
-      else if (!this.#options.readOnly) this.#files.closeIdle(file);
+      await loader.scanFile(this.#target, file, await this.#loadHintOf(loader, file), this.#slices);
       loadedBytes += file.size;
       this.#options.onOpenProgress({ loadedBytes, totalBytes });
     }
     await this.#slices.run(loader.keys.finishing());
-    const { highestSequence, timeFloorMs } = loader;
-    return { keydir, scan, highestSequence, timeFloorMs };
+    return { keydir, sink: loader };
   }
 
   #ignoreHint(file: string, reason: string): undefined {
@@ -298,8 +269,8 @@ export class Recovery {
   }
 
   /** @returns where the records begin that no hint covered */
-  async #loadHintOf(loader: RecordSink, file: DataFile): Promise<number> {
-    const path = this.#fileSystem.join(this.#directory, hintFileName(file.id));
+  async #loadHintOf(loader: RecordSink & HintReceiver, file: DataFile): Promise<number> {
+    const path = this.#fileSystem.join(this.#target.directory, hintFileName(file.id));
     const { storeId } = this.#manifest;
     const hint = await readHintFile(this.#fileSystem, path, file, storeId, this.#slices);
     if (hint === undefined) return DATA_HEADER_BYTES;
@@ -309,7 +280,7 @@ export class Recovery {
       this.#ignoreHint(path, fault ?? "unusable");
       return DATA_HEADER_BYTES;
     }
-    this.#hintEntriesLoaded += hint.entryCount;
+    loader.hintEntriesLoaded += hint.entryCount;
     file.hintedBytes = hint.coveredBytes;
     return hint.coveredBytes;
   }

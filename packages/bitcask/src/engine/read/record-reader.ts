@@ -12,7 +12,6 @@ import {
   headerFault,
   TOMBSTONE,
 } from "../../files/format/record-format.js";
-import type { DiskIndex } from "../../index/disk/disk-index.js";
 import {
   createLocation,
   type IdRange,
@@ -20,6 +19,7 @@ import {
   type Location,
   PREFETCH_KEYS,
 } from "../../index/key-index.js";
+import type { PersistentIndex } from "../../index/persistent-index.js";
 import { toBytes } from "../../model/bytes.js";
 import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { Entry, Key } from "../../model/entries.js";
@@ -61,7 +61,8 @@ export class RecordReader {
   constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
     this.#parts = parts;
     this.#view = view;
-    this.#latency = parts.diskIndex && !view ? new DiskLatency(parts.options.clock) : undefined;
+    this.#latency =
+      parts.keydir.persistent && !view ? new DiskLatency(parts.options.clock) : undefined;
     this.#slab = slab;
     this.#inSlab = { source: slab.source, at: 0, count: 0 };
     this.#keydir = parts.keydir;
@@ -105,10 +106,10 @@ export class RecordReader {
     if (latency.isSampleDue()) return latency.measure(() => this.#getUncached(key));
     if (!latency.isSlow || this.#files.readsInFlight >= MAX_READS_IN_FLIGHT)
       return this.#getUncached(key);
-    const index = this.#parts.diskIndex as DiskIndex;
+    const index = this.#keydir.persistent as PersistentIndex;
     const { changes } = index;
     const copy = typeof key === "string" ? key : Uint8Array.from(key);
-    if (!(index.runFiles.isSlow && index.needsRead())) {
+    if (!index.wouldBlock()) {
       const found = this.#find();
       return found && this.#readAndCache(copy, { ...found }, this.#fileOf(found), changes);
     }
@@ -134,7 +135,7 @@ export class RecordReader {
     const cache = this.#cache;
     if (cache === undefined) return value;
     cache.misses += 1;
-    if (changes !== this.#parts.diskIndex?.changes) return value;
+    if (changes !== this.#keydir.persistent?.changes) return value;
     this.#keydir.probe.load(key);
     cache.add(this.#keydir.probe, versionOf(value, location));
     return value;

@@ -34,7 +34,7 @@ interface ScannedRecord {
 }
 
 interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
-  readonly parts: Pick<StoreParts, "diskIndex" | "options">;
+  readonly parts: Pick<StoreParts, "options">;
   readonly reader: RecordReader;
   assertReadable(): void;
 }
@@ -190,7 +190,7 @@ class Walk {
   constructor(store: ScannedStore, options: ScanOptions, hasValues: boolean, view?: FrozenView) {
     this.#store = store;
     this.#hasValues = hasValues;
-    this.isOnDisk = store.parts.diskIndex !== undefined;
+    this.isOnDisk = store.keydir.persistent !== undefined;
     this.#view = view;
     this.#ownsView = view === undefined;
     checkOptions(options, SCAN_OPTIONS, "a scan");

@@ -5,12 +5,12 @@
 
 import { turnOfEventLoop } from "@titan/platform";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../../files/format/record-format.js";
+import type { WriteGate } from "../../index/persistent-index.js";
 import { isBitcaskError, notApplied, type WriteOutcome } from "../../model/errors.js";
 import type { Health } from "../../model/health.js";
 import { isFileTooLarge, isOutOfSpace } from "../../model/system/io-errors.js";
 import type { StoreParts } from "../store-parts.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
-import type { RecordBuffer } from "./record-buffer.js";
 import type { WriteApplier } from "./write-applier.js";
 import type { WriteCohort, WriteSegment } from "./write-backlog.js";
 import { WritePace } from "./write-pace.js";
@@ -24,15 +24,6 @@ const KEY_BYTES_PER_RECORD = 64;
 
 /** Claimed space is kept from puts until this many data files fit into it. */
 const CLAIMED_FILES = 4;
-
-/** What a disk index does before records are appended. A rejection refuses the group. */
-export interface WriteGate {
-  isFull(): boolean;
-  /** Called with no group in flight. */
-  makeRoom(): Promise<void>;
-  /** Loads the old entries of the records in `[from, to)`, so that applying them cannot fail. */
-  prepare(records: RecordBuffer, from: number, to: number): Promise<void> | undefined;
-}
 
 interface Group {
   readonly segment: WriteSegment;

@@ -51,12 +51,8 @@ export class WriteApplier {
   /** Called for each record that is deleted or overwritten. */
   onDisplaced: (() => void) | undefined;
 
-  constructor(
-    { keydir, diskIndex, files, time }: StoreParts,
-    feed: ChangeFeed,
-    cache?: ValueCache,
-  ) {
-    this.#hasDiskIndex = diskIndex !== undefined;
+  constructor({ keydir, files, time }: StoreParts, feed: ChangeFeed, cache?: ValueCache) {
+    this.#hasDiskIndex = keydir.persistent !== undefined;
     this.#keydir = keydir;
     this.#files = files;
     this.#time = time;

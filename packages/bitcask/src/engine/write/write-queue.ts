@@ -11,6 +11,7 @@
 
 import { turnOfEventLoop } from "@titan/platform";
 import type { KeyIndex } from "../../index/key-index.js";
+import type { WriteGate } from "../../index/persistent-index.js";
 import {
   asNotApplied,
   type BitcaskError,
@@ -23,7 +24,7 @@ import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { FLOOR_DELAY_MS, type StoreTime } from "../../model/time/store-time.js";
 import type { StoreParts } from "../store-parts.js";
 import type { ActiveLog } from "./active-log.js";
-import { GroupCommitter, type WriteGate } from "./group-committer.js";
+import { GroupCommitter } from "./group-committer.js";
 import { mostBytes } from "./record-buffer.js";
 import {
   mostRecordBytes,

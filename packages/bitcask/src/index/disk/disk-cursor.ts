@@ -38,7 +38,6 @@ export class DiskCursor implements IndexCursor {
   #tombstones = 0;
   #spanStart: RunKey | undefined;
   #isDone = false;
-  /** The number of deleted or expired keys passed so far. */
   hiddenKeys = 0;
 
   constructor(index: DiskIndex, options: CursorOptions) {

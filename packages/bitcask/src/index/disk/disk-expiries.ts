@@ -18,10 +18,16 @@ const ENTRIES_PER_STEP = 512;
 
 export class DiskExpiries implements IndexExpiries {
   readonly #index: DiskIndex;
+  readonly #onCorrected: () => void;
   #corrections: readonly ExpiryCorrection[];
 
-  constructor(index: DiskIndex, corrections: readonly ExpiryCorrection[] = []) {
+  constructor(
+    index: DiskIndex,
+    onCorrected: () => void,
+    corrections: readonly ExpiryCorrection[] = [],
+  ) {
     this.#index = index;
+    this.#onCorrected = onCorrected;
     this.#corrections = corrections;
   }
 
@@ -33,7 +39,7 @@ export class DiskExpiries implements IndexExpiries {
   /** Visits no keys, so the caller must drop all expiries that it has cached. */
   *correct(correction: ExpiryCorrection): Generator<void> {
     this.#corrections = withCorrection(this.#corrections, correction);
-    this.#index.changes += 1;
+    this.#onCorrected();
     yield;
   }
 

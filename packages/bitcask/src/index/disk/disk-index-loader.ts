@@ -4,42 +4,44 @@ import type { DataFile } from "../../files/data-file.js";
 import type { FileSet } from "../../files/file-set.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { IndexState, Manifest } from "../../files/format/manifest.js";
-import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
+import { TOMBSTONE } from "../../files/format/record-format.js";
 import type { RunLayout } from "../../files/format/run-format.js";
-import type { LogParts } from "../../files/log-parts.js";
 import { indexedFileOf } from "../../files/manifest-store.js";
 import { isBitcaskError } from "../../model/errors.js";
 import type { OpenReport } from "../../model/stats.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { createLocation } from "../key-index.js";
+import { createLocation, type KeyIndex } from "../key-index.js";
 import type { KeySlice } from "../keys/key-probe.js";
-import { type FileScan, loadRecords } from "../load/file-loader.js";
-import type { LoadedRecord } from "../load/index-loader.js";
-import { DiskIndex, isRunDamage } from "./disk-index.js";
+import type { LoadedRecord } from "../load/batch-assembler.js";
+import { type LoadTarget, RecordSink } from "../load/record-sink.js";
+import { DiskIndex } from "./disk-index.js";
+import { reservedBytes } from "./index-space.js";
 import { MemoryPool } from "./memory-pool.js";
 import { rebuildIndex } from "./rebuild.js";
-import { ReplayCounts } from "./replay-counts.js";
+import { isRunDamage } from "./runs/run.js";
 import { RunFiles } from "./runs/run-files.js";
 import { runSizes } from "./runs/run-sizes.js";
 
 /** A replay up to this share of a memtable, as closing leaves it, is counted during the opening. */
 const COUNTED_SHARE = 1 / 64;
 
-type Target = Pick<LogParts, "directory" | "options" | "files" | "keys">;
-
 export interface LoadedDiskIndex {
-  readonly keydir: DiskIndex;
+  readonly keydir: KeyIndex;
   /** What the manifest has to say about the index. */
   readonly state: IndexState;
-  /** The scan of the active file. */
-  readonly scan: FileScan | undefined;
-  readonly highestSequence: number;
-  readonly timeFloorMs: number;
+  readonly sink: RecordSink;
   readonly report: Partial<OpenReport>;
+  /** Removes the runs that `state` lacks. The manifest must have that state by then. */
+  removeUnnamedRuns(): Promise<void>;
+  /** The free space that flushing and compacting the index need now. */
+  readonly reservedBytes: () => number;
 }
 
 /** The index is closed with the data files. */
-export async function loadDiskIndex(target: Target, manifest: Manifest): Promise<LoadedDiskIndex> {
+export async function loadDiskIndex(
+  target: LoadTarget,
+  manifest: Manifest,
+): Promise<LoadedDiskIndex> {
   const { index, indexState } = manifest;
   if (index === undefined) return rebuild(target, manifest, "the store had a memory index");
   if (indexState === undefined) return rebuild(target, manifest, "it was damaged or not copied");
@@ -61,7 +63,11 @@ export async function loadDiskIndex(target: Target, manifest: Manifest): Promise
   }
 }
 
-function openRunFiles(target: Target, { storeId }: Manifest, layout: RunLayout): Promise<RunFiles> {
+function openRunFiles(
+  target: LoadTarget,
+  { storeId }: Manifest,
+  layout: RunLayout,
+): Promise<RunFiles> {
   const { directory, keys, options } = target;
   const { clock, random } = options;
   const { descriptors } = target.files;
@@ -72,7 +78,7 @@ function openRunFiles(target: Target, { storeId }: Manifest, layout: RunLayout):
 }
 
 async function rebuild(
-  target: Target,
+  target: LoadTarget,
   manifest: Manifest,
   reason: string,
 ): Promise<LoadedDiskIndex> {
@@ -82,8 +88,8 @@ async function rebuild(
   // After a crash the manifest still names the old runs, which must then be found missing.
   runFiles.reserveIds(manifest.indexState?.layout ?? []);
   await runFiles.removeUnnamed([]);
-  const built = await rebuildIndex(target, manifest.storeId, runFiles, options.indexMemory);
-  const { layout, keys, highestSequence, timeFloorMs, scan } = built;
+  const built = await rebuildIndex(target, manifest.storeId, runFiles);
+  const { layout, keys, highestSequence, scan } = built;
   const listed = files.list();
   const active = listed.find(({ isSealed }) => !isSealed);
   const state: IndexState = {
@@ -96,17 +102,34 @@ async function rebuild(
   };
   const keydir = new DiskIndex(options, runFiles, state, manifest);
   files.closeWithFiles(keydir);
-  const { recordsScanned, hintEntriesLoaded, ignoredHints } = built;
-  const counts = { recordsScanned, hintEntriesLoaded, ignoredHints };
-  const report = listed.length === 0 ? counts : { ...counts, indexRebuilt: reason };
-  return { keydir, state, scan, highestSequence, timeFloorMs, report };
+  const { ignoredHints } = built;
+  const report = listed.length === 0 ? { ignoredHints } : { ignoredHints, indexRebuilt: reason };
+  return loaded(keydir, state, built, report);
+}
+
+function loaded(
+  keydir: DiskIndex,
+  state: IndexState,
+  sink: RecordSink,
+  report: Partial<OpenReport> = {},
+): LoadedDiskIndex {
+  const removeUnnamedRuns = () => keydir.runFiles.removeUnnamed(state.layout);
+  return {
+    keydir,
+    state,
+    sink,
+    report,
+    removeUnnamedRuns,
+    reservedBytes: () => reservedBytes(keydir),
+  };
 }
 
 async function replay(
-  { files, options }: Target,
+  target: LoadTarget,
   keydir: DiskIndex,
   state: IndexState,
 ): Promise<LoadedDiskIndex> {
+  const { files, options } = target;
   for (const { id, liveBytes, minSequence = Number.POSITIVE_INFINITY } of state.files) {
     if (files.has(id)) Object.assign(files.get(id), { liveBytes, minSequence });
   }
@@ -114,52 +137,37 @@ async function replay(
   const slices = new WorkSlices(options.clock);
   const { totalBytes } = files;
   let loadedBytes = 0;
-  let recordsScanned = 0;
-  let scan: FileScan | undefined;
   for (const file of files.list()) {
     if (!file.isMerged && file.id >= state.replayFileId) {
       const from = file.id === state.replayFileId ? state.replayPosition : DATA_HEADER_BYTES;
-      const range = { from, to: file.size };
-      const found = await files.withHandle(file, (handle) =>
-        loadRecords(sink, file, handle, range, slices),
-      );
-      recordsScanned += found.recordCount;
-      if (!file.isSealed) scan = found;
-      else if (!options.readOnly) files.closeIdle(file);
+      await sink.scanFile(target, file, from, slices);
     }
     loadedBytes += file.size;
     options.onOpenProgress({ loadedBytes, totalBytes });
   }
-  keydir.replayCounts = new ReplayCounts(keydir, files, options.clock);
+  const counts = keydir.endReplay(files);
   const isShort = keydir.active.count <= options.memtableEntries * COUNTED_SHARE;
   const isSmall = keydir.tree.stats().bytes <= options.countedIndexBytes;
-  if (isShort || isSmall || !options.deferCounts) await keydir.replayCounts.finish();
-  const { highestSequence, timeFloorMs } = sink;
-  return { keydir, state, scan, highestSequence, timeFloorMs, report: { recordsScanned } };
+  if (isShort || isSmall || !options.deferCounts) await counts.finish();
+  return loaded(keydir, state, sink);
 }
 
-class Replay {
+class Replay extends RecordSink {
   readonly #index: DiskIndex;
   readonly #files: FileSet;
-  readonly #location = createLocation();
   readonly #old = createLocation();
-  highestSequence: number;
-  timeFloorMs = 0;
 
   constructor(index: DiskIndex, files: FileSet) {
+    super();
     this.#index = index;
     this.#files = files;
     this.highestSequence = index.highestSequence;
   }
 
   loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
+    const location = this.note(file, record, record.recordSize);
+    if (location === undefined) return;
     const { sequence, flags } = record;
-    this.highestSequence = Math.max(this.highestSequence, sequence);
-    file.minSequence = Math.min(file.minSequence, sequence);
-    if (flags & CONTROL) {
-      this.timeFloorMs = Math.max(this.timeFloorMs, record.expiresAt);
-      return;
-    }
     const index = this.#index;
     const old = this.#old;
     const { active, probe } = index;
@@ -172,12 +180,6 @@ class Replay {
       index.delete(key, sequence);
       return;
     }
-    const location = this.#location;
-    location.fileId = file.id;
-    location.position = record.position;
-    location.size = record.recordSize;
-    location.sequence = sequence;
-    location.expiresAt = record.expiresAt;
     index.set(key, location);
     file.liveBytes += record.recordSize;
   }

@@ -6,12 +6,11 @@
  * and can fail, so writes take it (`preload`) before their records are appended.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { FileSet } from "../../files/file-set.js";
 import type { IndexState, Manifest } from "../../files/format/manifest.js";
-import { type RunLayout, runFileName } from "../../files/format/run-format.js";
-import type { BitcaskError } from "../../model/errors.js";
+import { runFileName } from "../../files/format/run-format.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IndexStats } from "../../model/stats.js";
-import { isDamage } from "../../model/system/io-errors.js";
 import {
   type CursorOptions,
   createLocation,
@@ -23,17 +22,19 @@ import {
   unordered,
 } from "../key-index.js";
 import { type KeyInput, KeyProbe } from "../keys/key-probe.js";
+import type { FlushHost, FlushQueue, PersistentIndex } from "../persistent-index.js";
 import { SnapshotRegistry } from "../snapshot-registry.js";
-import type { ChangedKeys } from "./changed-keys.js";
+import { ChangedKeys } from "./changed-keys.js";
 import { DiskCursor } from "./disk-cursor.js";
 import { DiskExpiries } from "./disk-expiries.js";
 import { DiskSnapshot } from "./disk-snapshot.js";
 import { EmptySpans } from "./empty-spans.js";
+import { IndexFlusher } from "./index-flusher.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
 import { PinnedLayers, type Table } from "./pinned-layers.js";
-import type { ReplayCounts } from "./replay-counts.js";
-import { ABSENT, DELETED, FOUND, type Lookup, UNCACHED } from "./runs/run.js";
+import { ReplayCounts } from "./replay-counts.js";
+import { ABSENT, DELETED, FOUND, isRunDamage, type Lookup, UNCACHED } from "./runs/run.js";
 import type { RunFiles } from "./runs/run-files.js";
 import { RunKey } from "./runs/run-key.js";
 import type { RunSet } from "./runs/run-set.js";
@@ -41,16 +42,7 @@ import { RunTree } from "./runs/run-tree.js";
 
 const MAX_SNAPSHOTS = 4096;
 
-/** What a writable store does for its index. */
-export interface IndexListener {
-  /** Records the result of a compaction in the manifest. */
-  commit(layout: RunLayout): Promise<void>;
-  /** A compaction step has ended. */
-  onCompacted(error?: unknown): void;
-  onDamage(error: BitcaskError): void;
-}
-
-export class DiskIndex implements KeyIndex, PoolMember {
+export class DiskIndex implements KeyIndex, PersistentIndex {
   readonly probe: KeyProbe;
   readonly expiries: DiskExpiries;
   readonly emptySpans: EmptySpans;
@@ -58,22 +50,20 @@ export class DiskIndex implements KeyIndex, PoolMember {
   readonly tree: RunTree;
   readonly pool: MemoryPool;
   readonly pinned: PinnedLayers;
-  active = new Memtable();
-  frozen: Memtable | undefined;
-  size: number;
-  highestSequence: number;
-  /** Counts writes, relocations and expiries since the replay position at opening. */
-  changes = 0;
-  /** Those of them that are in the runs. */
-  flushedChanges = 0;
-  activeBytes = 0;
-  writeStalls = 0;
-  isDamaged = false;
-  changedKeys: ChangedKeys | undefined;
-  /** Present while `size` and the live bytes include entries that the replay has replaced. */
-  replayCounts: ReplayCounts | undefined;
-  listener: IndexListener | undefined;
-  onFlushWanted: (() => void) | undefined;
+  readonly poolMember: PoolMember;
+  readonly persistent: PersistentIndex = this;
+  #active = new Memtable();
+  #frozen: Memtable | undefined;
+  #size: number;
+  #highestSequence: number;
+  #changes = 0;
+  /** The changes that are in the runs. */
+  #flushedChanges = 0;
+  #isDamaged = false;
+  #changedKeys: ChangedKeys | undefined;
+  #replayCounts: ReplayCounts | undefined;
+  /** Absent during the replay, and in a read-only store. */
+  #flusher: IndexFlusher | undefined;
   readonly #options: ResolvedOptions;
   readonly #snapshots = new SnapshotRegistry(MAX_SNAPSHOTS);
   readonly #found = createLocation();
@@ -85,23 +75,55 @@ export class DiskIndex implements KeyIndex, PoolMember {
     const seed = (): number => options.random.nextInt(2 ** 32) | 0;
     this.#options = options;
     this.probe = new KeyProbe({ k0: seed(), k1: seed() });
-    this.expiries = new DiskExpiries(this, manifest.expiryCorrections);
+    this.expiries = new DiskExpiries(this, () => void this.#changes++, manifest.expiryCorrections);
     this.runFiles = runFiles;
     this.pinned = new PinnedLayers(runFiles, this.#onUnpinned);
-    this.size = state.keys;
-    this.highestSequence = state.highestSequence;
+    this.#size = state.keys;
+    this.#highestSequence = state.highestSequence;
     this.tree = new RunTree(runFiles, state.layout, {
-      commit: (layout) => (this.listener as IndexListener).commit(layout),
-      onError: (error) => this.listener?.onCompacted(this.noteFailure(error)),
-      onProgress: () => this.listener?.onCompacted(),
+      commit: (layout) => (this.#flusher as IndexFlusher).commit(layout),
+      onError: (error) => this.#flusher?.onCompacted(this.noteFailure(error)),
+      onProgress: () => this.#flusher?.onCompacted(),
     });
     this.pool = MemoryPool.of(options.indexMemory);
     this.emptySpans = new EmptySpans(this.pool);
-    this.pool.join(this);
+    this.poolMember = this.pool.join(this);
+  }
+
+  get active(): Memtable {
+    return this.#active;
+  }
+
+  get frozen(): Memtable | undefined {
+    return this.#frozen;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get highestSequence(): number {
+    return this.#highestSequence;
+  }
+
+  get changes(): number {
+    return this.#changes;
+  }
+
+  get unflushedChanges(): number {
+    return this.#changes - this.#flushedChanges;
+  }
+
+  get isDamaged(): boolean {
+    return this.#isDamaged;
+  }
+
+  get replayCounts(): ReplayCounts | undefined {
+    return this.#replayCounts?.isPending ? this.#replayCounts : undefined;
   }
 
   get usedBytes(): number {
-    return this.active.bytes + (this.frozen?.bytes ?? 0) + this.#pinnedBytes;
+    return this.#active.bytes + (this.#frozen?.bytes ?? 0) + this.#pinnedBytes;
   }
 
   get allocatedBytes(): number {
@@ -128,28 +150,29 @@ export class DiskIndex implements KeyIndex, PoolMember {
   find(out: Location, snapshot?: IndexSnapshot): boolean {
     let isFound: boolean;
     if (snapshot === undefined) {
-      const at = this.active.find(this.probe);
+      const at = this.#active.find(this.probe);
       isFound =
-        at === 0 ? this.#findBelow(this.frozen, this.tree.current, out) : this.active.read(at, out);
+        at === 0
+          ? this.#findBelow(this.#frozen, this.tree.current, out)
+          : this.#active.read(at, out);
       out.isNewest = true;
     } else {
       const { active, epoch, frozen, runs, changes } = (snapshot as DiskSnapshot).layers();
       const result = this.#findIn(active, epoch, out);
       isFound = result === ABSENT ? this.#findBelow(frozen, runs, out) : result === FOUND;
-      out.isNewest = changes === this.changes;
+      out.isNewest = changes === this.#changes;
     }
     if (isFound) out.expiresAt = this.expiries.of(out);
     return isFound;
   }
 
-  /** Whether finding the key in the probe would read the disk. */
-  needsRead(): boolean {
+  wouldBlock(): boolean {
+    if (!this.runFiles.isSlow) return false;
     const { probe } = this;
-    if (this.active.find(probe) !== 0 || (this.frozen?.find(probe) ?? 0) !== 0) return false;
+    if (this.#active.find(probe) !== 0 || (this.#frozen?.find(probe) ?? 0) !== 0) return false;
     return this.tree.current.getCached(probe, this.#found) === UNCACHED;
   }
 
-  /** Finds the key in the probe, as of the call, without blocking. It must need a read. */
   async findAsync(): Promise<Location | undefined> {
     const key = new RunKey().copy(this.probe);
     const runs = this.tree.current.retain();
@@ -171,7 +194,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
     for (const key of keys) {
       try {
         this.probe.load(key);
-        if (this.needsRead()) uncached.push(new RunKey().copy(this.probe));
+        if (this.wouldBlock()) uncached.push(new RunKey().copy(this.probe));
       } catch {
         // The call that uses the key reports the error.
       }
@@ -191,9 +214,9 @@ export class DiskIndex implements KeyIndex, PoolMember {
   set(key: KeyInput, location: Location, displaced = this.#found): Displaced {
     const at = this.preload(key);
     const existed = this.#displace(at, location.sequence, displaced);
-    this.active.set(at, location);
+    this.#active.set(at, location);
     if (existed) return "location";
-    this.size += 1;
+    this.#size += 1;
     this.emptySpans.noteKey(this.probe);
     return "none";
   }
@@ -205,7 +228,7 @@ export class DiskIndex implements KeyIndex, PoolMember {
   forget(key: KeyInput, { fileId, position }: RecordPlace, displaced: Location): boolean {
     const found = this.#found;
     const at = this.preload(key);
-    if (!this.active.read(at, found)) return false;
+    if (!this.#active.read(at, found)) return false;
     if (found.fileId !== fileId || found.position !== position) return false;
     return this.#remove(at, found.sequence, displaced) === "location";
   }
@@ -219,28 +242,31 @@ export class DiskIndex implements KeyIndex, PoolMember {
   relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean {
     const found = this.#found;
     const at = this.preload(key);
-    if (!this.active.read(at, found)) return false;
+    if (!this.#active.read(at, found)) return false;
     if (found.fileId !== from.fileId || found.position !== from.position) return false;
     found.fileId = to.fileId;
     found.position = to.position;
     found.size = to.size;
-    this.active.set(at, found);
-    this.changes += 1;
+    this.#active.set(at, found);
+    this.#changes += 1;
     return true;
   }
 
-  /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
+  trackChanges(mergedBytes: number | undefined): void {
+    this.#changedKeys = mergedBytes === undefined ? undefined : new ChangedKeys(mergedBytes);
+  }
+
   relocateUnchanged(key: KeyInput, to: Location): boolean {
     const { probe, active } = this;
     probe.load(key);
-    if (this.changedKeys?.mayHave(probe) !== false) return false;
+    if (this.#changedKeys?.mayHave(probe) !== false) return false;
     active.set(active.find(probe) || active.insert(probe, to), to);
-    this.changes += 1;
+    this.#changes += 1;
     return true;
   }
 
   snapshot(): DiskSnapshot {
-    const registered = this.#snapshots.open(this.highestSequence);
+    const registered = this.#snapshots.open(this.#highestSequence);
     const { active, frozen, changes } = this;
     const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
     return new DiskSnapshot(registered, layers, this.pinned);
@@ -255,19 +281,33 @@ export class DiskIndex implements KeyIndex, PoolMember {
     return new DiskCursor(this, options);
   }
 
+  /** Ends the replay, which has counted each of its keys as new. */
+  endReplay(files: FileSet): ReplayCounts {
+    this.#replayCounts = new ReplayCounts(this, this.#options.clock, ({ fileId, size }) => {
+      files.get(fileId).liveBytes -= size;
+      this.#size -= 1;
+    });
+    return this.#replayCounts;
+  }
+
+  attach(host: FlushHost, queue: FlushQueue): IndexFlusher {
+    this.#flusher = new IndexFlusher(host, this, queue);
+    return this.#flusher;
+  }
+
   /** Begins a new memtable. None may be frozen. */
   freeze(): void {
-    this.frozen = this.active;
-    this.active = new Memtable();
-    this.pool.report(this, 0);
-    this.pool.addFrozen(this.frozen.bytes);
+    this.#frozen = this.#active;
+    this.#active = new Memtable();
+    this.pool.report(this.poolMember, 0);
+    this.pool.addFrozen(this.#frozen.bytes);
   }
 
   /** Drops the frozen memtable, whose entries are now in the runs. */
   dropFrozen(changesAtFreeze: number): void {
-    this.flushedChanges = changesAtFreeze;
-    const { pins, bytes } = this.frozen as Memtable;
-    this.frozen = undefined;
+    this.#flushedChanges = changesAtFreeze;
+    const { pins, bytes } = this.#frozen as Memtable;
+    this.#frozen = undefined;
     this.#flushes += 1;
     this.pool.addFrozen(-bytes);
     if (pins > 0) this.#addPinned(bytes);
@@ -278,14 +318,12 @@ export class DiskIndex implements KeyIndex, PoolMember {
     while (this.#pinnedBytes > 0 && !this.pool.mayPin(0) && this.#snapshots.giveUpOldestInMemory());
   }
 
-  /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
   matches({ indexState }: Manifest): boolean {
     return (
       indexState === undefined || isDeepStrictEqual(indexState.layout, this.tree.current.layout)
     );
   }
 
-  /** Keeps the current runs on disk, for copying. */
   pinRuns(): { readonly names: string[]; release(): void } {
     const runs = this.tree.current.retain();
     const names = runs.layout.flat(2).map(({ id }) => runFileName(id));
@@ -294,9 +332,9 @@ export class DiskIndex implements KeyIndex, PoolMember {
 
   /** Marks the index for rebuilding if `error` is damage to a run. @returns `error` */
   noteFailure(error: unknown): unknown {
-    if (this.isDamaged || this.#closing !== undefined || !isRunDamage(error)) return error;
-    this.isDamaged = true;
-    this.listener?.onDamage(error);
+    if (this.#isDamaged || this.#closing !== undefined || !isRunDamage(error)) return error;
+    this.#isDamaged = true;
+    this.#flusher?.onDamage(error);
     return error;
   }
 
@@ -311,13 +349,13 @@ export class DiskIndex implements KeyIndex, PoolMember {
       compactionBacklogBytes: tree.backlogBytes,
       flushes: this.#flushes,
       compactions: tree.compactions,
-      writeStalls: this.writeStalls,
+      writeStalls: this.#flusher?.gate.stalls ?? 0,
       cacheHits: tree.cacheHits,
       cacheMisses: tree.cacheMisses,
       filterChecks: tree.filterProbes,
       filterNegatives: tree.filterNegatives,
       filterFalsePositives: tree.filterFalsePositives,
-      isDamaged: this.isDamaged,
+      isDamaged: this.#isDamaged,
     };
   }
 
@@ -328,16 +366,16 @@ export class DiskIndex implements KeyIndex, PoolMember {
   /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
   close(): Promise<void> {
     this.endSnapshots();
-    this.replayCounts = undefined;
+    this.#replayCounts?.cancel();
     this.emptySpans.clear();
-    if (this.#closing === undefined) this.pool.addFrozen(-(this.frozen?.bytes ?? 0));
-    this.pool.leave(this);
+    if (this.#closing === undefined) this.pool.addFrozen(-(this.#frozen?.bytes ?? 0));
+    this.pool.leave(this.poolMember);
     this.#closing ??= this.tree.close();
     return this.#closing;
   }
 
   readonly #onUnpinned = (table: Memtable): void => {
-    if (table !== this.active && table !== this.frozen) this.#addPinned(-table.bytes);
+    if (table !== this.#active && table !== this.#frozen) this.#addPinned(-table.bytes);
   };
 
   #addPinned(bytes: number): void {
@@ -346,10 +384,10 @@ export class DiskIndex implements KeyIndex, PoolMember {
   }
 
   #preloadProbe(): number {
-    const at = this.active.find(this.probe);
+    const at = this.#active.find(this.probe);
     if (at !== 0) return at;
-    const exists = this.#findBelow(this.frozen, this.tree.current, this.#found);
-    return this.active.insert(this.probe, exists ? this.#found : undefined);
+    const exists = this.#findBelow(this.#frozen, this.tree.current, this.#found);
+    return this.#active.insert(this.probe, exists ? this.#found : undefined);
   }
 
   #findIn(table: Table, epoch: number, out: Location): Lookup {
@@ -373,24 +411,19 @@ export class DiskIndex implements KeyIndex, PoolMember {
 
   #remove(at: number, sequence: number, displaced: Location): Displaced {
     const existed = this.#displace(at, sequence, displaced);
-    this.active.setTombstone(at, sequence);
+    this.#active.setTombstone(at, sequence);
     if (!existed) return "none";
-    this.size -= 1;
+    this.#size -= 1;
     return "location";
   }
 
   /** Counts a change of an entry. @returns whether the key existed, at `displaced` */
   #displace(at: number, sequence: number, displaced: Location): boolean {
-    this.changes += 1;
-    this.changedKeys?.add(this.probe);
-    if (sequence > this.highestSequence) this.highestSequence = sequence;
-    if (!this.active.read(at, displaced)) return false;
+    this.#changes += 1;
+    this.#changedKeys?.add(this.probe);
+    if (sequence > this.#highestSequence) this.#highestSequence = sequence;
+    if (!this.#active.read(at, displaced)) return false;
     displaced.expiresAt = this.expiries.of(displaced);
     return true;
   }
-}
-
-/** Whether a run is missing, unreadable or corrupt. */
-export function isRunDamage(error: unknown): error is BitcaskError {
-  return isDamage(error) && error.file?.endsWith(".run") === true;
 }

@@ -8,18 +8,19 @@
  * of space or descriptors the memtable stays frozen, and whoever needs its place tries again.
  */
 import { guardListener } from "@titan/platform";
-import type { StoreParts } from "../../engine/store-parts.js";
-import type { WriteQueue } from "../../engine/write/write-queue.js";
 import type { IndexState } from "../../files/format/manifest.js";
 import type { RunInfo, RunLayout } from "../../files/format/run-format.js";
 import { indexedFileOf, withIndexState, withProgress } from "../../files/manifest-store.js";
 import type { BitcaskError } from "../../model/errors.js";
 import { isOutOfSpace, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { type DiskIndex, type IndexListener, isRunDamage } from "./disk-index.js";
+import type { Flusher, FlushHost, FlushQueue } from "../persistent-index.js";
+import type { DiskIndex } from "./disk-index.js";
+import { IndexGate } from "./index-gate.js";
 import { reservedBytes, surplusBytes } from "./index-space.js";
 import type { Memtable } from "./memtable.js";
 import { MemtableCursor } from "./memtable-cursor.js";
+import { isRunDamage } from "./runs/run.js";
 import { RunWriter } from "./runs/run-writer.js";
 
 /** The most data that one memtable covers. Opening replays at most two. */
@@ -35,10 +36,11 @@ interface Capture {
   readonly synced: Promise<void> | undefined;
 }
 
-export class IndexFlusher implements IndexListener {
-  readonly #parts: StoreParts;
+export class IndexFlusher implements Flusher {
+  readonly gate: IndexGate;
+  readonly #parts: FlushHost;
   readonly #index: DiskIndex;
-  readonly #queue: WriteQueue;
+  readonly #queue: FlushQueue;
   /** Describes the frozen memtable. */
   #capture: Capture | undefined;
   #writing: Promise<void> | undefined;
@@ -51,22 +53,21 @@ export class IndexFlusher implements IndexListener {
   #isSpending = false;
   #hasSpillFailed = false;
   /** Bytes appended since the last freeze. */
-  coveredBytes = 0;
+  #coveredBytes = 0;
 
-  constructor(parts: StoreParts, index: DiskIndex, queue: WriteQueue) {
+  constructor(parts: FlushHost, index: DiskIndex, queue: FlushQueue) {
     this.#parts = parts;
     this.#index = index;
     this.#queue = queue;
     const { replayFileId = 0, replayPosition = 0 } = parts.manifest.current.indexState ?? {};
     for (const { id, size, isMerged } of parts.files.list()) {
       if (isMerged || id < replayFileId) continue;
-      this.coveredBytes += size - (id === replayFileId ? replayPosition : 0);
+      this.#coveredBytes += size - (id === replayFileId ? replayPosition : 0);
     }
-    index.listener = this;
-    index.onFlushWanted = () => this.#request();
+    this.gate = new IndexGate(index, this, parts.options.clock);
+    index.poolMember.onFlushWanted = () => this.#request();
   }
 
-  /** Starts the work that is due in a store that has just been opened. */
   begin(): void {
     if (this.isFull()) this.#request();
     // After a failure the runs keep their old key until `merge()`, which reports it.
@@ -74,10 +75,14 @@ export class IndexFlusher implements IndexListener {
     void this.#index.tree.compact();
   }
 
+  noteAppend(bytes: number): void {
+    this.#coveredBytes += bytes;
+  }
+
   isFull(): boolean {
     const index = this.#index;
-    index.pool.report(index, index.active.bytes);
-    if (this.#fill >= 1 || index.pool.mustFlush(index)) return true;
+    index.pool.report(index.poolMember, index.active.bytes);
+    if (this.#fill >= 1 || index.pool.mustFlush(index.poolMember)) return true;
     return this.#writing !== undefined && index.pool.isOversized(index.frozen?.bytes ?? 0);
   }
 
@@ -85,8 +90,8 @@ export class IndexFlusher implements IndexListener {
   flushIfOversized(): void {
     const index = this.#index;
     if (!index.pool.isOversized(index.active.bytes)) return;
-    index.pool.report(index, index.active.bytes);
-    index.onFlushWanted?.();
+    index.pool.report(index.poolMember, index.active.bytes);
+    index.poolMember.onFlushWanted?.();
   }
 
   /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
@@ -97,7 +102,7 @@ export class IndexFlusher implements IndexListener {
     const index = this.#index;
     health.assertSound();
     this.#changesAtFreeze = index.changes;
-    if (index.active.count === 0 && this.coveredBytes === 0) {
+    if (index.active.count === 0 && this.#coveredBytes === 0) {
       // A budget that has shrunk may have no room for the memtables of snapshots.
       if (!index.pool.mayPin(0)) await this.#spillSnapshots([index.active]);
       return;
@@ -110,12 +115,11 @@ export class IndexFlusher implements IndexListener {
       files: files.list().map(indexedFileOf),
     };
     this.#capture = { state, synced: log.hasUnsynced ? log.syncInBackground() : undefined };
-    this.coveredBytes = 0;
+    this.#coveredBytes = 0;
     index.freeze();
     this.#drain().catch(() => undefined);
   }
 
-  /** Makes all changes so far durable. It serves to free space, so it may use the spare space. */
   async flush(): Promise<void> {
     try {
       await this.#flushInTurn();
@@ -125,7 +129,6 @@ export class IndexFlusher implements IndexListener {
     }
   }
 
-  /** Rewrites all runs if `isForced`, or if one has an old encryption key. */
   async rewriteRuns(isForced: boolean): Promise<void> {
     const { tree } = this.#index;
     const isDue = ({ keyId }: RunInfo): boolean =>
@@ -136,27 +139,22 @@ export class IndexFlusher implements IndexListener {
     });
   }
 
-  /**
-   * On a full disk, drops the entries that deletions and merges have superseded. Never rejects.
-   * @returns whether that was worthwhile and succeeded
-   */
   async reclaim(): Promise<boolean> {
     const { manifest, log, health } = this.#parts;
     const { isShort, holdsCompactionRoom } = manifest.spare;
     if (!(isShort || holdsCompactionRoom) || health.isPoisoned) return false;
     // With a complete reserve, pausing the writes pays only if most of the index goes.
-    const leastBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
-    if (surplusBytes(this.#index) < Math.max(leastBytes, log.disk.fileBytes / 8)) return false;
+    const minBytes = isShort ? 0 : this.#index.tree.stats().bytes * MOSTLY_SURPLUS;
+    if (surplusBytes(this.#index) < Math.max(minBytes, log.disk.fileBytes / 8)) return false;
     return this.#withSpareSpace(() => this.rewriteRuns(true), reservedBytes(this.#index)).then(
       () => true,
       () => false,
     );
   }
 
-  /** Flushes and closes the index. Never rejects: the next opening replays what was not flushed. */
   async close(): Promise<void> {
     const index = this.#index;
-    index.onFlushWanted = undefined;
+    index.poolMember.onFlushWanted = undefined;
     index.endSnapshots();
     await this.#requested;
     if (this.#fill >= MIN_CLOSING_FILL && !index.isDamaged) {
@@ -169,10 +167,12 @@ export class IndexFlusher implements IndexListener {
     if (index.isDamaged) await this.#discardState();
   }
 
+  /** Records the result of a compaction in the manifest. */
   commit(layout: RunLayout): Promise<void> {
     return this.#parts.manifest.replace((current) => withIndexState(current, { layout }));
   }
 
+  /** A compaction step has ended. */
   onCompacted(error?: unknown): void {
     if (error !== undefined) this.#compactionError = this.#failure(error);
     // The spare file must get the freed space before new values do, and shrinks with the index.
@@ -195,7 +195,7 @@ export class IndexFlusher implements IndexListener {
     const diskLimit = fileBytes < options.dataFileMaxBytes ? fileBytes : MAX_COVERED_BYTES;
     return Math.max(
       (this.#index.changes - this.#changesAtFreeze) / options.memtableEntries,
-      this.coveredBytes / Math.min(diskLimit, MAX_COVERED_BYTES),
+      this.#coveredBytes / Math.min(diskLimit, MAX_COVERED_BYTES),
     );
   }
 

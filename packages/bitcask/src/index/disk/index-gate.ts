@@ -1,11 +1,10 @@
 /** Prepares a disk index for each group of writes, and holds writers back while it falls behind. */
 import { type Clock, turnOfEventLoop } from "@titan/platform";
-import type { WriteGate } from "../../engine/write/group-committer.js";
-import type { RecordBuffer } from "../../engine/write/record-buffer.js";
 import { CONTROL, createRecordHeader } from "../../files/format/record-format.js";
 import { asNotApplied, rejection } from "../../model/errors.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
 import { KeySlice } from "../keys/key-probe.js";
+import type { GatedRecords, WriteGate } from "../persistent-index.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { IndexFlusher } from "./index-flusher.js";
 
@@ -20,6 +19,8 @@ export class IndexGate implements WriteGate {
   readonly #header = createRecordHeader();
   readonly #keys = Array.from({ length: KEYS_PER_STEP }, () => new KeySlice());
   #keysSinceCheck = 0;
+  /** How often writers had to wait for a flush. */
+  stalls = 0;
 
   constructor(index: DiskIndex, flusher: IndexFlusher, clock: Clock) {
     this.#index = index;
@@ -32,11 +33,11 @@ export class IndexGate implements WriteGate {
   }
 
   makeRoom(): Promise<void> {
-    if (this.#index.frozen !== undefined) this.#index.writeStalls += 1;
+    if (this.#index.frozen !== undefined) this.stalls += 1;
     return this.#flusher.rotate().catch(refuse);
   }
 
-  prepare(records: RecordBuffer, from: number, to: number): Promise<void> | undefined {
+  prepare(records: GatedRecords, from: number, to: number): Promise<void> | undefined {
     try {
       return this.#preload(records, from, to)?.catch(refuse);
     } catch (error) {
@@ -44,7 +45,7 @@ export class IndexGate implements WriteGate {
     }
   }
 
-  #preload(records: RecordBuffer, from: number, to: number): Promise<void> | undefined {
+  #preload(records: GatedRecords, from: number, to: number): Promise<void> | undefined {
     const header = this.#header;
     for (let at = from; at < to; ) {
       let count = 0;

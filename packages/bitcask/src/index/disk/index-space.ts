@@ -20,8 +20,7 @@ export function reservedBytes(index: DiskIndex): number {
   const bytes = sumOf(runs, "bytes");
   const entryBytes = bytes / (sumOf(runs, "entries") || 1);
   // One batch can make a memtable much larger than a data file.
-  const unflushed = index.changes - index.flushedChanges;
-  const forFlush = Math.min(unflushed * entryBytes, index.usedBytes);
+  const forFlush = Math.min(index.unflushedChanges * entryBytes, index.usedBytes);
   const liveBytes = Math.min(index.size * entryBytes, bytes + forFlush);
   const forScan = Math.max(0, Math.max(bytes, liveBytes) - index.pinned.obsoleteBytes);
   return Math.ceil(forFlush + Math.min(stepBytes, liveBytes) + forScan);

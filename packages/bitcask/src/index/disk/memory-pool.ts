@@ -20,8 +20,8 @@ const MIN_CACHE_SHARE = 0.125;
 export interface PoolMember {
   /** The size of its active memtable, as last reported. */
   activeBytes: number;
-  /** The size of all its memtables. */
-  readonly usedBytes: number;
+  /** Has the size of all its memtables. */
+  readonly index: { readonly usedBytes: number };
   /** Starts a flush. Absent in a read-only store. */
   onFlushWanted: (() => void) | undefined;
 }
@@ -60,7 +60,7 @@ export class MemoryPool {
 
   get usedBytes(): number {
     let bytes = this.cachedBytes;
-    for (const member of this.#members) bytes += member.usedBytes;
+    for (const member of this.#members) bytes += member.index.usedBytes;
     return bytes;
   }
 
@@ -78,9 +78,11 @@ export class MemoryPool {
     return Math.floor((this.#memory.maxBytes * ACTIVE_SHARE) / BYTES_PER_ENTRY);
   }
 
-  join(member: PoolMember): void {
+  join(index: PoolMember["index"]): PoolMember {
+    const member: PoolMember = { index, activeBytes: 0, onFlushWanted: undefined };
     this.#members.add(member);
     this.rebalance();
+    return member;
   }
 
   leave(member: PoolMember): void {

@@ -3,17 +3,17 @@
 import { type DataFile, hintFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import { hintedRecordSize } from "../../files/format/hint-format.js";
-import { CONTROL, TOMBSTONE } from "../../files/format/record-format.js";
+import { TOMBSTONE } from "../../files/format/record-format.js";
 import type { RunLayout } from "../../files/format/run-format.js";
 import { HintCursor } from "../../files/hint-cursor.js";
-import type { LogParts } from "../../files/log-parts.js";
 import type { IgnoredFile } from "../../model/stats.js";
 import { readFault } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import { createLocation, type Location } from "../key-index.js";
+import type { Location } from "../key-index.js";
 import type { KeySlice } from "../keys/key-probe.js";
-import { type FileScan, hintEntryFault, loadRecords } from "../load/file-loader.js";
-import type { LoadedRecord } from "../load/index-loader.js";
+import type { LoadedRecord } from "../load/batch-assembler.js";
+import { hintEntryFault } from "../load/file-loader.js";
+import { type LoadTarget, RecordSink } from "../load/record-sink.js";
 import { ExternalSort, type SortLimits } from "./external-sort.js";
 import type { RunFiles } from "./runs/run-files.js";
 import { RunKey } from "./runs/run-key.js";
@@ -27,21 +27,10 @@ const ENTRIES_PER_STEP = 512;
 /** The part of the reported progress that stands for reading; the rest is the final merge. */
 const READING_SHARE = 0.7;
 
-type RebuildTarget = Pick<LogParts, "directory" | "options" | "files">;
-
-interface Totals {
-  keys: number;
-  highestSequence: number;
-  timeFloorMs: number;
-  /** The scan of the active file. */
-  scan: FileScan | undefined;
-  recordsScanned: number;
-  hintEntriesLoaded: number;
-  readonly ignoredHints: IgnoredFile[];
-}
-
-interface RebuiltIndex extends Readonly<Totals> {
+interface RebuiltIndex extends RecordSink {
   readonly layout: RunLayout;
+  readonly keys: number;
+  readonly ignoredHints: IgnoredFile[];
 }
 
 /** The last rebuild of each memory budget. Stores that share a budget take turns. */
@@ -49,11 +38,11 @@ const lastRebuilds = new WeakMap<object, Promise<unknown>>();
 
 /** Also recomputes the counters of each data file. After a failure, it removes what it wrote. */
 export function rebuildIndex(
-  target: RebuildTarget,
+  target: LoadTarget,
   storeId: string,
   runFiles: RunFiles,
-  memory: { readonly maxBytes: number },
 ): Promise<RebuiltIndex> {
+  const memory = target.options.indexMemory;
   const run = (): Promise<RebuiltIndex> =>
     new Rebuild(target, storeId, runFiles, sortLimits(runFiles, memory.maxBytes)).run();
   if (target.files.totalBytes === 0) return run();
@@ -68,29 +57,25 @@ function sortLimits({ options }: RunFiles, memoryBytes: number): SortLimits {
   return { bufferBytes, fanIn: Math.max(4, fanIn) };
 }
 
-class Rebuild {
-  readonly #target: RebuildTarget;
+class Rebuild extends RecordSink implements RebuiltIndex {
+  layout: RunLayout = [];
+  keys = 0;
+  readonly ignoredHints: IgnoredFile[] = [];
+  readonly #target: LoadTarget;
   readonly #storeId: string;
   readonly #runFiles: RunFiles;
   readonly #slices: WorkSlices;
   readonly #sort: ExternalSort;
   readonly #key = new RunKey();
-  readonly #location = createLocation();
-  readonly #totals: Totals = {
-    keys: 0,
-    highestSequence: 0,
-    timeFloorMs: 0,
-    scan: undefined,
-    recordsScanned: 0,
-    hintEntriesLoaded: 0,
-    ignoredHints: [],
-  };
   readonly #totalBytes: number;
   /** The size of the files that have been read completely. */
   #readBytes = 0;
+  /** Where the last record begins in the file that is being read. */
+  #position = 0;
   #reportedBytes = 0;
 
-  constructor(target: RebuildTarget, storeId: string, runFiles: RunFiles, limits: SortLimits) {
+  constructor(target: LoadTarget, storeId: string, runFiles: RunFiles, limits: SortLimits) {
+    super();
     this.#target = target;
     this.#storeId = storeId;
     this.#runFiles = runFiles;
@@ -109,7 +94,8 @@ class Rebuild {
       );
       if (totalBytes > 0)
         this.#target.options.onOpenProgress({ loadedBytes: totalBytes, totalBytes });
-      return { ...this.#totals, layout: layoutOf(tier, this.#runFiles.options.sizes) };
+      this.layout = layoutOf(tier, this.#runFiles.options.sizes);
+      return this;
     } catch (error) {
       await this.#sort.abort();
       throw error;
@@ -122,28 +108,22 @@ class Rebuild {
   }
 
   async drain(): Promise<void> {
-    this.#report(READING_SHARE * (this.#readBytes + this.#location.position));
+    this.#report(READING_SHARE * (this.#readBytes + this.#position));
     if (this.#sort.isFull) await this.#sort.spill();
   }
 
   async #read(file: DataFile): Promise<void> {
-    const { files, options, directory } = this.#target;
+    const { options, directory } = this.#target;
     file.liveBytes = 0;
     file.minSequence = Number.POSITIVE_INFINITY;
     file.hintedBytes = DATA_HEADER_BYTES;
-    this.#location.position = 0;
+    this.#position = 0;
     const path = options.fileSystem.join(directory, hintFileName(file.id));
     // If a hint fails half-way, its records are added twice, and the sort keeps one of each.
     const reason = await this.#readHint(file, path).catch(readFault);
-    if (reason !== undefined) this.#totals.ignoredHints.push({ file: path, reason });
-    const range = { from: file.hintedBytes, to: file.size };
-    const scan = await files.withHandle(file, (handle) =>
-      loadRecords(this, file, handle, range, this.#slices),
-    );
-    this.#totals.recordsScanned += scan.recordCount;
+    if (reason !== undefined) this.ignoredHints.push({ file: path, reason });
+    await this.scanFile(this.#target, file, file.hintedBytes, this.#slices);
     this.#readBytes += file.size;
-    if (file.isSealed) files.closeIdle(file);
-    else this.#totals.scan = scan;
   }
 
   /** @returns why the hint cannot be used, if there is one */
@@ -166,34 +146,23 @@ class Rebuild {
       await hint.close();
     }
     if (hint.fault !== undefined) return hint.fault;
-    this.#totals.hintEntriesLoaded += header.entryCount;
+    this.hintEntriesLoaded += header.entryCount;
     file.hintedBytes = header.coveredBytes;
     return undefined;
   }
 
   /** Adds a record of the key in `#key`. A deletion is sorted as a location of size 0. */
   #add(file: DataFile, record: Omit<LoadedRecord, "recordSize">, size: number): void {
-    const { sequence, flags, expiresAt } = record;
-    const totals = this.#totals;
-    if (sequence > totals.highestSequence) totals.highestSequence = sequence;
-    if (sequence < file.minSequence) file.minSequence = sequence;
-    if (flags & CONTROL) {
-      totals.timeFloorMs = Math.max(totals.timeFloorMs, expiresAt);
-      return;
-    }
-    const location = this.#location;
-    location.fileId = file.id;
-    location.position = record.position;
-    location.size = flags & TOMBSTONE ? 0 : size;
-    location.sequence = sequence;
-    location.expiresAt = expiresAt;
+    const location = this.note(file, record, record.flags & TOMBSTONE ? 0 : size);
+    if (location === undefined) return;
+    this.#position = location.position;
     this.#sort.add(this.#key, location);
   }
 
   #countIfLive({ fileId, size }: Location): boolean {
     if (size === 0) return false;
     this.#target.files.get(fileId).liveBytes += size;
-    this.#totals.keys += 1;
+    this.keys += 1;
     return true;
   }
 

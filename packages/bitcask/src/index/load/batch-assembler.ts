@@ -4,7 +4,16 @@
  */
 import { BATCH_END, BATCH_PART } from "../../files/format/record-format.js";
 import { copyKey, KeySlice } from "../keys/key-probe.js";
-import type { LoadedRecord } from "./index-loader.js";
+
+/** A record, seen in a data file or in a hint. */
+export interface LoadedRecord {
+  readonly flags: number;
+  readonly sequence: number;
+  /** The expiry, or the time floor of a control record. */
+  readonly expiresAt: number;
+  readonly recordSize: number;
+  readonly position: number;
+}
 
 /** Records delivered in one step, which takes some tenths of a millisecond. */
 const RECORDS_PER_STEP = 256;

@@ -38,9 +38,9 @@ import {
 } from "../../files/record-scanner.js";
 import { BitcaskError, corruption, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { WorkSlices } from "../../model/work-slices.js";
+import type { BulkLoad } from "../key-index.js";
 import { KeySlice } from "../keys/key-probe.js";
-import { BatchAssembler } from "./batch-assembler.js";
-import type { RecordSink } from "./index-loader.js";
+import { BatchAssembler, type LoadedRecord } from "./batch-assembler.js";
 
 export interface FileScan {
   /** End of the last whole record or batch; what lies behind is to be cut. */
@@ -52,6 +52,23 @@ export interface FileScan {
   readonly recordCount: number;
 }
 
+export interface RecordReceiver {
+  /** Takes a record whose key's bytes may change after the call. */
+  loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void;
+  /** Applies the records received so far, in steps. */
+  applying?(): Generator<void>;
+  /** Called between steps, so that the receiver can move what it holds to disk. */
+  drain?(): Promise<void>;
+}
+
+export interface HintReceiver extends RecordReceiver {
+  readonly keys?: BulkLoad;
+  /** Takes a record whose key's bytes stay as they are until `flush`. */
+  load(file: DataFile, record: LoadedRecord, key: KeySlice): void;
+  /** Inserts what was taken; buffers of keys may then be reused. */
+  flush?(): void;
+}
+
 /** Entries loaded in one step, which takes some tenths of a millisecond. */
 const ENTRIES_PER_STEP = 512;
 /** Bytes scanned between two checks whether the event loop needs a turn. */
@@ -59,7 +76,7 @@ const SCANNED_PER_STEP = 16 * 1024;
 
 /** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
 export function* loadHint(
-  loader: RecordSink,
+  loader: HintReceiver,
   file: DataFile,
   hint: LoadedHint,
 ): Generator<void, string | undefined> {
@@ -80,7 +97,7 @@ export function* loadHint(
       loader.load(file, { flags, sequence, expiresAt, position, recordSize }, key);
       if (++count % ENTRIES_PER_STEP === 0) yield;
     }
-    loader.flush();
+    loader.flush?.();
     if (loader.applying !== undefined) yield* loader.applying();
   }
   return undefined;
@@ -120,7 +137,7 @@ export function hintEntryFault(
 
 /** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
 export async function loadRecords(
-  loader: Pick<RecordSink, "loadCopy" | "applying" | "drain">,
+  loader: RecordReceiver,
   file: DataFile,
   handle: FileHandle,
   range: ByteRange,
@@ -182,7 +199,7 @@ export async function loadRecords(
 
 async function deliver(
   batches: BatchAssembler,
-  loader: Pick<RecordSink, "drain">,
+  loader: RecordReceiver,
   slices: WorkSlices,
 ): Promise<void> {
   if (loader.drain === undefined) return slices.run(batches.delivering());

@@ -9,6 +9,8 @@ import {
   type RunInfo,
   SUMMARY,
 } from "../../../files/format/run-format.js";
+import type { BitcaskError } from "../../../model/errors.js";
+import { isDamage } from "../../../model/system/io-errors.js";
 import type { Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
 import { type BlockCache, type BlockClass, DATA, METADATA, pageStart } from "./block-cache.js";
@@ -364,4 +366,9 @@ export function runIndexFor(tier: Tier, key: KeyWords, missing?: MissingBlock): 
 
 export function sumOf(runs: readonly Run[], field: "entries" | "tombstones" | "bytes"): number {
   return runs.reduce((sum, run) => sum + run.info[field], 0);
+}
+
+/** Whether a run is missing, unreadable or corrupt. */
+export function isRunDamage(error: unknown): error is BitcaskError {
+  return isDamage(error) && error.file?.endsWith(".run") === true;
 }

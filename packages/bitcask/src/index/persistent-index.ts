@@ -1,0 +1,89 @@
+/** What the store needs of an index that is kept on disk, and what such an index needs of it. */
+
+import type { DataFile } from "../files/data-file.js";
+import type { Manifest } from "../files/format/manifest.js";
+import type { RecordHeader } from "../files/format/record-format.js";
+import type { LogParts } from "../files/log-parts.js";
+import type { LogProgress } from "../files/manifest-store.js";
+import type { DiskRoom } from "../files/spare-space.js";
+import type { IndexStats } from "../model/stats.js";
+import type { KeyInput } from "./keys/key-probe.js";
+import type { Location } from "./location.js";
+
+export interface PersistentIndex {
+  /** Counts writes, relocations and expiries since the replay position at opening. */
+  readonly changes: number;
+  /** Present while the key count and the live bytes include entries that the replay replaced. */
+  readonly replayCounts: PendingCounts | undefined;
+  /** Whether finding the key in the probe would wait for a slow disk. */
+  wouldBlock(): boolean;
+  /** Finds the key in the probe, as of the call, without blocking. Only if it would block. */
+  findAsync(): Promise<Location | undefined>;
+  /** Notes which keys change during a merge step of this size; `undefined` ends that. */
+  trackChanges(mergedBytes: number | undefined): void;
+  /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
+  relocateUnchanged(key: KeyInput, to: Location): boolean;
+  /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */
+  matches(manifest: Manifest): boolean;
+  /** Keeps the current runs on disk, for copying. */
+  pinRuns(): { readonly names: string[]; release(): void };
+  stats(): IndexStats;
+  /** Starts saving the changes of a writable store. */
+  attach(host: FlushHost, queue: FlushQueue): Flusher;
+}
+
+export interface PendingCounts {
+  /** Works in the background. Never rejects: whoever needs the counts tries again. */
+  start(): Promise<void>;
+  /** @throws BitcaskError if a run cannot be read */
+  finish(): Promise<void>;
+  /** Blocks. If a run cannot be read, the counts stay too high. */
+  finishNow(): void;
+}
+
+export interface Flusher {
+  readonly gate: WriteGate;
+  /** Starts the work that is due in a store that has just been opened. */
+  begin(): void;
+  noteAppend(bytes: number): void;
+  isFull(): boolean;
+  /** Makes all changes so far durable. It serves to free space, so it may use the spare space. */
+  flush(): Promise<void>;
+  /** Rewrites all runs if `isForced`, or if one has an old encryption key. */
+  rewriteRuns(isForced: boolean): Promise<void>;
+  /**
+   * On a full disk, drops the entries that deletions and merges have superseded. Never rejects.
+   * @returns whether that was worthwhile and succeeded
+   */
+  reclaim(): Promise<boolean>;
+  /** Flushes and closes the index. Never rejects: the next opening replays what was not flushed. */
+  close(): Promise<void>;
+}
+
+/** What the index does before records are appended. A rejection refuses the group. */
+export interface WriteGate {
+  isFull(): boolean;
+  /** Called with no group in flight. */
+  makeRoom(): Promise<void>;
+  /** Loads the old entries of the records in `[from, to)`, so that applying them cannot fail. */
+  prepare(records: GatedRecords, from: number, to: number): Promise<void> | undefined;
+}
+
+export interface GatedRecords {
+  readonly bytes: Uint8Array;
+  readHeader(at: number, out: RecordHeader): void;
+}
+
+export interface FlushHost extends LogParts {
+  readonly log: LogProgress & {
+    readonly file: DataFile;
+    readonly disk: DiskRoom;
+    readonly hasUnsynced: boolean;
+    syncInBackground(): Promise<void>;
+  };
+}
+
+export interface FlushQueue {
+  /** Runs `work` between two groups of writes. */
+  exclusively(work: () => Promise<void>): Promise<void>;
+}
