@@ -1,6 +1,6 @@
 /** The import rules of docs/internals/architecture.md, checked by `npm run layers`. */
 
-/** Both lists begin at the bottom. */
+/** All lists begin at the bottom. */
 const LAYERS = ["model", "shard", "routing", "services", "wiring"];
 const SERVICES = [
   "tls",
@@ -18,7 +18,9 @@ const SERVICES = [
   "monitoring",
   "console",
 ];
+const STORE_LAYERS = ["model", "files", "index", "engine", "api"];
 const SERVER = "^apps/node/src/";
+const STORE = "^packages/bitcask/src/";
 
 /** Within `root`, each folder may import only itself and those listed before it. */
 function ordered(root, folders) {
@@ -34,6 +36,14 @@ module.exports = {
   forbidden: [
     ...ordered(SERVER, LAYERS),
     ...ordered(`${SERVER}services/`, SERVICES),
+    // The store's entry points are in no layer, so no layer may import them.
+    ...ordered(STORE, STORE_LAYERS),
+    ...["memory", "disk"].map((folder) => ({
+      name: "index-behind-its-interface",
+      severity: "error",
+      from: { pathNot: `${STORE}index/(${folder}/|create-key-index\\.ts$)` },
+      to: { path: `${STORE}index/${folder}/` },
+    })),
     {
       name: "no-cycle-across-folders",
       severity: "error",

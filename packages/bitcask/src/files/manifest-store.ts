@@ -26,7 +26,7 @@ import {
 } from "./format/manifest.js";
 import { SpareSpace } from "./spare-space.js";
 
-type LogProgress = Readonly<Record<"upcomingFileId" | "upcomingSequence", number>>;
+export type LogProgress = Readonly<Record<"upcomingFileId" | "upcomingSequence", number>>;
 
 /** Turns of the event loop to wait for a descriptor. */
 const MAX_SYNC_ATTEMPTS = 64;

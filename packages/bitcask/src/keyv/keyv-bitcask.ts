@@ -7,7 +7,8 @@ import { EventEmitter } from "node:events";
 import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
-import { deleteRange, partlyDeleted } from "../level/delete-range.js";
+import { deleteKeys } from "../api/delete-keys.js";
+import { partlyDeleted } from "../engine/write/range-deletion.js";
 import { asBuffer } from "../model/bytes.js";
 import type { ViewOptions } from "../model/coding.js";
 import { isBitcaskError, notApplied } from "../model/errors.js";
@@ -156,7 +157,8 @@ export class KeyvBitcask extends EventEmitter {
     );
     if (errors.length === 0) return hasDeleted;
     const uncertain = errors.find((error) => isBitcaskError(error) && error.outcome === "unknown");
-    throw uncertain ?? (hasDeleted ? partlyDeleted(errors[0]) : errors[0]);
+    const [first] = errors;
+    throw uncertain ?? (hasDeleted && isBitcaskError(first) ? partlyDeleted(first) : first);
   }
 
   async has(key: string): Promise<boolean> {
@@ -179,7 +181,7 @@ export class KeyvBitcask extends EventEmitter {
     const scope = this.#namespaces.scopeToClear();
     const store = await this.#opened();
     const { maxBatchBytes } = this.#options ?? {};
-    await deleteRange(store, scope.filter(store.keys({ prefix: scope.prefix })), { maxBatchBytes });
+    await deleteKeys(store, scope.filter(store.keys({ prefix: scope.prefix })), { maxBatchBytes });
   }
 
   /**

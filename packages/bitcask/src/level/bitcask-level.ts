@@ -1,10 +1,10 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
 import { Bitcask } from "../api/bitcask.js";
+import { deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge.js";
 import { isBitcaskError } from "../model/errors.js";
 import type { BatchOperation, BitcaskOptions } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
-import { deleteRange } from "./delete-range.js";
 import {
   BitcaskLevelSnapshot,
   EntryIterator,
@@ -229,7 +229,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   protected _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
     return this.#use((store) =>
-      deleteRange(store, sourceOf(store, options).keys({ ...toScanOptions(options), limit }), {
+      deleteKeys(store, sourceOf(store, options).keys({ ...toScanOptions(options), limit }), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#options.maxBatchBytes,
       }),

@@ -4,13 +4,11 @@ import { AFTER_ALL_KEYS, prefixEnd, type TextSpan } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { toSyncMode } from "../../engine/call-arguments.js";
 import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
-import { FullDiskDeletion } from "../../engine/write/full-disk-deletion.js";
+import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
-import type { DiskCursor } from "../../index/disk/disk-cursor.js";
 import type { IndexCursor } from "../../index/key-index.js";
 import { toBytes } from "../../model/bytes.js";
-import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import type { ScanOptions } from "../../model/options.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { Holds } from "./holds.js";
@@ -124,57 +122,52 @@ export async function deleteRange(
 ): Promise<number> {
   const settings = state.store.options;
   checkOptions(options, RANGE_OPTIONS, "deleteRange()");
-  let range = toBoundedRange(options, "deleteRange()");
+  const range = toBoundedRange(options, "deleteRange()");
   const holds = emptyHolds.get(state) ?? new Holds(state);
   emptyHolds.set(state, holds);
   const sync = toSyncMode(options, settings.sync);
-  const batchBytes = state.store.parts.diskIndex === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
+  const batchBytes = state.store.keydir.persistent === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
   const maxBytes = Math.min(batchBytes, settings.maxBatchBytes);
   const slices = new WorkSlices(settings.clock);
   const { merger, queue } = state.store;
-  const deletion = new FullDiskDeletion(
-    { merge: () => merger.mergeAll(false), queue },
-    Math.ceil(maxBytes / RECORD_HEADER_BYTES),
-  );
-  let deleted = 0;
-  try {
-    for (;;) {
-      const rest = range;
-      const batch = await deletion.next((maxKeys) =>
-        state.change(0, sync, () => {
-          const end = endOfStep(state, rest);
-          const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
-          return nextBatch(versions, { maxBytes, maxKeys }, end);
-        }),
-      );
-      deleted += batch.count;
-      if (batch.next === undefined) break;
-      range = { ...range, from: batch.next };
+  const host = {
+    merge: () => merger.mergeAll(false),
+    queue,
+    maxKeys: Math.ceil(maxBytes / RECORD_HEADER_BYTES),
+    describe: (message: string, deleted: number) =>
+      `deleteRange() stopped after ${deleted} keys: ${message}`,
+  };
+  let from: string | undefined = range.from;
+  const batch = async (maxKeys: number): Promise<number> => {
+    const rest = { ...range, from: from as string };
+    const { count, next } = await state.change(0, sync, () => {
+      const end = endOfStep(state, rest);
+      const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
+      return nextBatch(versions, { maxBytes, maxKeys }, end);
+    });
+    from = next;
+    return count;
+  };
+  return deleteInBatches(host, async (write) => {
+    await write(batch);
+    while (from !== undefined) {
       await slices.pause();
+      await write(batch);
     }
-    await deletion.finish();
-    return deleted;
-  } catch (cause) {
-    if (deleted === 0 || !isBitcaskError(cause)) throw cause;
-    const message = `deleteRange() stopped after ${deleted} keys: ${cause.message}`;
-    const { code, file } = cause;
-    throw new BitcaskError({ code, message, file, cause, outcome: "unknown" });
-  } finally {
-    deletion.release();
-  }
+  });
 }
 
 /** Where a batch has to end, if it would otherwise pass too many tombstones of a disk index. */
 function endOfStep(state: LatestState, range: BoundedRange): string | undefined {
-  if (state.store.parts.diskIndex === undefined || range.from >= range.to) return undefined;
-  const cursor = openCursor(state, range, false) as DiskCursor;
+  if (state.store.keydir.persistent === undefined || range.from >= range.to) return undefined;
+  const cursor = openCursor(state, range, false);
   try {
     for (let keys = 0; keys * RECORD_HEADER_BYTES <= DISK_BATCH_BYTES; ) {
-      if (!cursor.skip()) {
+      if (!cursor.skip?.()) {
         if (!cursor.next()) break;
         keys += 1;
       }
-      if (cursor.hiddenKeys >= MAX_HIDDEN_KEYS) return toKeyText(cursor.key());
+      if ((cursor.hiddenKeys ?? 0) >= MAX_HIDDEN_KEYS) return toKeyText(cursor.key());
     }
     return undefined;
   } finally {

@@ -10,7 +10,6 @@ import { createLocation, type KeyIndex } from "../../index/key-index.js";
 import type { KeySlice } from "../../index/keys/key-probe.js";
 import { HeldRecords, type LoadedRecord } from "../../index/load/batch-assembler.js";
 import type { HintReceiver } from "../../index/load/file-loader.js";
-import type { RecordSink } from "../../index/load/index-loader.js";
 import { RecordSink } from "../../index/load/record-sink.js";
 import { correctedExpiry, type ExpiryCorrection } from "../../model/time/time-record.js";
 

@@ -91,7 +91,10 @@ export function isDamage(error: unknown): error is BitcaskError {
 }
 
 /** Waits for `work`, or does `instead` when the disk is full. */
-export async function unlessFull(work: Promise<void>, instead: () => Promise<void>): Promise<void> {
+export async function unlessFull(
+  work: Promise<unknown>,
+  instead: () => Promise<void>,
+): Promise<void> {
   try {
     await work;
   } catch (error) {
