@@ -14,7 +14,7 @@ interface PresetOptions extends TestUserConfig {
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 
 export function preset({ long: listed = [], isolated = [], ...overrides }: PresetOptions = {}) {
-  const long = [...listed, "test/**/*.long.test.ts"];
+  const long = [...listed, "{src,test}/**/*.long.test.ts"];
   return defineConfig(({ mode }) => ({
     test: {
       projects: [

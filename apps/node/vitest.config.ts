@@ -19,6 +19,8 @@ export default preset({
     "test/kv-service.test.ts",
     "test/load-and-cancellation.test.ts",
     "test/process.test.ts",
+    "test/releases/released-data.test.ts",
+    "test/releases/rolling-upgrade.test.ts",
     "test/shard/restore.test.ts",
     "test/testing/compaction.test.ts",
     "test/testing/damage.test.ts",
