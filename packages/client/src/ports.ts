@@ -60,7 +60,7 @@ export interface Connection {
   isAnswering?(): boolean;
   /** Whether the connection is close to taking no more calls, and should be replaced. */
   isWorn?(): boolean;
-  /** Stops taking calls. Calls under way may still finish. Idempotent. */
+  /** Stops taking calls. Calls in flight may still finish. Idempotent. */
   close(): void;
 }
 

@@ -100,7 +100,7 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
 };
 
 /** The contract's limit on the keys of one take (kv.proto). */
-const MOST_TAKEN = 1_000;
+const MAX_TAKEN = 1_000;
 
 export async function* scanRange<Row>(
   view: View,
@@ -175,7 +175,7 @@ async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {
     range,
     keyspace,
     reverse,
-    limit: checkInteger(limit, "limit", 1, MOST_TAKEN),
+    limit: checkInteger(limit, "limit", 1, MAX_TAKEN),
     holdMs: checkOptional(holdMs, "holdMs"),
     writeId: undefined,
   };

@@ -1,5 +1,6 @@
 import { Status } from "nice-grpc";
 import { expect, test } from "vitest";
+import { createTestServer } from "../src/testing/index.js";
 import { clientOf, failureOf, startNode } from "./fakes/harness.js";
 import { titanError } from "./fakes/titan-error.js";
 
@@ -17,8 +18,8 @@ test("many are written and read in their order, no more at once than the client 
 });
 
 test("each has its own time to live, or that of the call", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  await using server = createTestServer({ clock: "stopped" });
+  const client = server.client();
   await client.putMany(
     [
       { key: "a", value: "1" },

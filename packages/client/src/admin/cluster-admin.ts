@@ -22,7 +22,7 @@ export interface ClusterAdmin {
   leave(nodeId: string, options?: LeaveOptions): Promise<{ readonly replicas: number }>;
   /** Cancels {@link ClusterAdmin.leave}, as long as the node has not left. */
   stay(nodeId: string, options?: CallOptions): Promise<void>;
-  /** Stops moving replicas and leaders. Moves that are under way are finished. */
+  /** Stops moving replicas and leaders. Moves in progress are finished. */
   pauseBalancer(options?: CallOptions): Promise<void>;
   resumeBalancer(options?: CallOptions): Promise<void>;
   /** Lists all keyspaces in order of name. `default` is always there. */

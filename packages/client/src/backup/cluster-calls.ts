@@ -1,5 +1,6 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
+import { sleep } from "@titan/platform";
 import type { GetStatusResponse } from "@titan/proto";
 import type { TitanClient } from "../api.js";
 import type { Caller } from "../call/caller.js";
@@ -61,14 +62,8 @@ export class ClusterCalls {
       } catch (error) {
         if (!hasReason(error, "KEYSPACE_UNKNOWN") || this.clock.monotonicMs() > endMs) throw error;
       }
-      await this.sleep(KEYSPACE_RETRY_MS);
+      await sleep(this.clock, KEYSPACE_RETRY_MS);
     }
-  }
-
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.clock.schedule(ms, resolve);
-    });
   }
 }
 

@@ -3,6 +3,7 @@
  * a backup first waits for their delivery.
  */
 
+import { sleep } from "@titan/platform";
 import type { ClusterCalls } from "./cluster-calls.js";
 
 const MAX_WAIT_MS = 5_000;
@@ -23,6 +24,6 @@ export async function awaitHints(calls: ClusterCalls): Promise<boolean> {
     // While a node is down, its hints and those for it stay.
     if (pending.some(({ reachable }) => !reachable) || calls.clock.monotonicMs() >= endMs)
       return false;
-    await calls.sleep(POLL_MS);
+    await sleep(calls.clock, POLL_MS);
   }
 }

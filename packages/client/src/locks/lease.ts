@@ -60,7 +60,7 @@ export const MAX_LEASE_KEYS = 1_024;
 /** How many puts of one key may wait for their turn. */
 export const MAX_LEASE_PUTS = 1_024;
 /** How many unconfirmed values of a key are remembered. What an older one left will expire. */
-const MOST_UNSURE = 16;
+const MAX_UNSURE = 16;
 const NOT_RENEWED = "a key could not be renewed in time";
 
 /** A lease needs these calls of a client whose values are bytes. */
@@ -114,7 +114,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     deps: LeaseDeps<V>,
   ) {
     this.#deps = deps;
-    // Every renewal that is under way listens to this signal.
+    // Every renewal that is in flight listens to this signal.
     setMaxListeners(0, this.#over.signal);
     this.#hold = new HoldTimer(deps.clock, {
       onDoubt: () => {
@@ -201,14 +201,14 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     const { calls, clock } = this.#deps;
     const { unsure } = leased;
     const asked = momentOf(clock);
-    leased.unsure = [...unsure, value].slice(-MOST_UNSURE);
+    leased.unsure = [...unsure, value].slice(-MAX_UNSURE);
     try {
       const { revision } = await calls.put(leased.key, value, { ...options, ttlMs: this.ttlMs });
       this.#renewed(leased, { value, revision }, asked);
       return { revision };
     } catch (error) {
       if (isUncertain(error)) {
-        leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
+        leased.unanswered = [...leased.unanswered, value].slice(-MAX_UNSURE);
         // The next renewal finds out whether the put happened.
         this.#renewIn(leased, this.ttlMs / RENEWALS);
       } else {
@@ -287,7 +287,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     // A write that got no answer may still arrive, even after the lookup.
     const { unsure } = leased;
     const others = unsure.filter((other) => !areEqual(other, value));
-    leased.unsure = [...others, value].slice(-MOST_UNSURE);
+    leased.unsure = [...others, value].slice(-MAX_UNSURE);
     const request = { expected: { revision }, value, ttlMs: this.ttlMs };
     try {
       const result = await calls.cas(key, request, options);

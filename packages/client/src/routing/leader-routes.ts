@@ -38,7 +38,7 @@ export class LeaderRoutes {
   readonly #options: ResolvedOptions;
   readonly #topology = new Topology();
   readonly #poll: MapPoll | undefined;
-  /** Ends the requests for the map that are under way. */
+  /** Ends the requests for the map that are in flight. */
   readonly #requests = new Set<AbortController>();
   #epoch = 0;
   #isAsking = false;

@@ -35,8 +35,8 @@ type Operation = NonNullable<WriteOperation["operation"]>;
 
 const SESSION_ID_BYTES = 16;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
-const LEAST_SESSION_IDLE_MS = 1_000;
-const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
+const MIN_SESSION_IDLE_MS = 1_000;
+const MAX_SESSION_IDLE_MS = 24 * 3_600_000;
 
 /** Every call on keys has to be here. Others that are left out fail with `NOT_IMPLEMENTED`. */
 export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
@@ -89,11 +89,11 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   take,
   deleteRange,
   openSession({ store }, { idleTimeoutMs: askedMs }) {
-    if (askedMs > LONGEST_SESSION_IDLE_MS) {
-      const problem = `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`;
+    if (askedMs > MAX_SESSION_IDLE_MS) {
+      const problem = `${askedMs} is more than ${MAX_SESSION_IDLE_MS}`;
       throw invalidField("idle_timeout_ms", problem);
     }
-    const idleTimeoutMs = Math.max(LEAST_SESSION_IDLE_MS, askedMs || DEFAULT_SESSION_IDLE_MS);
+    const idleTimeoutMs = Math.max(MIN_SESSION_IDLE_MS, askedMs || DEFAULT_SESSION_IDLE_MS);
     const sessionId = randomBytes(SESSION_ID_BYTES);
     for (const { sessions } of store.shards) sessions.open(sessionId, idleTimeoutMs);
     return { sessionId, idleTimeoutMs };

@@ -1,6 +1,6 @@
 /** A connection from a client to a test server, within the process. */
 
-import { onAbort } from "@titan/platform";
+import { onAbort, waitFor } from "@titan/platform";
 import {
   CALLS,
   METHODS,
@@ -127,17 +127,9 @@ export class MemoryConnection implements Connection {
   async #delay(signal: AbortSignal): Promise<void> {
     const { clock, faults } = this.#state;
     if (faults.delayMs === 0) return;
-    await new Promise<void>((resolve, reject) => {
-      const end = (): void => {
-        cancel();
-        for (const forget of forgets) forget();
-        if (signal.aborted) reject(signal.reason as Error);
-        else if (this.#stopped.aborted) reject(disconnected(false));
-        else resolve();
-      };
-      const cancel = clock.schedule(faults.delayMs, end);
-      const forgets = [signal, this.#stopped].map((one) => onAbort(one, end));
-    });
+    await waitFor(clock, faults.delayMs, signal, (wake) => onAbort(this.#stopped, wake));
+    throwIfAborted(signal);
+    if (this.#stopped.aborted) throw disconnected(false);
   }
 }
 

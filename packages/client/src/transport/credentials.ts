@@ -3,7 +3,7 @@
 import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
-import { onAbort, reasonOf } from "@titan/platform";
+import { reasonOf, unlessAborted } from "@titan/platform";
 import {
   decodeText,
   type Pem,
@@ -72,14 +72,9 @@ export class Credentials {
     throwIfAborted(signal);
     this.#renewal ??= this.#reload();
     const renewal = this.#renewal;
-    let cancel: (() => void) | undefined;
     try {
-      await new Promise<void>((resolve, reject) => {
-        cancel = onAbort(signal, () => reject(new Error("the token function took too long")));
-        renewal.then(resolve, reject);
-      });
+      await unlessAborted(renewal, signal, () => new Error("the token function took too long"));
     } finally {
-      cancel?.();
       // This also runs after an abort, so a function that hangs once is asked again.
       if (this.#renewal === renewal) this.#renewal = undefined;
     }

@@ -77,7 +77,7 @@ const IDLE_MS = 100;
 /** How long a server may take to end its side. Cancelling at once would count as a reset. */
 const END_MS = 1_000;
 /** Deadlines travel as 32 bits. */
-const LONGEST_MS = 2 ** 32 - 1;
+const MAX_MS = 2 ** 32 - 1;
 
 export function isSmall(call: PipelinedCall): boolean {
   return bytesOnTheWire(call) <= LARGEST_CALL_BYTES;
@@ -124,7 +124,7 @@ export class Pipeline {
     return new Promise((resolve, reject) => {
       const id = this.#nextId;
       this.#nextId += 1;
-      const timeoutMs = Math.min(LONGEST_MS, wholeMs(timeLeftMs));
+      const timeoutMs = Math.min(MAX_MS, wholeMs(timeLeftMs));
       const waiting = new Waiting(id, call, timeoutMs, resolve, reject);
       waiting.unlisten = listenTo(end, (reason) => this.#giveUp(waiting, reason));
       this.#cancelIdle();

@@ -154,8 +154,8 @@ const CHANGE_TYPES: Partial<Record<ChangeKind, RawChange["type"]>> = {
   [ChangeKind.EXPIRE]: "expire",
 };
 const DEFAULT_PROGRESS_MS = 5_000;
-const LEAST_PROGRESS_MS = 100;
-const LONGEST_PROGRESS_MS = 3_600_000;
+const MIN_PROGRESS_MS = 100;
+const MAX_PROGRESS_MS = 3_600_000;
 const DEFAULT_GIVE_UP_MS = 60_000;
 
 export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
@@ -327,7 +327,7 @@ function passing(...frame: Parameters<HistoryPlaces["pass"]>): Advance {
 export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec {
   const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
   const range = rangeOf(options);
-  checkInteger(progressIntervalMs, "progressIntervalMs", LEAST_PROGRESS_MS, LONGEST_PROGRESS_MS);
+  checkInteger(progressIntervalMs, "progressIntervalMs", MIN_PROGRESS_MS, MAX_PROGRESS_MS);
   return { range, keyspace, progressIntervalMs, keysOnly };
 }
 

@@ -2,7 +2,8 @@
 import { Keyv } from "keyv";
 import { expect, test } from "vitest";
 import { KeyvTitan } from "../../src/keyv/index.js";
-import { clientOf, failureOf, startNode } from "../fakes/harness.js";
+import { createTestServer } from "../../src/testing/index.js";
+import { failureOf, startNode } from "../fakes/harness.js";
 
 test("an adapter of options has a client of its own, which disconnect closes", async () => {
   const node = await startNode();
@@ -17,8 +18,8 @@ test("an adapter of options has a client of its own, which disconnect closes", a
 });
 
 test("a client that was given stays open, whatever its values are", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  await using server = createTestServer();
+  const client = server.client();
   const adapter = new KeyvTitan(client.withValues("json"));
   await adapter.set("a", "1");
   await adapter.disconnect();
@@ -27,8 +28,8 @@ test("a client that was given stays open, whatever its values are", async () => 
 });
 
 test("namespaces share a client and are cleared and iterated each on its own", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  await using server = createTestServer();
+  const client = server.client();
   const open = (namespace: string) => new Keyv({ store: new KeyvTitan(client), namespace });
   const [a, ab, b] = [open("a"), open("ab"), open("b")];
   await a.set("k", 1);

@@ -1,13 +1,18 @@
-/** Through unstorage itself. Watching, which the fake node does not, is tested against real nodes (apps/node). */
+/** Through unstorage itself. It is also tested against real nodes (apps/node). */
 import { createStorage } from "unstorage";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createTestServer } from "../../src/testing/index.js";
 import defaultDriver, { titanDriver } from "../../src/unstorage/index.js";
 import { clientOf, failureOf, startNode } from "../fakes/harness.js";
 
+function testClient() {
+  const server = createTestServer({ clock: "stopped" });
+  onTestFinished(() => server.close());
+  return server.client();
+}
+
 test("a storage keeps values of all kinds, by keys with or without a base", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  const client = testClient();
   const storage = createStorage({ driver: titanDriver({ client, base: "app" }) });
   await storage.setItem("user:ada", { born: 1815 });
   await storage.setItem("user:text", "hello");
@@ -39,8 +44,7 @@ test("a storage keeps values of all kinds, by keys with or without a base", asyn
 });
 
 test("times to live are seconds, of the call or of the driver", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  const client = testClient();
   const storage = createStorage({ driver: titanDriver({ client, ttl: 100 }) });
   await storage.setItem("usual", "1");
   await storage.setItem("short", "1", { ttl: 1.5 });
@@ -50,8 +54,7 @@ test("times to live are seconds, of the call or of the driver", async () => {
 });
 
 test("two storages with bases of their own do not meet", async () => {
-  const node = await startNode();
-  const client = clientOf([node.endpoint]);
+  const client = testClient();
   const [a, ab] = ["a", "ab"].map((base) =>
     createStorage({ driver: titanDriver({ client, base }) }),
   );
