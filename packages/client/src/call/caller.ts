@@ -26,8 +26,6 @@ import { natureOf, READ, RECOGNISED_WRITE } from "./natures.js";
 import { answerOr, type Method, type Result, Sending } from "./sending.js";
 import { Sessions } from "./sessions.js";
 
-export { READ };
-
 /** The calls with a write id that quorum keyspaces serve too. */
 const QUORUM_WRITES: ReadonlySet<Method> = new Set(["put", "delete", "batch"]);
 /** How long closing the client waits for each lock, lease or session to be given back. */

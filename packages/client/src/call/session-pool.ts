@@ -12,7 +12,7 @@ import { shardRangesOf } from "../routing/leader-routes.js";
 import { keysOfWrite } from "./write-keys.js";
 
 /** With this many sessions open and full, a write waits for room. */
-const MOST_SESSIONS = 64;
+const MAX_SESSIONS = 64;
 
 /** A write's place in a session. */
 export interface WriteTicket {
@@ -57,7 +57,7 @@ export class SessionPool {
         const extend = (shard: number) =>
           this.#share(shard, scope, () => this.#extend(scope, partial, shard));
         await Promise.all(partial.lacks(request).map(extend));
-      } else if (this.#sessions.size < MOST_SESSIONS) {
+      } else if (this.#sessions.size < MAX_SESSIONS) {
         await this.#share(NEW_SESSION, scope, async () => this.#add(await this.#open(scope)));
       } else await this.#room(scope);
     }

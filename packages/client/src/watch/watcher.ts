@@ -5,8 +5,9 @@
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
 import { CallLimiter } from "../call/call-limiter.js";
-import { type Caller, READ } from "../call/caller.js";
+import type { Caller } from "../call/caller.js";
 import { tracedStream } from "../call/interceptors.js";
+import { READ } from "../call/natures.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
 import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
 import { type CallScope, nothing } from "../retry/call-scope.js";
@@ -42,7 +43,7 @@ const PAUSES: BackoffBounds = { baseMs: 20, maxMs: 1_000 };
 const TRANSIENT = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
 
 /** At most this many streams await their first frame. Thousands would hold each other up. */
-const MOST_STARTING = 32;
+const MAX_STARTING = 32;
 
 /** The queue in which a client's watches wait to open a stream. */
 interface StartQueue {
@@ -56,7 +57,7 @@ export class Watcher {
   readonly #caller: Caller;
   #open = 0;
   readonly #startQueue: StartQueue = {
-    turns: new CallLimiter(MOST_STARTING, Number.POSITIVE_INFINITY),
+    turns: new CallLimiter(MAX_STARTING, Number.POSITIVE_INFINITY),
     heardAtMs: Number.NEGATIVE_INFINITY,
   };
 
