@@ -1,5 +1,7 @@
 /** The errors that the command throws itself. `failure.ts` turns them into what users see. */
+
 import type { Outcome } from "@titan/client";
+import { reasonOf } from "@titan/platform";
 import type { ExitCode } from "./exit-codes.js";
 
 /** The arguments or the input are wrong. `message` says what to do instead. */
@@ -28,7 +30,7 @@ export class OutputFailed extends Error {
   override readonly name: string = "OutputFailed";
 
   constructor(cause: unknown) {
-    super(`cannot write the output: ${messageOf(cause)}`, { cause });
+    super(`cannot write the output: ${reasonOf(cause)}`, { cause });
   }
 }
 
@@ -75,8 +77,4 @@ export class LockFailure extends Error {
     super(message);
     this.details = details;
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

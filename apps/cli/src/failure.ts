@@ -1,15 +1,10 @@
 /** Turns an error into what users see: what happened, what to do next, and the exit code. */
+
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
 import { InputError } from "@titan/kv-common/import";
-import {
-  Interrupted,
-  LockFailure,
-  messageOf,
-  OutputFailed,
-  StoppedMidway,
-  UsageError,
-} from "./errors.js";
+import { reasonOf } from "@titan/platform";
+import { Interrupted, LockFailure, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 
 type CliErrorCode =
@@ -107,7 +102,7 @@ export function isClientError(error: unknown): error is ClientError {
  * @param command is its name
  */
 export function failureOf(error: unknown, endpoints: readonly string[], command = ""): Failure {
-  const message = messageOf(error);
+  const message = reasonOf(error);
   if (error instanceof LockFailure) {
     const { code, advice, outcome, exitCode } = error.details;
     return { code, message, advice, outcome, reason: undefined, exitCode };

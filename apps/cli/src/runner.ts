@@ -43,7 +43,7 @@ export class Runner {
   ): Promise<ExitCode> {
     const { endpoints, timeoutMs, encodings, keyspace } = settings;
     const ports = this.#ports;
-    // Every call under way listens to the signal, and Node warns of a leak from ten listeners on.
+    // Every call in flight listens to the signal, and Node warns of a leak from ten listeners on.
     setMaxListeners(0, signal);
     try {
       for (const warning of warnings) await this.warn(place + warning, settings);

@@ -1,6 +1,7 @@
 /** Runs a benchmark from its plan. */
 
 import { Buffer } from "node:buffer";
+import { zipf } from "@titan/platform";
 import { failureOf } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import { ClosedLoop, OpenLoop } from "./arrivals.js";
@@ -8,7 +9,6 @@ import { benchKey } from "./bench-keys.js";
 import { type LoadEnd, runLoad } from "./load-run.js";
 import { type CallOutcome, Measurements, type OperationResult } from "./measurements.js";
 import { type BenchOperation, drawFrom, type Mix } from "./mix.js";
-import { zipf } from "./zipf.js";
 
 /** An open loop with a rate, or a closed loop with callers. See `arrivals.ts`. */
 export type Load =

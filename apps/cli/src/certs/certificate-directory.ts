@@ -3,8 +3,9 @@
 import { existsSync } from "node:fs";
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { reasonOf } from "@titan/platform";
 import { decodeText, type Pem, parseCertificates, parseKey } from "@titan/platform/tls";
-import { messageOf, UsageError } from "../errors.js";
+import { UsageError } from "../errors.js";
 import { createFile } from "../system/files.js";
 import type { KeyedCertificate } from "./issue.js";
 
@@ -39,7 +40,7 @@ export class CertificateDirectory {
       const bundle = all.map(String).join("");
       return { pem: found.toString(), key, expires: new Date(found.validTo), bundle };
     } catch (cause) {
-      const why = messageOf(cause);
+      const why = reasonOf(cause);
       const advice = "create one with `titan certs ca`, or name its directory with --dir";
       throw new UsageError(`no usable CA in ${this.#path} (${why}): ${advice}`, { cause });
     }

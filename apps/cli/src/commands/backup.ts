@@ -3,8 +3,9 @@
 import { Buffer } from "node:buffer";
 import { resolve } from "node:path";
 import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
+import { reasonOf } from "@titan/platform";
 import { type Command, Option } from "commander";
-import { messageOf, StoppedMidway, UsageError } from "../errors.js";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks, readValue } from "../input/read.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
@@ -138,7 +139,7 @@ async function runBackup(context: CommandContext, path: string, flags: BackupFla
   const dependent = path === "-" ? flags.manifest : path;
   if (flags.base !== undefined) {
     await noteDependent(flags.base, manifest.id, dependent).catch((error: unknown) =>
-      print.warn(`--keep may remove the base of this backup: ${messageOf(error)}`),
+      print.warn(`--keep may remove the base of this backup: ${reasonOf(error)}`),
     );
   }
   const text = summarize(manifest);

@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from "@titan/client";
 import { type ImportEntry, InputError } from "@titan/kv-common/import";
-import { messageOf } from "../errors.js";
+import { reasonOf } from "@titan/platform";
 import { isClientError } from "../failure.js";
 import { MAX_VALUE_BYTES } from "../input/read.js";
 import { formatCount } from "../output/format.js";
@@ -85,7 +85,7 @@ export class ImportLimits {
       this.#limits ??= (await client.status(undefined, options)).limits ?? HIGHEST;
     } catch (error) {
       call.signal.throwIfAborted();
-      this.#failure = messageOf(error);
+      this.#failure = reasonOf(error);
       this.#limits = HIGHEST;
     }
     return this.#limits;

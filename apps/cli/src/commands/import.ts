@@ -11,9 +11,10 @@ import {
   lastCompleteLine,
   positionText,
 } from "@titan/kv-common/import";
+import { reasonOf } from "@titan/platform";
 import { Option } from "commander";
 import { checkKey } from "../encoding.js";
-import { messageOf, StoppedMidway, UsageError } from "../errors.js";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks } from "../input/read.js";
 import type { TableOptions } from "../input/table.js";
@@ -90,7 +91,7 @@ function checkEntry(entry: ImportEntry): void {
   try {
     checkKey(entry.key);
   } catch (error) {
-    throw new InputError(messageOf(error), entry);
+    throw new InputError(reasonOf(error), entry);
   }
 }
 

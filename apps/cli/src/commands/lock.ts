@@ -13,7 +13,7 @@ import type { RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
 
 const DEFAULT_TTL_MS = 10_000;
-const LEAST_TTL_MS = 1_000;
+const MIN_TTL_MS = 1_000;
 /** Time between SIGTERM and SIGKILL for a command whose lock is lost. */
 export const GRACE_MS = 5_000;
 
@@ -49,7 +49,7 @@ export function registerLock(program: CliCommand): void {
 
 function parseTtl(text: string): number {
   const ttlMs = parseDuration(text, "--ttl", DAY_MS);
-  if (ttlMs >= LEAST_TTL_MS) return ttlMs;
+  if (ttlMs >= MIN_TTL_MS) return ttlMs;
   throw new UsageError("--ttl must be at least 1s");
 }
 
@@ -103,7 +103,7 @@ async function acquire(
   });
 }
 
-/** The end of a wait aborts the call that is under way, so an abort counts as a timeout here. */
+/** The end of a wait aborts the call that is in flight, so an abort counts as a timeout here. */
 function isTimeout(error: unknown): boolean {
   return isClientError(error) && ["CLIENT_TIMEOUT", "CLIENT_ABORTED"].includes(error.code);
 }

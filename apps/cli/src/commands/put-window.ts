@@ -14,7 +14,7 @@ import type { ByteClient, Clock } from "../ports.js";
 import type { SiblingLines } from "./sibling-lines.js";
 
 const MAX_PUTS = 512;
-/** Most bytes of keys and values under way. A larger entry is sent alone. */
+/** Most bytes of keys and values in flight. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
 /** A deadline that may be later than this is corrected. */
 const MAX_LATENESS_MS = 100;
@@ -32,8 +32,8 @@ export class PutWindow {
   expired = 0;
   /** Stays short, because no put is begun after the first failure. */
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
-  // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
-  readonly #underWay = new Set<string>();
+  // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
+  readonly #inFlight = new Set<string>();
   #bytes = 0;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
@@ -61,10 +61,10 @@ export class PutWindow {
       if (siblings === undefined) this.expired += 1;
       return;
     }
-    this.#underWay.add(name);
+    this.#inFlight.add(name);
     this.#bytes += bytes;
     void this.#send(put, siblings).then(() => {
-      this.#underWay.delete(name);
+      this.#inFlight.delete(name);
       this.#bytes -= bytes;
       this.#wake();
     });
@@ -74,15 +74,15 @@ export class PutWindow {
     return this.failures.length > 0;
   }
 
-  /** Resolves when nothing is under way any more. */
+  /** Resolves when nothing is in flight any more. */
   async settled(): Promise<void> {
-    while (this.#underWay.size > 0) await this.#untilNext();
+    while (this.#inFlight.size > 0) await this.#untilNext();
   }
 
   #hasRoomFor(name: string, bytes: number): boolean {
-    const { size } = this.#underWay;
+    const { size } = this.#inFlight;
     if (size === 0) return true;
-    return size < MAX_PUTS && this.#bytes + bytes <= MAX_BYTES && !this.#underWay.has(name);
+    return size < MAX_PUTS && this.#bytes + bytes <= MAX_BYTES && !this.#inFlight.has(name);
   }
 
   #untilNext(): Promise<void> {

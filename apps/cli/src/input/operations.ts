@@ -10,8 +10,9 @@
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
 import { checkJson } from "@titan/kv-common/import";
+import { reasonOf } from "@titan/platform";
 import { checkKey, decodeArgument } from "../encoding.js";
-import { messageOf, UsageError } from "../errors.js";
+import { UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
 import type { Line } from "./lines.js";
 
@@ -86,7 +87,7 @@ function parseObject(text: string, example: string): JsonObject {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`not JSON: ${messageOf(error)}`);
+    throw new UsageError(`not JSON: ${reasonOf(error)}`);
   }
   return toObject(value, example);
 }

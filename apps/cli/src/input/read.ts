@@ -3,7 +3,8 @@
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
 import { decodeText } from "@titan/kv-common/import";
-import { messageOf, UsageError } from "../errors.js";
+import { reasonOf } from "@titan/platform";
+import { UsageError } from "../errors.js";
 
 /** The largest value that any server can be set to take. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024;
@@ -37,7 +38,7 @@ export async function* readChunks(
   } catch (error) {
     if (signal.aborted) throw error;
     const source = path === "-" ? "standard input" : path;
-    throw new UsageError(`cannot read ${source}: ${messageOf(error)}`, { cause: error });
+    throw new UsageError(`cannot read ${source}: ${reasonOf(error)}`, { cause: error });
   } finally {
     signal.removeEventListener("abort", stop);
   }

@@ -6,6 +6,7 @@
 
 import { appendFile, chmod, mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join } from "node:path";
+import { posixCode } from "@titan/platform";
 import type { Environment } from "../ports.js";
 
 export const HISTORY_LINES = 1_000;
@@ -79,7 +80,7 @@ async function readLines(path: string): Promise<string[]> {
     await chmod(path, 0o600);
     return text.split("\n");
   } catch (error) {
-    if ((error as { code?: unknown }).code === "ENOENT") return [];
+    if (posixCode(error) === "ENOENT") return [];
     throw error;
   }
 }

@@ -1,7 +1,8 @@
 /** Starts the command of `titan lock`. */
 
 import { spawn } from "node:child_process";
-import { LockFailure, messageOf } from "../errors.js";
+import { posixCode, reasonOf } from "@titan/platform";
+import { LockFailure } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import type { Environment, ProcessEnd, RunningProcess } from "../ports.js";
 
@@ -30,10 +31,10 @@ export function runProcess(
 }
 
 function notStarted(command: string, error: unknown): LockFailure {
-  const isMissing = (error as { code?: unknown }).code === "ENOENT";
+  const isMissing = posixCode(error) === "ENOENT";
   const message = isMissing
     ? `command not found: '${command}'`
-    : `cannot run '${command}': ${messageOf(error)}`;
+    : `cannot run '${command}': ${reasonOf(error)}`;
   return new LockFailure(message, {
     code: "NOT_STARTED",
     advice: isMissing ? "A pipe or a list of commands needs a shell: sh -c 'a | b'." : undefined,

@@ -4,7 +4,8 @@ import { randomUUID } from "node:crypto";
 import { fstatSync } from "node:fs";
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { messageOf, OutputFailed, UsageError } from "../errors.js";
+import { NodeFileSystem, reasonOf } from "@titan/platform";
+import { OutputFailed, UsageError } from "../errors.js";
 import type { NewFile } from "../ports.js";
 
 /** Characters that are buffered before a write. */
@@ -43,7 +44,7 @@ export async function createFile(path: string, { isSecret = false } = {}): Promi
       old !== undefined,
     );
   } catch (error) {
-    throw new UsageError(`cannot write ${path}: ${messageOf(error)}`, { cause: error });
+    throw new UsageError(`cannot write ${path}: ${reasonOf(error)}`, { cause: error });
   }
 }
 
@@ -100,14 +101,8 @@ async function place(handle: FileHandle, { temporary, target }: Names): Promise<
   await handle.sync();
   await handle.close();
   await rename(temporary, target);
-  // Syncing the folder makes the rename survive a crash. Windows cannot do that.
-  if (process.platform === "win32") return;
-  const folder = await open(dirname(target), "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
+  // Syncing the folder makes the rename survive a crash.
+  await new NodeFileSystem().syncDirectory(dirname(target));
 }
 
 function failOutput(error: unknown): never {
