@@ -33,8 +33,8 @@ export class Bank {
 
   run(transfer: Transfer): Promise<unknown> {
     const { keys } = this;
-    const from = this.#random.below(keys.length);
-    const to = (from + 1 + this.#random.below(keys.length - 1)) % keys.length;
+    const from = this.#random.nextInt(keys.length);
+    const to = (from + 1 + this.#random.nextInt(keys.length - 1)) % keys.length;
     (this.#balances[from] as number) -= 1;
     (this.#balances[to] as number) += 1;
     return transfer(keys[from] as string, keys[to] as string);

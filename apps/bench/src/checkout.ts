@@ -6,10 +6,7 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as bitcask from "@titan/bitcask";
 import type * as client from "@titan/client";
-import type * as node from "@titan/node";
 import type * as raft from "@titan/raft";
-import type * as transport from "@titan/raft/transport";
-import type * as wal from "@titan/raft/wal";
 
 /** This checkout. */
 export const ROOT = rootAbove(import.meta.dirname);
@@ -17,12 +14,9 @@ export const ROOT = rootAbove(import.meta.dirname);
 export const PEERS_DIRECTORY = join(ROOT, "apps", "bench", "peers");
 
 interface Modules {
-  "apps/node/dist/index.js": typeof node;
   "packages/bitcask/dist/index.js": typeof bitcask;
   "packages/client/dist/index.js": typeof client;
   "packages/raft/dist/index.js": typeof raft;
-  "packages/raft/dist/transport/index.js": typeof transport;
-  "packages/raft/dist/wal/index.js": typeof wal;
 }
 
 export function importFrom<Path extends keyof Modules>(checkout: string, path: Path) {

@@ -1,4 +1,4 @@
-export { freeAddress, freeAddresses } from "@titan/platform";
+export { freeAddress, freeAddresses, zipf } from "@titan/platform";
 // Histories: what concurrent clients did, and whether it can have been.
 export type { HistoryCounts, RecordedCall } from "./history/history.js";
 export { History } from "./history/history.js";

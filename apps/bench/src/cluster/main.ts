@@ -6,9 +6,7 @@ import { parseArgs } from "node:util";
 import { describeEnvironment, fromCaller, ROOT, toCheckout } from "../checkout.js";
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
-import { capacity } from "./parts/capacity.js";
 import { client } from "./parts/client.js";
-import { cores } from "./parts/cores.js";
 import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
 import { floor } from "./parts/floor.js";
@@ -18,7 +16,6 @@ import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
 import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
-import { raftCore } from "./parts/raft-core.js";
 import { restart } from "./parts/restart.js";
 import { security } from "./parts/security.js";
 import { transactions } from "./parts/transactions.js";
@@ -33,10 +30,8 @@ const PARTS = new Map<string, Part>([
   ["transactions", transactions],
   ["cost", cost],
   ["floor", floor],
-  ["cores", cores],
   ["open-loop", openLoop],
   ["unary", unary],
-  ["capacity", capacity],
   ["security", security],
   ["watches", watches],
   ["restart", restart],
@@ -50,7 +45,6 @@ const PARTS = new Map<string, Part>([
   ["move", move],
   ["idle", idle],
   ["raft", raft],
-  ["raft-core", raftCore],
 ]);
 
 const USAGE = `npm run bench:cluster -- [options]

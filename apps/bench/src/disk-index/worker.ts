@@ -65,7 +65,7 @@ async function write(count: number, version: number, start = 0): Promise<number>
 }
 
 function randomKey(isPresent: boolean): string {
-  return keySpace.key(random.below(job.keys) + (isPresent ? 0 : job.keys));
+  return keySpace.key(random.nextInt(job.keys) + (isPresent ? 0 : job.keys));
 }
 
 function check(value: ReadValue | undefined, isPresent: boolean): void {
@@ -118,7 +118,7 @@ async function readWarm(isPresent: boolean): Promise<number> {
 /** Each returns the number of its operations, if it has a rate. */
 const STEPS = {
   async open(): Promise<void> {
-    const settings = { isDurable: false, callers: 1, isOrdered: true, hasIndexImage: true };
+    const settings = { isDurable: false, callers: 1, hasIndexImage: true };
     engine = await openEngine({ ...job, ...settings, valueCacheBytes: 0 });
     await engine.getMany?.([keySpace.key(0)]);
   },
@@ -163,7 +163,7 @@ const STEPS = {
   async verify(): Promise<void> {
     for (let sample = 0; sample < 20_000; sample += 1) {
       // The last writes are the ones that recovery has to replay.
-      const number = sample < 5_000 ? Math.max(0, overwritten - sample) : random.below(job.keys);
+      const number = sample < 5_000 ? Math.max(0, overwritten - sample) : random.nextInt(job.keys);
       const value = (await engine.get?.(keySpace.key(number))) as Uint8Array;
       if (!valueOf(number, Number(number < overwritten)).equals(value)) {
         throw new Error(`key ${number} has the wrong value`);

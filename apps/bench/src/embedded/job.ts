@@ -25,12 +25,8 @@ export type Phase =
   | { readonly kind: "space" }
   /** Durable puts and gets while garbage is collected, relative to no merge. */
   | { readonly kind: "merge-latency" }
-  /** Reads and writes of a store with ordered keys, relative to one without. */
-  | { readonly kind: "order-cost" }
   /** Reads of the system alone, without a store. */
-  | { readonly kind: "read-floor" }
-  /** Bytes and promises of a call. */
-  | { readonly kind: "call-cost" };
+  | { readonly kind: "read-floor" };
 
 /** Share of the values that the value cache may hold. */
 export type ValueCache = "none" | "tenth" | "all" | "default";

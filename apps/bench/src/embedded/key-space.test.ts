@@ -22,12 +22,12 @@ test("first digits of keys are spread evenly, so that a scan has rows behind any
 
 test("random are uniform and repeat for a seed", () => {
   const random = new Random(3);
-  const draws = Array.from({ length: 10_000 }, () => random.below(10));
+  const draws = Array.from({ length: 10_000 }, () => random.nextInt(10));
   expect(Math.min(...draws)).toBe(0);
   expect(Math.max(...draws)).toBe(9);
   expect(draws.reduce((sum, draw) => sum + draw, 0) / draws.length).toBeCloseTo(4.5, 0);
   const again = new Random(3);
-  expect(draws.slice(0, 10)).toEqual(Array.from({ length: 10 }, () => again.below(10)));
+  expect(draws.slice(0, 10)).toEqual(Array.from({ length: 10 }, () => again.nextInt(10)));
 });
 
 test("values have the size asked for and do not repeat one another", () => {

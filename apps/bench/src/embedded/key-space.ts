@@ -43,7 +43,7 @@ export class Random {
   }
 
   /** In [0, bound), bound up to 2^32. The bias of some 2^-32 × bound does not matter here. */
-  below(bound: number): number {
+  nextInt(bound: number): number {
     return Math.floor(this.fraction() * bound);
   }
 }
@@ -90,7 +90,7 @@ export function createValues(seed: number, valueBytes: number): readonly Buffer[
   const pool = Buffer.alloc(VALUE_POOL_BYTES + valueBytes);
   for (let at = 0; at + 4 <= pool.length; at += 4) pool.writeUInt32LE(random.next(), at);
   return Array.from({ length: VALUE_COUNT }, () => {
-    const from = random.below(VALUE_POOL_BYTES);
+    const from = random.nextInt(VALUE_POOL_BYTES);
     return pool.subarray(from, from + valueBytes);
   });
 }

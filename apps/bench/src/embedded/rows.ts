@@ -11,7 +11,7 @@ export interface Dataset {
   readonly valueBytes: number;
 }
 
-export type Unit = "per second" | "ms" | "bytes" | "times" | "count";
+export type Unit = "per second" | "ms" | "bytes" | "times";
 
 export interface Row {
   /** For `--rows`. */
@@ -205,39 +205,6 @@ const PUT_TIME_ROWS: readonly Row[] = RANKS.map((rank) => ({
   unit: "ms",
 }));
 
-const ORDER_ROWS: readonly Row[] = (["fresh put", "overwrite", "get"] as const).map((call) => ({
-  id: `order-${call.replace(" ", "-")}`,
-  label: `${call} CPU time, ordered ÷ unordered`,
-  dataset: SMALL,
-  phase: { kind: "order-cost" },
-  metric: `order: ${call}`,
-  unit: "times",
-  isOwn: true,
-}));
-
-const COST_ROWS: readonly Row[] = [
-  "put, concurrent",
-  "put, one caller",
-  "getSync",
-  "get",
-  "getMany of 100, per key",
-].flatMap((call) =>
-  (["bytes", "promises"] as const).map((what) => ({
-    id: `cost-${call.toLowerCase().replaceAll(/[ ,]+/g, "-")}-${what}`,
-    label: `${call}: ${what}`,
-    grid: {
-      title: "Titan operation",
-      line: call,
-      column: what === "bytes" ? "Heap allocated, bytes" : "Promises",
-    },
-    dataset: SMALL,
-    phase: { kind: "call-cost" },
-    metric: `${call}: ${what}`,
-    unit: what === "bytes" ? "bytes" : "count",
-    isOwn: true,
-  })),
-);
-
 /** The rows of a dataset run in this order, so those that change the data come last. */
 export const ROWS: readonly Row[] = [
   load(SMALL, ""),
@@ -255,7 +222,6 @@ export const ROWS: readonly Row[] = [
   ...MANY_ROWS,
   ...scans(SMALL, ""),
   ...mixes(SMALL, ""),
-  ...COST_ROWS,
   {
     id: "delete",
     label: "delete",
@@ -280,7 +246,6 @@ export const ROWS: readonly Row[] = [
     unit: "times",
     isOwn: true,
   },
-  ...ORDER_ROWS,
   ...PUT_TIME_ROWS,
   ...LATENCY_ROWS,
   {

@@ -31,9 +31,9 @@ export function speedsOf(row: Row, figures: Outcome["figures"]): number[] {
 
 const LOAD: Phase = { kind: "load" };
 /** Phases that begin with an empty store of their own. */
-const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space", "order-cost"];
+const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space"];
 /** What does not vary, or takes so long that it is measured in the first round only. */
-const ONCE: readonly Phase["kind"][] = ["space", "call-cost"];
+const ONCE: readonly Phase["kind"][] = ["space"];
 
 export class BenchmarkRun {
   readonly #options: Arguments;

@@ -58,8 +58,6 @@ function format(figure: number, unit: Unit): string {
       return `${fixed(figure)} B`;
     case "times":
       return `${figure.toFixed(2)}×`;
-    case "count":
-      return figure.toFixed(2);
   }
 }
 

@@ -2,16 +2,13 @@
  * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
  * result to the parent, or prints it when there is none.
  */
-import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
 import { importEngine } from "./engines/import-engine.js";
 import type { Job, JobMessage, Metrics, Phase } from "./job.js";
 import { KeySpace, Random } from "./key-space.js";
-import { runCallCost } from "./phases/call-cost.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
 import { mix } from "./phases/mix.js";
 import { runClose, runOpen, runRecovery } from "./phases/opening.js";
-import { runOrderCost } from "./phases/order-cost.js";
 import type { PhaseRun } from "./phases/phase.js";
 import { readKeys, readMany, runReadFloor, runScan } from "./phases/reads.js";
 import { transfers } from "./phases/transfers.js";
@@ -27,16 +24,13 @@ const PLAIN_PHASES = {
   recovery: runRecovery,
   space: runSpace,
   "merge-latency": runMergeLatency,
-  "order-cost": runOrderCost,
   "read-floor": runReadFloor,
-  "call-cost": runCallCost,
 };
 
 const CHEAPEST = {
   isDurable: false,
   callers: 1,
   valueCacheBytes: 0,
-  isOrdered: true,
   hasIndexImage: true,
 };
 
@@ -55,8 +49,7 @@ async function runJob(job: Job): Promise<Metrics> {
     job,
     keySpace: new KeySpace(job.seed),
     random: new Random(job.seed + 1),
-    open: async ({ folder = "", ...settings } = {}) =>
-      openEngine({ ...CHEAPEST, directory: join(directory, folder), ...settings }),
+    open: async (settings) => openEngine({ ...CHEAPEST, directory, ...settings }),
   });
 }
 

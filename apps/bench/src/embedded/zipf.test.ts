@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { coprimeTo, Zipf } from "./zipf.js";
+import { coprimeTo, scatteredZipf } from "./zipf.js";
 
 test("the most popular number is drawn as often as Zipf's law says, and all lie in range", () => {
   const count = 1000;
-  const zipf = new Zipf(count, 11);
+  const next = scatteredZipf(count, 11);
   const draws = new Map<number, number>();
   const total = 200_000;
   for (let draw = 0; draw < total; draw += 1) {
-    const number = zipf.next();
+    const number = next();
     draws.set(number, (draws.get(number) ?? 0) + 1);
   }
   expect(Math.min(...draws.keys())).toBeGreaterThanOrEqual(0);

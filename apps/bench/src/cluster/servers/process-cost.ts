@@ -11,8 +11,8 @@ export interface Servers {
 }
 
 /** The numbers of proc(5)'s stat, indexed as there. The name, field 2, may hold blanks. */
-function statOf(path: string): number[] {
-  const stat = readFileSync(`/proc/${path}/stat`, "latin1");
+function statOf(pid: number): number[] {
+  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   return [
     0,
     0,
@@ -24,15 +24,15 @@ function statOf(path: string): number[] {
   ];
 }
 
-/** Processor time so far, of processes by their pids or of threads by `<pid>/task/<tid>`. */
-export function cpuMicros(ids: readonly (number | string)[]): number {
+/** Processor time so far, of all these processes together. */
+export function cpuMicros(pids: readonly number[]): number {
   // User and system time count in hundredths of a second.
-  const ticks = ids.flatMap((id) => statOf(String(id)).slice(14, 16));
+  const ticks = pids.flatMap((pid) => statOf(pid).slice(14, 16));
   return ticks.reduce((sum, one) => sum + one * 10_000, 0);
 }
 
 export function residentBytes(pid: number): number {
-  return (statOf(String(pid))[24] ?? 0) * 4096;
+  return (statOf(pid)[24] ?? 0) * 4096;
 }
 
 export async function cpuPerCall({ pids, run }: Servers) {

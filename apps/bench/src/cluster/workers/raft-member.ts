@@ -1,9 +1,9 @@
 /** One of three members of a Raft group. The one that gets an order takes the lead, and calls. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Command, InMemoryStateMachine } from "@titan/raft";
 import { importFrom } from "../../checkout.js";
 import { measure } from "../load.js";
 import { serve } from "../servers/processes.js";
-import { Tally } from "./raft-trio.js";
 
 interface Setup {
   readonly checkout: string;
@@ -11,6 +11,25 @@ interface Setup {
   readonly directory: string;
   readonly peers: Record<number, string>;
   readonly bytes: number;
+}
+
+/** Counts commands, and keeps nothing else. */
+class Tally implements InMemoryStateMachine {
+  readonly kind = "in-memory";
+  count = 0;
+
+  apply(commands: readonly Command[]): undefined[] {
+    this.count += commands.length;
+    return commands.map(() => undefined);
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    return [Buffer.from(String(this.count))];
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const chunk of chunks) this.count = Number(Buffer.from(chunk).toString());
+  }
 }
 
 export async function startMember({ checkout, nodeId, directory, peers, bytes }: Setup) {

@@ -24,8 +24,6 @@ export interface EngineSettings {
   readonly callers: number;
   /** The size of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
   readonly valueCacheBytes: number | undefined;
-  /** Whether Titan keeps its keys in order. */
-  readonly isOrdered: boolean;
   /** Whether Titan leaves an image of its index when it closes. */
   readonly hasIndexImage: boolean;
   /** The total for write buffers and block cache. With it, Titan uses its disk index. */

@@ -14,7 +14,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     // Merges are asked for by the phase that measures them.
     autoMerge: false,
     valueCacheBytes: settings.valueCacheBytes,
-    ordered: settings.isOrdered,
+    ordered: true,
     indexImage: settings.hasIndexImage,
     ...(settings.memoryBytes !== undefined && {
       index: "disk",

@@ -1,6 +1,6 @@
 /**
  * Group commit on the user's side, for stores that sync once per call: what is put while a batch is
- * under way, or in the same turn, goes into the next batch together.
+ * in flight, or in the same turn, goes into the next batch together.
  */
 
 interface Item<Value> {

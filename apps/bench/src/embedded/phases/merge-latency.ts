@@ -62,8 +62,8 @@ async function measure(
   const begunAt = performance.now();
   const caller = async (): Promise<void> => {
     for (let now = begunAt; !isOver(now - begunAt); ) {
-      const key = keySpace.key(random.below(job.keys));
-      const value = values[random.below(values.length)] ?? Buffer.alloc(0);
+      const key = keySpace.key(random.nextInt(job.keys));
+      const value = values[random.nextInt(values.length)] ?? Buffer.alloc(0);
       const startedAt = performance.now();
       await engine.put(key, value);
       const putAt = performance.now();

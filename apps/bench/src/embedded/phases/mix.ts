@@ -1,7 +1,7 @@
 /** YCSB's core workloads A, B and C: reads and updates of zipf keys by 64 callers, unsynced. */
 import type { Engine, Put } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
-import { Zipf } from "../zipf.js";
+import { scatteredZipf } from "../zipf.js";
 import {
   assertCount,
   PART_CACHE_WARM_UP_SHARE,
@@ -24,15 +24,15 @@ interface Turn {
 export function mix(readShare: number): PhaseRun {
   return async ({ job, keySpace, random, open }) => {
     const engine = await open({ valueCacheBytes: valueCacheBytes(job, "tenth") });
-    const zipf = new Zipf(job.keys, job.seed);
+    const drawKey = scatteredZipf(job.keys, job.seed);
     const values = createValues(job.seed, job.valueBytes);
     const makeTurn = (): Turn => {
       const reads: string[] = [];
       const updates: Put[] = [];
       for (let caller = 0; caller < CALLERS; caller += 1) {
-        const key = keySpace.key(zipf.next());
+        const key = keySpace.key(drawKey());
         if (random.fraction() < readShare) reads.push(key);
-        else updates.push({ key, value: values[random.below(values.length)] ?? Buffer.alloc(0) });
+        else updates.push({ key, value: values[random.nextInt(values.length)] ?? Buffer.alloc(0) });
       }
       return { reads, updates };
     };

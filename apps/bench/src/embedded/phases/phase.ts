@@ -8,12 +8,8 @@ export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly random: Random;
-  /**
-   * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
-   */
-  readonly open: (
-    settings?: Partial<Omit<EngineSettings, "directory">> & { readonly folder?: string },
-  ) => Promise<Engine>;
+  /** Opens the job's store. Settings that are left out are the cheapest. */
+  readonly open: (settings?: Partial<Omit<EngineSettings, "directory">>) => Promise<Engine>;
 }
 
 export type PhaseRun = (context: PhaseContext) => Promise<Metrics>;

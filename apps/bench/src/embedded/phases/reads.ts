@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Engine, PEER_CACHE_BYTES } from "../engines/engine.js";
 import type { Phase } from "../job.js";
-import { Zipf } from "../zipf.js";
+import { scatteredZipf } from "../zipf.js";
 import {
   assertCount,
   durationMs,
@@ -18,7 +18,7 @@ import {
 
 /** Reads between two checks of the clock. */
 const CHUNK_KEYS = 8192;
-/** Reads under way at once in a store that can only read asynchronously. */
+/** Reads in flight at once in a store that can only read asynchronously. */
 const ASYNC_READS = 64;
 const MANY_KEYS = 100;
 
@@ -74,12 +74,9 @@ function countFound({ getSync }: Engine, keys: readonly string[]): number {
 }
 
 function picker({ job, random }: PhaseContext, keys: ReadPhase["keys"]): () => number {
-  if (keys === "zipf") {
-    const zipf = new Zipf(job.keys, job.seed);
-    return () => zipf.next();
-  }
+  if (keys === "zipf") return scatteredZipf(job.keys, job.seed);
   const first = keys === "missing" ? job.keys : 0;
-  return () => first + random.below(job.keys);
+  return () => first + random.nextInt(job.keys);
 }
 
 /** Reads everything once, so that caches hold as much as they can. */
@@ -158,7 +155,7 @@ export const runScan: PhaseRun = async (context) => {
   const { job, keySpace, random, open } = context;
   const engine = await open({ valueCacheBytes: PEER_CACHE_BYTES });
   // From the upper end fewer rows would follow; half of the keys are behind any such start.
-  const start = () => `${random.below(8).toString(16)}${keySpace.key(random.next()).slice(1)}`;
+  const start = () => `${random.nextInt(8).toString(16)}${keySpace.key(random.next()).slice(1)}`;
   const scan = async () => assertCount(await engine.scan(start(), ROWS), ROWS, "rows");
   const firstMs = await durationMs(scan);
   await readAll(context, engine);
@@ -199,9 +196,9 @@ export const runReadFloor: PhaseRun = async (context) => {
     let count = 0;
     while (elapsedMs < seconds * 1000) {
       const places = Array.from({ length: CHUNK_KEYS }, () => {
-        const file = files[random.below(files.length)];
+        const file = files[random.nextInt(files.length)];
         if (file === undefined) throw new Error("no data files to read");
-        return { descriptor: file.descriptor, at: size * random.below(Math.floor(file.slots)) };
+        return { descriptor: file.descriptor, at: size * random.nextInt(Math.floor(file.slots)) };
       });
       let bytes = 0;
       const startedAt = performance.now();
