@@ -1,6 +1,6 @@
 /** The calls in progress on one member: their deadlines, their retries and their bounds. */
 
-import { reasonOf } from "@titan/platform";
+import { reasonOf, waitFor } from "@titan/platform";
 import type { Clock } from "../wal/ports.js";
 import { isRaftServiceError, RaftServiceError } from "./errors.js";
 import type { Settings } from "./options.js";
@@ -117,12 +117,8 @@ export class Calls {
   async stop(error: RaftServiceError, graceMs: number): Promise<void> {
     this.refusal ??= error;
     if (graceMs > 0 && this.#running.size > 0) {
-      await new Promise<void>((resolve) => {
-        const cancel = this.#clock.schedule(graceMs, resolve);
-        this.#onIdle = () => {
-          cancel();
-          resolve();
-        };
+      await waitFor(this.#clock, graceMs, undefined, (wake) => {
+        this.#onIdle = wake;
       });
     }
     for (const call of this.#running) call.end(error);

@@ -4,6 +4,7 @@
  * pipeline waits; see {@link pauseOf}. The end of the group interrupts the reading.
  */
 
+import { within } from "@titan/platform";
 import { isBytes, requireBytes, tagOf, wrongType } from "../../core/arguments.js";
 import { RaftHostError } from "../errors.js";
 import { CHUNK_BYTES } from "../snapshot/snapshot-format.js";
@@ -157,16 +158,10 @@ export class StateCapture {
   }
 
   /** Runs the iterator's cleanup. That waits for a pending step, so it gets only one tick. */
-  #abandon(iterator: Iterator<unknown> | AsyncIterator<unknown>): Promise<void> {
+  async #abandon(iterator: Iterator<unknown> | AsyncIterator<unknown>): Promise<void> {
     const { ports, options } = this.#group.host;
-    return new Promise((resolve) => {
-      const cancel = ports.clock.schedule(options.tickMs, resolve);
-      const end = (): void => {
-        cancel();
-        resolve();
-      };
-      (async () => iterator.return?.())().then(end, end);
-    });
+    const cleanup = (async () => iterator.return?.())();
+    await within(ports.clock, options.tickMs, cleanup).catch(() => undefined);
   }
 }
 
