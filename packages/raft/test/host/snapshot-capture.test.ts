@@ -130,6 +130,29 @@ test("a state machine on disk may read its live state for a new member", async (
   expect(joiner.lines).toEqual(machine.lines);
 });
 
+test("a new member gets the next snapshot after a slow one from disk was discarded", async () => {
+  const failures: unknown[] = [];
+  const observer = { onSnapshotFailed: (_: number, error: unknown) => failures.push(error) };
+  world = new HostWorld({ host: { tickMs: 10, observer } });
+  const machine = new DiskJournalMachine();
+  machine.snapshot = () => ({ index: machine.index, chunks: late.call(machine) });
+  const options = { compaction: { everyEntries: 2, keepEntries: 0 } };
+  const [group] = await world.startGroup(1, () => machine, { options });
+  for (const line of "abc") await world.settled(group!.propose(bytes(line)));
+  await world.start(2);
+  const joiner = new DiskJournalMachine();
+  const joined = await world.open(2, joiner);
+  const calls: Promise<unknown>[] = [group!.addMember(2)];
+  for (let at = 0; at < 30; at += 1) {
+    calls.push(group!.propose(bytes(`line ${at}`)));
+    await world.run(10);
+  }
+  await world.settled(Promise.all(calls));
+  await world.settled(joined.readIndex());
+  expect(failures.map(String)).toEqual([expect.stringContaining("discarded")]);
+  expect(joiner.lines).toEqual(machine.lines);
+});
+
 test.each([
   [true, 0, 0],
   [undefined, 2010, 1],
