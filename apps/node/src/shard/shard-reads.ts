@@ -12,6 +12,8 @@ import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
 import type { KeyRange, StoreReader } from "./store/shard-store.js";
 import { isLoss, isViewClosed } from "./store/store-errors.js";
 
+type Readable = Pick<ShardMachine, "db" | "holds" | "nowMs" | "revision">;
+
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
 const ENTRY_OVERHEAD_BYTES = 32;
@@ -25,7 +27,7 @@ const LARGE_BYTES = 128 * 1024;
  * @param atMs the shard's clock, for remaining times to live
  */
 export function readKeys(
-  machine: ShardMachine,
+  machine: Readable,
   keyspace: number,
   keys: readonly Uint8Array[],
   atMs: number = machine.nowMs,
@@ -61,7 +63,7 @@ function storedUnder(db: StoreReader, storeKey: Uint8Array): Uint8Array | undefi
  *   there is no memory for the first value
  */
 export async function readPage(
-  machine: ShardMachine,
+  machine: Readable,
   range: ShardRange,
   page: PageSize & { readonly memory?: ReadMemory | undefined },
   pause: () => Promise<void>,
@@ -114,7 +116,7 @@ export async function readPage(
 }
 
 /** The records that are not held. Each is read when it is reached, so they are not of one state. */
-function* freeRecords(machine: ShardMachine, range: ShardRange, atMs: number) {
+function* freeRecords(machine: Readable, range: ShardRange, atMs: number) {
   for (const key of machine.holds.freeKeys(range, Math.max(machine.nowMs, atMs))) {
     const value = storedUnder(machine.db, key);
     if (value !== undefined) yield { key, value };

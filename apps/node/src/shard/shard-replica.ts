@@ -132,7 +132,6 @@ export interface ShardReplica {
   isLocked(keyspace: number, key: Uint8Array): boolean;
   /** The oldest first. */
   preparedParts(): readonly PreparedSummary[];
-  status(): ShardStatus;
 }
 
 /** A key with what it holds, as seen in one shard at `nowMs` of the shard's clock. */

@@ -31,6 +31,14 @@ function keyOf(router: Router, shard: number): string {
 const SESSION = Buffer.from("session");
 const ID: WriteId = { sessionId: SESSION, sequence: 1, acknowledgedBelow: 0 };
 
+/** A cluster of one shard, whose first command has opened the session of `ID`. */
+function withSession(): FakeCluster {
+  const cluster = new FakeCluster({ shards: 1 });
+  const body = { type: "open-session", sessionId: SESSION, idleTimeoutMs: 60_000 } as const;
+  cluster.shard(0).apply({ body, atMs: 0, writeId: undefined });
+  return cluster;
+}
+
 describe("writes", () => {
   test("every node takes writes for every shard, and every node shows them", async () => {
     const cluster = new FakeCluster({ shards: 8 });
@@ -157,11 +165,11 @@ describe("writes", () => {
 
   test("with an id the write is repeated, and applied once", async () => {
     for (const node of [1, 2]) {
-      const cluster = new FakeCluster({ shards: 1 });
+      const cluster = withSession();
       const shard = cluster.shard(0);
       shard.fates.push("unknown-before", "lost-after", "lost-after");
       const { revision } = await cluster.settled(put(cluster.router(node), "a", "1", ID));
-      expect([shard.applied, revision]).toEqual([1, 1]);
+      expect([shard.changes.map((change) => change.revision), revision]).toEqual([[2], 2]);
     }
   });
 
@@ -208,7 +216,7 @@ describe("writes", () => {
   });
 
   test("a silent node is left for another one when the write may be repeated", async () => {
-    const cluster = new FakeCluster({ shards: 1 });
+    const cluster = withSession();
     const shard = cluster.shard(0);
     cluster.silent.add(1);
     const writing = put(cluster.router(2), "a", "1", ID);
@@ -216,13 +224,14 @@ describe("writes", () => {
       shard.leader = 2;
     });
     await cluster.settled(writing);
-    expect(shard.applied).toBe(1);
+    expect(shard.changes).toHaveLength(1);
     expect(cluster.clock.monotonicMs()).toBeLessThan(3_000);
   });
 
   test("a refusal of the shard comes out as it is", async () => {
     const cluster = new FakeCluster({ shards: 1 });
     const router = cluster.router(2);
+    await cluster.settled(put(router, "n", "no number"));
     const counting = router.increment(
       { key: bytes("n"), delta: 1, ttlMs: 0 },
       { keyspace: router.keyspace(""), writeId: undefined, limits: LIMITS },

@@ -1,12 +1,11 @@
 /**
- * Nodes that route to each other with shards that are played: each has one state, which all its replicas show, a
- * leader that a test names, and a log. What goes wrong is up to the test.
+ * Nodes that route to each other without Raft. Each shard has one real state, which all its replicas
+ * show, and a leader that the test names. What goes wrong is up to the test.
  */
 
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { type Entry, toRevision } from "../../src/model/kv/requests.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
@@ -15,12 +14,15 @@ import { servePeers } from "../../src/routing/shard-access.js";
 import type { ClusterView } from "../../src/routing/shard-routes.js";
 import {
   decodeCommand,
-  encodeResult,
+  encodeCommand,
   type ShardCommand,
-  type ShardResult,
 } from "../../src/shard/commands/command-codec.js";
+import { CommandRunner } from "../../src/shard/commands/command-runner.js";
+import { SessionTable } from "../../src/shard/commands/session-table.js";
+import { readKeys, readPage } from "../../src/shard/shard-reads.js";
 import type {
   Freshness,
+  PageSize,
   ReadEntry,
   ShardChange,
   ShardHistory,
@@ -28,42 +30,88 @@ import type {
   ShardRange,
   ShardReplica,
 } from "../../src/shard/shard-replica.js";
+import { BufferedStore } from "../../src/shard/state/buffered-store.js";
+import { ChangeHistory } from "../../src/shard/state/change-history.js";
+import { ShardState } from "../../src/shard/state/shard-state.js";
 import { KV_LIMITS } from "./kv-limits.js";
 
 /** What befalls a proposal: before it is applied, after, or never answered. */
 export type Fate = "fine" | "refused" | "lost-after" | "unknown-before";
+
+const UNBOUNDED = { changes: Infinity, bytes: Infinity };
+
+/** A buffer that is never written, so it holds all records. */
+function memoryStore(): BufferedStore {
+  const unexpected = (): never => {
+    throw new Error("the buffer is never written");
+  };
+  const empty = {
+    getSync: () => undefined,
+    has: () => false,
+    keysSync: () => [],
+    entriesSync: () => [],
+  };
+  const options = { bufferBytes: Infinity, bufferMs: Infinity };
+  return new BufferedStore(
+    {
+      ...empty,
+      batch: unexpected,
+      snapshot: () => ({ ...empty, isOpen: true, release: () => undefined }),
+    },
+    { clock: new VirtualClock(), options, onStalled: unexpected, onFailed: unexpected },
+  );
+}
 
 export class FakeShard {
   readonly shard: number;
   leader: number | undefined = 1;
   /** Each by its node; a test may take some out. */
   readonly replicas = new Map<number, FakeReplica>();
-  readonly entries = new Map<string, { readonly key: Uint8Array; readonly entry: Entry }>();
+  readonly db = memoryStore();
   readonly changes: ShardChange[] = [];
   /** Changes up to here are forgotten. */
   floor = 0;
-  revision = 0;
-  nowMs = 1_000;
+  readonly nowMs = 1_000;
   /** Of the next proposals, in order; fine when there is none. */
   readonly fates: Fate[] = [];
-  /** Commands that were applied, by write id. */
-  readonly answers = new Map<string, ShardResult>();
+  /** The commands that were run, including repetitions that a session answered. */
   applied = 0;
+  readonly #history = new ChangeHistory({ changes: 65_536, bytes: 2 ** 24 });
+  readonly #state = new ShardState(
+    this.db,
+    this.#history,
+    { index: 0, nowMs: 0, expiring: 0 },
+    () => true,
+  );
+  readonly #runner = new CommandRunner({
+    db: this.db,
+    state: this.#state,
+    sessions: new SessionTable(),
+  });
   readonly #waiting = new Set<() => void>();
 
   constructor(shard: number) {
     this.shard = shard;
   }
 
-  apply({ body, writeId }: ShardCommand): ShardResult {
-    const name = writeId && `${Buffer.from(writeId.sessionId).toString("hex")}/${writeId.sequence}`;
-    const known = name === undefined ? undefined : this.answers.get(name);
-    if (known !== undefined) return known;
+  get revision(): number {
+    return this.#state.revision;
+  }
+
+  get holds(): ShardState["holds"] {
+    return this.#state.holds;
+  }
+
+  /** @returns the encoded result */
+  apply(command: ShardCommand): Uint8Array {
+    const before = this.revision;
     this.applied += 1;
-    this.revision += 1;
-    const result = this.#apply(body);
-    if (name !== undefined) this.answers.set(name, result);
-    for (const wake of this.#waiting) wake();
+    const result = this.#runner.run(this.applied, encodeCommand({ ...command, atMs: this.nowMs }));
+    const news = this.#history.read(before, this.revision, UNBOUNDED, (key) =>
+      this.db.getSync(key),
+    );
+    if (news.type === "changes") this.changes.push(...news.changes);
+    this.poke();
     return result;
   }
 
@@ -89,73 +137,6 @@ export class FakeShard {
   /** Lets those who wait for changes look again. */
   poke(): void {
     for (const wake of this.#waiting) wake();
-  }
-
-  #apply(body: ShardCommand["body"]): ShardResult {
-    const revision = toRevision(this.revision);
-    switch (body.type) {
-      case "put":
-        this.#put(body.keyspace, body.key, body.value, body.ttlMs);
-        return { type: "put", revision };
-      case "delete":
-        return { type: "delete", existed: this.#delete(body.keyspace, body.key), revision };
-      case "batch":
-        for (const operation of body.operations) {
-          if (operation.type === "delete") this.#delete(body.keyspace, operation.key);
-          else this.#put(body.keyspace, operation.key, operation.value, operation.ttlMs);
-        }
-        return { type: "batch", revision };
-      case "open-session":
-      case "close-session":
-        return { type: body.type };
-      case "compare-and-set":
-      case "increment":
-      case "txn":
-      case "set-ttl":
-      case "take":
-      case "delete-range":
-      case "expire":
-      case "drop-keyspace":
-      case "raise-revision":
-      case "checksum":
-      case "prepare":
-      case "decide":
-      case "finish":
-      case "resolve":
-      case "gate":
-      case "backup-cut":
-        return {
-          type: "refused",
-          code: "NOT_A_COUNTER",
-          message: `the fake has no ${body.type}`,
-          outcome: "not-applied",
-          metadata: {},
-        };
-    }
-  }
-
-  #put(keyspace: number, key: Uint8Array, value: Uint8Array, ttlMs: number): void {
-    const revision = toRevision(this.revision);
-    const expiresAtMs = ttlMs > 0 ? this.nowMs + ttlMs : undefined;
-    const entry = { value: Uint8Array.from(value), revision, expiresAtMs };
-    const own = Uint8Array.from(key);
-    this.entries.set(nameOf(keyspace, key), { key: own, entry });
-    this.changes.push({ kind: "put", keyspace, key: own, ...entry });
-  }
-
-  #delete(keyspace: number, key: Uint8Array): boolean {
-    const existed = this.entries.delete(nameOf(keyspace, key));
-    if (existed) {
-      this.changes.push({
-        kind: "delete",
-        keyspace,
-        key: Uint8Array.from(key),
-        value: new Uint8Array(0),
-        revision: toRevision(this.revision),
-        expiresAtMs: undefined,
-      });
-    }
-    return existed;
   }
 }
 
@@ -217,7 +198,7 @@ export class FakeReplica implements ShardReplica {
     if (fate === "unknown-before") throw new KvError(lost);
     const result = state.apply(decoded);
     if (fate === "lost-after") throw new KvError(lost);
-    return encodeResult(result);
+    return result;
   }
 
   async read(
@@ -229,41 +210,14 @@ export class FakeReplica implements ShardReplica {
     this.reads.push({ keys: keys.length, freshness });
     await Promise.resolve();
     this.#failIfDown();
-    const { nowMs, revision, entries } = this.#state;
-    return keys.map((key) => ({
-      entry: entries.get(nameOf(keyspace, key))?.entry,
-      nowMs,
-      shardRevision: toRevision(revision),
-    }));
+    return readKeys(this.#state, keyspace, keys);
   }
 
-  async scan(
-    range: ShardRange,
-    page: { readonly maxKeys: number; readonly maxBytes: number; readonly keysOnly: boolean },
-    _freshness: Freshness,
-    _limits: RequestScope,
-  ): Promise<ShardPage> {
+  async scan(range: ShardRange, page: PageSize): Promise<ShardPage> {
     this.scans += 1;
     await Promise.resolve();
     this.#failIfDown();
-    const { from, afterFrom, to, reverse, keyspace } = range;
-    const within = [...this.#state.entries]
-      .filter(([name]) => name.startsWith(`${keyspace}/`))
-      .map(([, one]) => one)
-      .filter(({ key }) => {
-        const order = Buffer.compare(key, from);
-        if (order < 0 || (order === 0 && afterFrom)) return false;
-        return to.length === 0 || Buffer.compare(key, to) < 0;
-      })
-      .sort((a, b) => Buffer.compare(a.key, b.key) * (reverse ? -1 : 1));
-    const entries = within.slice(0, page.maxKeys).map(({ key, entry }) => ({
-      key,
-      ...entry,
-      value: page.keysOnly ? new Uint8Array(0) : entry.value,
-    }));
-    const { nowMs, revision } = this.#state;
-    const shardRevision = toRevision(revision);
-    return { entries, isMore: entries.length < within.length, nowMs, shardRevision };
+    return readPage(this.#state, range, page, () => Promise.resolve());
   }
 
   async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
@@ -278,10 +232,6 @@ export class FakeReplica implements ShardReplica {
 
   #failIfDown(): void {
     if (this.readFailure !== undefined) throw this.readFailure;
-  }
-
-  status(): never {
-    throw new Error("the fake has no status");
   }
 }
 
@@ -431,8 +381,4 @@ export function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
   });
-}
-
-function nameOf(keyspace: number, key: Uint8Array): string {
-  return `${keyspace}/${Buffer.from(key).toString("latin1")}`;
 }

@@ -80,7 +80,6 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
     isLocked: () => false,
     preparedParts: () => [],
     changes: unused,
-    status: unused,
   };
 }
 
