@@ -168,7 +168,7 @@ export function union<const Variants extends readonly (readonly [tag: number, Fi
     read(reader) {
       const tag = reader.u8();
       const found = cases.find((one) => one.tag === tag) ?? malformed(refusal(tag, reader));
-      return found.layout.read(reader) as Struct<Variants[number][1]>;
+      return found.layout.read(reader);
     },
   };
 }

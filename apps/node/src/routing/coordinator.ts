@@ -67,6 +67,14 @@ export async function settle<Answer>(parts: readonly Promise<Answer>[]) {
   return { answers, failures };
 }
 
+/** The failure of a range deletion, which says how many keys are gone already. */
+export function afterDeleting(deleted: number, cause: unknown): unknown {
+  if (deleted === 0 || !(cause instanceof KvError)) return cause;
+  const { code, message } = cause;
+  const metadata = { ...cause.metadata, deleted: String(deleted) };
+  return new KvError({ code, message, metadata, outcome: "unknown" }, { cause });
+}
+
 /**
  * Waits for the parts of a non-atomic batch, and returns their positions by shard.
  * @throws KvError the first failure, with an unknown outcome if any part may have been applied; its

@@ -1,4 +1,5 @@
 /** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
+import { countBefore } from "../model/collections.js";
 import type { ScanEntry, ScanPage } from "../model/kv/requests.js";
 import type { Versions } from "../model/kv/versions.js";
 import type { Reservation } from "../model/memory-budget.js";
@@ -83,14 +84,10 @@ export async function* mergeScan(
 function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): void {
   const key = cursor.entry?.key;
   if (key === undefined) return;
-  let low = 0;
-  let high = queue.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const isBefore = Buffer.compare(key, queue[middle]?.entry?.key ?? NOTHING) < 0;
-    if (isBefore !== reverse) low = middle + 1;
-    else high = middle;
-  }
+  const low = countBefore(queue, ({ entry }) => {
+    const isBefore = Buffer.compare(key, entry?.key ?? NOTHING) < 0;
+    return isBefore !== reverse;
+  });
   for (let at = queue.length; at > low; at -= 1) queue[at] = queue[at - 1] as ShardCursor;
   queue[low] = cursor;
 }

@@ -1,13 +1,13 @@
 /** Replicates a keyspace through the Raft groups of its shards, on this node or on peers. */
 
-import { KvError } from "../model/kv/kv-error.js";
+import { addTo } from "../model/collections.js";
 import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import type { WriteOperation } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
 import type { RoutingDeps } from "./attempts.js";
-import { Coordinator, settle, settleParts } from "./coordinator.js";
+import { afterDeleting, Coordinator, settle, settleParts } from "./coordinator.js";
 import { RaftReads } from "./raft-reads.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
@@ -49,7 +49,8 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
 
     async batch(operations, allowNonAtomic, call) {
       const { keyspace, writeId, limits } = call;
-      const parts = partsOf(operations, (key) => table.shardOf(key));
+      const parts = new Map<number, WriteOperation[]>();
+      for (const operation of operations) addTo(parts, table.shardOf(operation.key), operation);
       if (parts.size > 1 && !allowNonAtomic) return transactions.batch(operations, call);
       const writes = [...parts].map(([shard, part]) => {
         const body = { type: "batch", keyspace: keyspace.number, operations: part } as const;
@@ -94,30 +95,10 @@ async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, ca
   );
   const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
   const [failure] = failures;
-  if (failure !== undefined) {
-    if (deleted === 0) throw failure;
-    const { code, message } = failure;
-    const metadata = { ...failure.metadata, deleted: String(deleted) };
-    throw new KvError({ code, message, metadata, outcome: "unknown" }, { cause: failure });
-  }
+  if (failure !== undefined) throw afterDeleting(deleted, failure);
   const [lowest] = answers
     .map(({ resumeAfter }) => resumeAfter)
     .filter((key) => key.length > 0)
     .sort((a, b) => Buffer.compare(a, b));
   return { deleted, cursor: lowest === undefined ? NOTHING : encodeCursor(lowest, false) };
-}
-
-/** Groups the operations by shard, keeping their order. */
-function partsOf(
-  operations: readonly WriteOperation[],
-  shardOf: (key: Uint8Array) => number,
-): ReadonlyMap<number, readonly WriteOperation[]> {
-  const parts = new Map<number, WriteOperation[]>();
-  for (const operation of operations) {
-    const shard = shardOf(operation.key);
-    const part = parts.get(shard);
-    if (part === undefined) parts.set(shard, [operation]);
-    else part.push(operation);
-  }
-  return parts;
 }

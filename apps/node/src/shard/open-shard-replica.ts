@@ -282,9 +282,9 @@ export class OpenShardReplica implements ShardReplica {
 
   preparedParts(): PreparedSummary[] {
     const parts = this.#machine.prepared?.all() ?? [];
-    return parts.map(({ id, ticket, home, keyspace, atMs, patienceMs }) => {
+    return parts.map(({ ticket, home, atMs, patienceMs }) => {
       const ageMs = Math.max(0, this.#clock.nowMs() - atMs);
-      return { id: Buffer.from(id, "latin1"), ticket, home, keyspace, ageMs, patienceMs };
+      return { ticket, home, ageMs, patienceMs };
     });
   }
 

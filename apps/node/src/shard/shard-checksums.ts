@@ -5,7 +5,8 @@ import type { Clock } from "@titan/platform";
 import { sleep } from "../model/waiting.js";
 import type { StoreView } from "./store/shard-store.js";
 
-export interface ShardChecksum extends ShardDigest {
+export interface ShardChecksum {
+  readonly sha256: string;
   /** The index of the command, up to which the state counts. */
   readonly index: number;
 }
@@ -57,8 +58,7 @@ export class ShardChecksums {
   async #digest(index: number, view: StoreView): Promise<ShardChecksum | undefined> {
     try {
       if (!view.isOpen) return undefined;
-      const digest = await digestOf(view, () => sleep(this.#clock, PAUSE_MS));
-      return { index, ...digest };
+      return { index, sha256: await digestOf(view, () => sleep(this.#clock, PAUSE_MS)) };
     } catch (error) {
       // The view was released while it was read. Any other error is the disk's.
       if (!view.isOpen) return undefined;
@@ -69,21 +69,13 @@ export class ShardChecksums {
   }
 }
 
-interface ShardDigest {
-  readonly sha256: string;
-  readonly records: number;
-  readonly bytes: number;
-}
-
 const HEADER_BYTES = 8;
 /** After hashing this many bytes, other work gets a turn. */
 const SLICE_BYTES = 256 * 1024;
 
 /** SHA-256 over all records in byte order, the shard's own included (docs/formats/shard.md). */
-async function digestOf(view: StoreView, pause: () => Promise<void>): Promise<ShardDigest> {
+async function digestOf(view: StoreView, pause: () => Promise<void>): Promise<string> {
   const hash = createHash("sha256");
-  let records = 0;
-  let bytes = 0;
   let slice: Uint8Array[] = [];
   let sliceBytes = 0;
   for (const { key, value } of view.entriesSync({})) {
@@ -92,15 +84,12 @@ async function digestOf(view: StoreView, pause: () => Promise<void>): Promise<Sh
     header.writeUInt32LE(value.length, 4);
     slice.push(header, key, value);
     sliceBytes += HEADER_BYTES + key.length + value.length;
-    records += 1;
     if (sliceBytes < SLICE_BYTES) continue;
     hash.update(Buffer.concat(slice, sliceBytes));
-    bytes += sliceBytes;
     slice = [];
     sliceBytes = 0;
     await pause();
   }
   hash.update(Buffer.concat(slice, sliceBytes));
-  bytes += sliceBytes;
-  return { sha256: hash.digest("hex"), records, bytes };
+  return hash.digest("hex");
 }

@@ -146,10 +146,8 @@ export interface GateResult {
 }
 
 export interface PreparedSummary {
-  readonly id: Uint8Array;
   readonly ticket: number;
   readonly home: number;
-  readonly keyspace: number;
   readonly ageMs: number;
   readonly patienceMs: number;
 }

@@ -14,7 +14,7 @@ import type { Versions } from "../../model/kv/versions.js";
 import type { MapKeyspace, QuorumLevel } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { withUnknownOutcome } from "../attempts.js";
-import { settle } from "../coordinator.js";
+import { afterDeleting, settle } from "../coordinator.js";
 import { type FetchPage, mergeScan } from "../merged-scan.js";
 import type {
   RangeDeletion,
@@ -89,10 +89,7 @@ export class QuorumReplication implements Replication {
       return versions;
     };
     await this.#writeAll(entries, call, remove, { isIdempotent: true }).catch((cause: unknown) => {
-      if (deleted === 0 || !(cause instanceof KvError)) throw cause;
-      const { code, message } = cause;
-      const metadata = { ...cause.metadata, deleted: String(deleted) };
-      throw new KvError({ code, message, metadata, outcome: "unknown" }, { cause });
+      throw afterDeleting(deleted, cause);
     });
     const last = isMore ? entries.at(-1) : undefined;
     return {

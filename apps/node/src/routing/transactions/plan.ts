@@ -1,6 +1,7 @@
 /** Splits a transaction into one part for each of its shards. */
 
 import { isWithin, type KeySpan } from "@titan/kv-common";
+import { countBefore } from "../../model/collections.js";
 import type { ConsistentRead, KeyRead, RangeRead } from "../../model/kv/commit.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -82,14 +83,7 @@ export function expectedRanges({ keys, ranges }: ConsistentRead): RangeRead[] {
 }
 
 function countBelow(sorted: readonly KeyRead[], bound: Uint8Array): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (Buffer.compare((sorted[middle] as KeyRead).key, bound) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(sorted, ({ key }) => Buffer.compare(key, bound) < 0);
 }
 
 export function emptyPart(

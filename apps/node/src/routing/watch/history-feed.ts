@@ -4,6 +4,7 @@
  */
 
 import { SpanTree, type TextSpan } from "@titan/kv-common";
+import { addTo } from "../../model/collections.js";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import { lockName } from "../../shard/state/lock-index.js";
 import type { HistoryReader } from "./history-reader.js";
@@ -125,10 +126,7 @@ export class HistoryFeed {
     const news = new Map<FeedMember, ShardChange[]>();
     for (const change of changes) {
       for (const member of this.#deps.membersAt(change)) {
-        if (!this.#members.has(member) || change.revision <= member.at) continue;
-        const own = news.get(member);
-        if (own === undefined) news.set(member, [change]);
-        else own.push(change);
+        if (this.#members.has(member) && change.revision > member.at) addTo(news, member, change);
       }
     }
     // Whoever leaves goes on from where the feed was.

@@ -3,7 +3,7 @@
  * this node is no member. Work on one shard is serial, and failures are retried with back-off.
  */
 
-import type { Random } from "@titan/platform";
+import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import type { StoreFailure } from "./store-failure.js";
@@ -25,7 +25,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
 
 class Slot {
   replica: OpenShardReplica | undefined;
-  /** The work under way. */
+  /** The work in progress. */
   turn: Promise<void> | undefined;
   failures = 0;
   /** Why the last attempt to open the replica failed. */
@@ -33,11 +33,11 @@ class Slot {
   cancel: (() => void) | undefined;
 }
 
-const RETRY = { leastMs: 100, mostMs: 10_000 };
+const RETRY = { baseMs: 100, maxMs: 10_000 };
 /** Only so many replicas open or close at once, so that the first are not held up by the rest. */
 const AT_ONCE = 8;
 /** The pause doubles while replicas keep stopping, until there was no stop for `calmMs`. */
-const REOPEN = { leastMs: 5_000, mostMs: 40_000, calmMs: 60_000 };
+const REOPEN = { baseMs: 5_000, maxMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {
   readonly #deps: ReplicaReconcilerDeps;
@@ -49,7 +49,7 @@ export class ReplicaReconciler {
   readonly #semaphore = new Semaphore(AT_ONCE);
   #endListening: () => void = () => undefined;
   #isStopped = false;
-  #reopenMs = REOPEN.leastMs;
+  #stopsInARow = 0;
   /** Until then, by the monotonic clock, the disk is not trusted. */
   #suspectUntilMs = -Infinity;
 
@@ -89,11 +89,9 @@ export class ReplicaReconciler {
 
   /** Opens a replica that has stopped for a transient reason again, after a pause. */
   reopen(shard: number): void {
-    this.#reopenMs = this.#isDiskSuspect
-      ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs)
-      : REOPEN.leastMs;
+    this.#stopsInARow = this.#isDiskSuspect ? this.#stopsInARow + 1 : 1;
     this.#suspectUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
-    this.#reopenIn(this.#reopenMs, shard);
+    this.#reopenIn(backoffMs(this.#stopsInARow, REOPEN), shard);
   }
 
   get #isDiskSuspect(): boolean {
@@ -105,7 +103,7 @@ export class ReplicaReconciler {
     this.#reopenings.get(shard)?.();
     const cancel = this.#deps.clock.schedule(delayMs, () => {
       const slot = this.#slots.get(shard);
-      if (slot?.turn !== undefined) return this.#reopenIn(RETRY.leastMs, shard);
+      if (slot?.turn !== undefined) return this.#reopenIn(RETRY.baseMs, shard);
       if (slot?.replica?.group.state !== "failed") return;
       slot.turn = this.#closeReplica(slot).then(() => {
         slot.turn = undefined;
@@ -156,7 +154,7 @@ export class ReplicaReconciler {
     known.cancel?.();
     known.turn = this.#work(shard, known)
       .then(
-        (isDone) => (isDone ? undefined : RETRY.mostMs / 10),
+        (isDone) => (isDone ? undefined : RETRY.maxMs / 10),
         (error: unknown) => this.#onFailure(shard, known, error),
       )
       .then((pauseMs) => {
@@ -206,13 +204,12 @@ export class ReplicaReconciler {
     slot.failure = error;
     this.#deps.storeFailure.failBy(error);
     if (this.#deps.storeFailure.hasFailed) return undefined;
-    const longestMs = Math.min(RETRY.mostMs, RETRY.leastMs * 2 ** Math.min(slot.failures, 10));
     const { logger, random } = this.#deps;
     logger.error(
       { error, shard, failures: slot.failures },
       "could not open or remove a replica; retrying",
     );
-    return longestMs / 2 + random.nextInt(Math.max(1, Math.floor(longestMs / 2)));
+    return equalJitterMs(random, slot.failures + 1, RETRY);
   }
 
   #isWanted(shard: number): boolean {

@@ -8,6 +8,7 @@
  */
 
 import { z } from "zod";
+import { addTo } from "../../model/collections.js";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
@@ -273,11 +274,7 @@ type Verdict =
  */
 export function compareDigests(digests: ReadonlyMap<number, string>, replicas: number): Verdict {
   const holders = new Map<string, number[]>();
-  for (const [node, digest] of digests) {
-    const same = holders.get(digest);
-    if (same === undefined) holders.set(digest, [node]);
-    else same.push(node);
-  }
+  for (const [node, digest] of digests) addTo(holders, digest, node);
   const groups = [...holders.values()].toSorted((a, b) => b.length - a.length);
   const [largest = [], ...others] = groups;
   if (others.length === 0) return { type: "same", compared: digests.size };

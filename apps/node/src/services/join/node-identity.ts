@@ -236,7 +236,7 @@ export class NodeDirectory {
     return this.#inTurn(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
   }
 
-  /** Waits for the writes under way and takes no more, as another process may get the lock. */
+  /** Waits for the writes in progress and takes no more, as another process may get the lock. */
   close(): Promise<void> {
     this.#isClosed = true;
     return this.#writing;

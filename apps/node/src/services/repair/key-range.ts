@@ -3,6 +3,7 @@
  * token as the cluster map writes it.
  */
 
+import { countBefore } from "../../model/collections.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 
 export interface KeyRange {
@@ -33,13 +34,7 @@ export function keyspaceOfKey(key: string): number {
 }
 
 export function shardOfKey({ shards }: ClusterMap, key: string): number {
-  let low = 0;
-  for (let high = shards.length; high - low > 1; ) {
-    const middle = (low + high) >>> 1;
-    if ((shards[middle]?.start ?? END) <= key) low = middle;
-    else high = middle;
-  }
-  return low;
+  return Math.max(0, countBefore(shards, ({ start }) => start <= key) - 1);
 }
 
 /** The keys of a shard that begin with `branch`. */

@@ -6,7 +6,7 @@
  *     result    kind (1 byte; 0 for a refusal), what the command's definition writes
  */
 
-import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
+import { ByteReader, ByteWriter, MalformedBytes, varintBytes, writeVarint } from "@titan/platform";
 import { toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { struct, text } from "../../model/layout.js";
@@ -150,17 +150,10 @@ function sizeHint(body: CommandBody): number {
 
 /** A put's result is the most frequent one, so it is encoded without a writer. */
 export function encodePutResult(revision: number): Uint8Array {
-  let length = 2;
-  for (let rest = revision; rest >= 128; rest = Math.floor(rest / 128)) length += 1;
   // Small enough for V8 to keep it on its own heap, where it costs a fraction of a Buffer.
-  const bytes = new Uint8Array(length);
+  const bytes = new Uint8Array(1 + varintBytes(revision));
   bytes[0] = PUT.kind;
-  let rest = revision;
-  for (let at = 1; at < length - 1; at += 1) {
-    bytes[at] = (rest % 128) + 128;
-    rest = Math.floor(rest / 128);
-  }
-  bytes[length - 1] = rest;
+  writeVarint(bytes, 1, revision);
   return bytes;
 }
 

@@ -10,6 +10,7 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
+import { countBefore } from "../../model/collections.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { ShardChange, ShardHistory } from "../shard-replica.js";
 import {
@@ -321,14 +322,7 @@ export class ChangeHistory {
 
 /** Where to begin in a segment to find the first change behind `from`. */
 function startIn({ marks }: Segment, from: number): number {
-  let low = 0;
-  let high = marks.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((marks[middle]?.revision ?? 0) > from) high = middle;
-    else low = middle + 1;
-  }
-  return marks[low - 1]?.at ?? 0;
+  return marks[countBefore(marks, ({ revision }) => revision <= from) - 1]?.at ?? 0;
 }
 
 /** The stored record of a put; undefined when it is gone. */

@@ -2,6 +2,7 @@
 
 import { AFTER_ALL_KEYS, SpanTree, type TextSpan } from "@titan/kv-common";
 import { ChurnMap } from "@titan/platform";
+import { countBefore } from "../../model/collections.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "./buffered-store.js";
@@ -120,17 +121,6 @@ export function joinSpans(spans: readonly TextSpan[]): TextSpan[] {
 }
 
 function isInAny(spans: readonly TextSpan[], name: string): boolean {
-  const span = spans[firstEndingAfter(spans, name)];
+  const span = spans[countBefore(spans, ({ to }) => to <= name)];
   return span !== undefined && span.from <= name;
-}
-
-function firstEndingAfter(spans: readonly TextSpan[], name: string): number {
-  let low = 0;
-  let high = spans.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((spans[middle] as TextSpan).to > name) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
