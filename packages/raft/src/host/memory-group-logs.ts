@@ -3,8 +3,10 @@
  * forget.
  */
 
+import { requireInteger } from "../core/arguments.js";
 import { MemoryStorage } from "../core/memory-storage.js";
 import type { LogStorage } from "../core/storage.js";
+import { checkBatch } from "../wal/arguments.js";
 import type { GroupUpdate } from "../wal/group-update.js";
 import { isEmpty } from "./group/founding.js";
 import type { GroupLogs } from "./ports.js";
@@ -27,11 +29,13 @@ export class MemoryGroupLogs implements GroupLogs {
   }
 
   append(updates: readonly GroupUpdate[]): Promise<void> {
+    checkBatch(updates, {});
     for (const update of updates) this.#write(update);
     return Promise.resolve();
   }
 
   #create(group: number): MemoryStorage {
+    requireInteger("group", group, 1);
     const storage = new MemoryStorage();
     this.#groups.set(group, storage);
     return storage;

@@ -1,6 +1,6 @@
 /** Groups that were founded separately. `test/sim/foundings.long.test.ts` adds faults. */
 
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import type { GroupInit } from "../../src/host/group/open-group.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
 import { HostWorld, type Machine } from "./support/host-world.js";
@@ -131,6 +131,30 @@ test("a sole voter that another group adds stops, and can join once it has remov
   await world.open(2, journal, { options: { maxEntryBytes: 1024 } });
   await write([...one, { ...two, journal }], "shared");
   expect(journal.lines).toEqual(["before adding 2", "shared"]);
+});
+
+test("a sole voter stops although it cannot answer the leader that has added it", async () => {
+  const one = await found([1]);
+  const two = await start(2, [2]);
+  await write([two], "two's");
+  world.network.cutOneWay(2, 1);
+  await add(one, "add-learner", 2);
+  await expectStop(two);
+});
+
+test("a member that continues warns once if nobody observes what it drops", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  await start(2, [2]);
+  await world.start(1);
+  const init = { founders: { voters: [1] }, options: { maxEntryBytes: 1024 } };
+  const one = await world.open(1, new JournalMachine(), init);
+  await world.settled(one.propose(bytes("a")));
+  const changes = [{ operation: "add-learner", node: 2 }] as const;
+  await world.settled(one.changeConfig({ transition: "auto", changes }));
+  await world.run(100);
+  const warnings = warn.mock.calls.map(([message]) => message);
+  warn.mockRestore();
+  expect(warnings).toEqual([expect.stringContaining("group 1 refuses node 2")]);
 });
 
 test("a group that needs a foreign voter for its quorum stops, and the foreign one continues", async () => {

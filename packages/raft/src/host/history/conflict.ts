@@ -9,6 +9,10 @@
  * - so many of its voters are foreign that no quorum is left; or
  * - it is claimed by a leader with at least as many voters; or
  * - it is claimed by any leader, and has had none of its own for `PATIENCE` election timeouts.
+ *
+ * A leader that this member cannot answer, for want of its address, never claims it. But a leader
+ * without a quorum steps down within two election timeouts, so heartbeats of one term in more than
+ * `PATIENCE` rounds count as the claim of a sole voter.
  */
 
 import type { NodeId } from "../../core/ids.js";
@@ -29,6 +33,8 @@ export class Conflict {
   readonly #claimed = new Set<NodeId>();
   /** When the first of the claims came that have found this member without a leader. */
   #leaderlessSinceMs: number | undefined;
+  /** The foreign leader that was heard last, and since which round. */
+  #leader: { readonly id: NodeId; readonly term: number; readonly round: number } | undefined;
 
   constructor(group: HistoryGroup) {
     this.#group = group;
@@ -40,7 +46,8 @@ export class Conflict {
     const nowMs = host.ports.clock.monotonicMs();
     if (nowMs - this.#roundStartMs >= this.#electionMs) this.#beginRound(nowMs, message.from);
     if (isMember(config, message.from)) this.#foreign.add(message.from);
-    if (message.type === "history-claim" && this.#yieldsTo(message.voters, nowMs)) {
+    const voters = this.#claimOf(message);
+    if (voters !== undefined && this.#yieldsTo(voters, nowMs)) {
       return `node ${message.from} leads another founding of this group, which counts this node as a member`;
     }
     if (this.#isOutvoted) {
@@ -84,6 +91,17 @@ export class Conflict {
     const { role, leader } = core;
     if (role !== "leader" && leader !== undefined && !this.#foreign.has(leader)) return false;
     return tally(config, (voter) => !this.#foreign.has(voter)) === "lost";
+  }
+
+  /** How many voters the sender has at least, if the message shows that it is a working leader. */
+  #claimOf(message: WireMessage): number | undefined {
+    if (message.type === "history-claim") return message.voters;
+    if (message.type !== "heartbeat-request") return undefined;
+    const { from: id, term } = message;
+    if (this.#leader?.id !== id || this.#leader.term !== term) {
+      this.#leader = { id, term, round: this.#round };
+    }
+    return this.#round - this.#leader.round > PATIENCE ? 1 : undefined;
   }
 
   #yieldsTo(voters: number, nowMs: number): boolean {

@@ -97,6 +97,10 @@ export class GroupHistory {
     const detail = `${message.type}: RAFT_HOST_OTHER_HISTORY (group ${id}, ${difference})`;
     host.observer.onDropped?.(message.from, "refused", detail);
     if (verdict === "ignore") return undefined;
+    if (this.#conflict === undefined && host.observer.onDropped === undefined) {
+      const warning = `group ${id} refuses node ${message.from}, which comes from another founding (${difference})`;
+      process.emitWarning(warning, { type: "TitanRaftWarning", code: "RAFT_HOST_OTHER_HISTORY" });
+    }
     this.#conflict ??= new Conflict(this.#group);
     const reason =
       verdict === "overruled"
