@@ -1,13 +1,13 @@
 /** Converts keys and ranges of keys between what callers say and what the contract carries. */
 
 import { TextDecoder } from "node:util";
-import { prefixEnd, utf8ToBytes } from "@titan/kv-common";
+import { keyAfter, prefixEnd, toLatin1, utf8ToBytes } from "@titan/kv-common";
 import { isBytes } from "@titan/platform";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
 import type { Key } from "./requests.js";
 
-export type { Key };
+export { type Key, keyAfter, toLatin1 };
 
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";
@@ -115,18 +115,6 @@ export function toBoundedRange(
     throw new TypeError(`${call} needs a prefix or a bound; { prefix: "" } selects all keys`);
   }
   return toKeyRange({ prefix, gt, gte, lt, lte });
-}
-
-/** The smallest byte string after `key`. It may be too long for a key. */
-export function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
-}
-
-/** One character per byte, so these strings are equal and ordered as their keys are. */
-export function toLatin1(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
 
 /** The next key in byte order; undefined after the last key that there can be. */

@@ -8,7 +8,15 @@ export {
   jsonOperandProblem,
 } from "./conditions.js";
 export { HoldIndex } from "./hold-index.js";
-export { isWithin, type KeyBounds, type KeySpan, prefixEnd, spanOf } from "./key-span.js";
+export {
+  isWithin,
+  type KeyBounds,
+  type KeySpan,
+  keyAfter,
+  prefixEnd,
+  spanOf,
+  toLatin1,
+} from "./key-span.js";
 export { KeyTurns } from "./key-turns.js";
 export {
   fromEntry,

@@ -1,4 +1,4 @@
-/** Key ranges, as the server and the test server resolve them. */
+/** The order of keys, and key ranges as the server and the test server resolve them. */
 
 const NOTHING = new Uint8Array(0);
 
@@ -39,4 +39,17 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   const next = Uint8Array.from(prefix.subarray(0, length));
   next[length - 1] = (next[length - 1] ?? 0) + 1;
   return next;
+}
+
+/** The smallest byte string after `key`. It may be too long for a key. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */
+export function toLatin1(key: Uint8Array): string {
+  // Copying a short array is faster than asking for its `buffer`, which moves it off the heap.
+  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
 }

@@ -1,7 +1,9 @@
 /** Keeps `update` and `increment` from damaging the value that they change. */
+
 import { reasonOf } from "@titan/platform";
 import { withHiddenFields } from "./hidden-fields.js";
 import { decodeJson, formatPath, type JsonPath } from "./json-values.js";
+import { toLatin1 } from "./key-span.js";
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 
@@ -26,7 +28,7 @@ export function completeUpdate(
 ): Uint8Array {
   if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
   const complete = codec.kind === "schema" ? withHiddenFields(codec, old, next) : next;
-  checkIntegers(textOf(old), complete);
+  checkIntegers(toLatin1(old), complete);
   return complete;
 }
 
@@ -39,7 +41,7 @@ export function counterSum(
   delta: number,
   refusal: (message: string) => Error,
 ): number {
-  const text = stored === undefined ? "0" : textOf(stored.subarray(0, MAX_COUNTER_BYTES + 1));
+  const text = stored === undefined ? "0" : toLatin1(stored.subarray(0, MAX_COUNTER_BYTES + 1));
   if (!DECIMAL.test(text) || !Number.isSafeInteger(Number(text))) {
     throw refusal("the stored value is not a decimal integer within ±(2^53 - 1)");
   }
@@ -68,7 +70,7 @@ export function checkCounter(
     problem = reasonOf(error);
   }
   const message = `the counter ${sum} cannot be read as ${codec.name}: ${problem}`;
-  const samples = old === undefined ? SAMPLE_COUNTERS : [Number(textOf(old)), ...SAMPLE_COUNTERS];
+  const samples = old === undefined ? SAMPLE_COUNTERS : [Number(toLatin1(old)), ...SAMPLE_COUNTERS];
   const isNumeric = (sample: number): boolean =>
     typeof attempt(() => read(sample)) === "number" ||
     attempt(() => codec.decode(codec.encode(sample))) === sample;
@@ -94,10 +96,6 @@ export function constrainsCounters(codec: ResolvedCodec<unknown>): boolean {
     rejectsNumbers.set(codec, problems[0] !== "" && new Set(problems).size === 1);
   }
   return rejectsNumbers.get(codec) === false;
-}
-
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
 /** Other languages store 64-bit integers, which `JSON.parse` rounds. */

@@ -42,6 +42,7 @@ export type {
   Random,
   Uptime,
 } from "./ports.js";
+export { randomBytes, randomHex } from "./random-values.js";
 export { isAbortSignal, onAbort } from "./shared-abort.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";

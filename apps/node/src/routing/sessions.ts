@@ -1,9 +1,8 @@
 /** Opens sessions on the shards. Safety does not depend on the clock in their stamps. */
 
-import type { BasicClock, Random } from "@titan/platform";
+import { type BasicClock, type Random, randomBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
-import { randomBytes } from "../model/random-hex.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { RANDOM_ID_BYTES, stampOf, withStamp } from "../shard/commands/session-id.js";
 import type { FeatureGate } from "./feature-gate.js";

@@ -5,7 +5,7 @@
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 
-import { outsideTransactions, waitFor } from "@titan/platform";
+import { outsideTransactions, randomHex, waitFor } from "@titan/platform";
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { ClientError, closedError, isClientError } from "../errors.js";
@@ -295,9 +295,7 @@ export class HeldLock implements Lock, Holding {
 }
 
 function newClaim(request: LockRequest, random: Random): Claim {
-  const words = Array.from({ length: OWNER_DIGITS / 8 }, () => random.nextInt(2 ** 32));
-  const digits = words.map((word) => word.toString(16).padStart(8, "0")).join("");
-  return { ...request, owner: digits + (request.label ?? "") };
+  return { ...request, owner: randomHex(random, OWNER_DIGITS) + (request.label ?? "") };
 }
 
 function waitError(scope: CallScope, cause?: unknown): unknown {

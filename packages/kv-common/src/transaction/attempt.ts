@@ -1,6 +1,7 @@
 /** One run of a transaction's callback: its `tx`, what it has read, and its buffered writes. */
 
 import { checkOptions, type OptionNames } from "@titan/platform";
+import { toLatin1 } from "../key-span.js";
 import { AFTER_ALL_KEYS, SortedMap } from "../sorted-map.js";
 import type { ValuesOption } from "../values.js";
 import type {
@@ -262,7 +263,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       this.#sortedWrites = new SortedMap();
       for (const [name, write] of this.#writes) this.#sortedWrites.set(name, write);
     }
-    return this.#sortedWrites.within(nameOf(from), nameOf(to) || AFTER_ALL_KEYS, !reverse);
+    return this.#sortedWrites.within(toLatin1(from), toLatin1(to) || AFTER_ALL_KEYS, !reverse);
   }
 
   #count(read: KeyRead): void {
@@ -330,14 +331,9 @@ function expiryAfter(old: BufferedWrite | undefined, given: Expiry): Expiry {
   return old.value === undefined ? { ttlMs: given.ttlMs, keepTtl: false } : old;
 }
 
-/** A key as a Latin-1 string, which can index a Map. */
-export function nameOf(key: Uint8Array): string {
-  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
-}
-
 /** An ASCII string is its own name. */
 function nameOfGiven(key: Key, bytes: Uint8Array): string {
-  return typeof key === "string" && key.length === bytes.length ? key : nameOf(bytes);
+  return typeof key === "string" && key.length === bytes.length ? key : toLatin1(bytes);
 }
 
 export function checkPositive(value: number | undefined, name: string): void {

@@ -2,10 +2,10 @@
  * Keeps short transactions from starving one that reads much or slowly. For one turn of that
  * transaction, the others delay commits that write what it read in its last attempt.
  */
+import { toLatin1 } from "../key-span.js";
 import type { Turn } from "../key-turns.js";
 import { AFTER_ALL_KEYS } from "../sorted-map.js";
 import { SpanTree } from "../span-tree.js";
-import { nameOf } from "./attempt.js";
 import type { BufferedWrite, CommitRequest, KeyRead } from "./backend.js";
 
 interface Holder {
@@ -28,10 +28,10 @@ export class Priority {
         resolve();
       };
     });
-    const names = new Set(reads.map(({ key }) => nameOf(key)));
+    const names = new Set(reads.map(({ key }) => toLatin1(key)));
     const spans = new SpanTree<true>();
     for (const { from, to } of ranges) {
-      spans.add({ from: nameOf(from), to: nameOf(to) || AFTER_ALL_KEYS }, true);
+      spans.add({ from: toLatin1(from), to: toLatin1(to) || AFTER_ALL_KEYS }, true);
     }
     this.#holder = { turn, keyspace, names, ranges: spans, ended };
   }
@@ -47,6 +47,6 @@ export class Priority {
       return undefined;
     const isProtected = (name: string): boolean =>
       holder.names.has(name) || holder.ranges.find(name).length > 0;
-    return writes.some(({ key }) => isProtected(nameOf(key))) ? holder.ended : undefined;
+    return writes.some(({ key }) => isProtected(toLatin1(key))) ? holder.ended : undefined;
   }
 }

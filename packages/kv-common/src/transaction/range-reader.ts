@@ -1,5 +1,5 @@
 /** Merges a stored range with a transaction's writes, and records how much of it was seen. */
-import type { KeySpan } from "../key-span.js";
+import { type KeySpan, keyAfter } from "../key-span.js";
 import {
   afterWrite,
   type BufferedWrite,
@@ -97,8 +97,4 @@ export class RangeReader<Read extends KeyRead> {
   #order(a: KeyRead, b: KeyRead): number {
     return this.#range.reverse ? Buffer.compare(b.key, a.key) : Buffer.compare(a.key, b.key);
   }
-}
-
-function keyAfter(key: Uint8Array): Uint8Array {
-  return Buffer.concat([key], key.length + 1);
 }

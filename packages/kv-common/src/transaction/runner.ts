@@ -19,10 +19,10 @@ import {
   runCallback,
   type Settled,
 } from "@titan/platform";
-import { isWithin } from "../key-span.js";
+import { isWithin, toLatin1 } from "../key-span.js";
 import { KeyTurns, type Turn } from "../key-turns.js";
 import type { ActiveTransactionCallback, Key, TransactionOptions } from "./api.js";
-import { Attempt, type AttemptOwner, checkPositive, nameOf } from "./attempt.js";
+import { Attempt, type AttemptOwner, checkPositive } from "./attempt.js";
 import type {
   CommitRequest,
   CommitResult,
@@ -244,7 +244,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   #commit(request: CommitRequest<Read>): CommitResult | Promise<CommitResult> {
     const { reads, ranges, writes } = request;
     if (this.#turn?.isSpeculative) {
-      this.#turn.dismissReaders(new Set(writes.map(({ key }) => this.#turnKey(nameOf(key)))));
+      this.#turn.dismissReaders(new Set(writes.map(({ key }) => this.#turnKey(toLatin1(key)))));
     }
     const hasRead = reads.length + ranges.length > 0;
     if (!hasRead && writes.length === 0) return { committed: true };
@@ -259,7 +259,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
     const { turns } = this.#shared;
     if (turns.isIdle || this.attempt > 1 || this.#maxAttempts === 1) return [];
     const isOfOthers = (key: string): boolean => turns.isContended(key) && !this.#turn?.covers(key);
-    return writes.map(({ key }) => key).filter((key) => isOfOthers(this.#turnKey(nameOf(key))));
+    return writes.map(({ key }) => key).filter((key) => isOfOthers(this.#turnKey(toLatin1(key))));
   }
 
   async #prepareRetry(request: CommitRequest<Read>, changed: readonly Uint8Array[]): Promise<void> {
@@ -356,5 +356,5 @@ function contendedNames(
   const suspects = changed.length > 0 ? changed : reads.map(({ key }) => key);
   const read = hasLostBefore ? [...ends, ...suspects.slice(0, MAX_TURN_KEYS)] : ends;
   // No key has this prefix, so new transactions never join the queues for reads.
-  return [...written.map(nameOf), ...read.map((key) => `\u0101${nameOf(key)}`)];
+  return [...written.map(toLatin1), ...read.map((key) => `\u0101${toLatin1(key)}`)];
 }

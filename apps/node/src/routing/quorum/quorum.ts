@@ -3,7 +3,7 @@
  * opens no file and runs no timer.
  */
 
-import { randomHex } from "../../model/random-hex.js";
+import { randomHex } from "@titan/platform";
 import { Epochs } from "./epochs.js";
 import { HintStore } from "./hint-store.js";
 import { HintedHandoff } from "./hinted-handoff.js";

@@ -3,11 +3,10 @@
  * home's log decides, so the coordinator may die between any two steps.
  */
 
-import { equalJitterMs } from "@titan/platform";
+import { equalJitterMs, randomBytes } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
-import { randomBytes } from "../../model/random-hex.js";
 import type { Deadline } from "../../model/request-scope.js";
 import type { WriteId } from "../../shard/commands/definition.js";
 import type {

@@ -9,10 +9,9 @@
  * which succeeds because they then accept few transactions.
  */
 
-import type { Random } from "@titan/platform";
+import { type Random, randomHex } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
-import { randomHex } from "../../model/random-hex.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import type { RoutingDeps } from "../../routing/attempts.js";

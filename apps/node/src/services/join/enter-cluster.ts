@@ -1,11 +1,10 @@
 /** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
 
-import { onTimeoutOrAbort, unlessAborted } from "@titan/platform";
+import { onTimeoutOrAbort, randomHex, unlessAborted } from "@titan/platform";
 import { TcpTransport } from "@titan/raft/transport";
 import { type ClusterMap, NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
-import { randomHex } from "../../model/random-hex.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { autoJoin } from "./auto-join.js";

@@ -4,14 +4,13 @@
  * others, which lack its votes and acknowledgements, recognize that in any later map.
  */
 
-import type { Clock, Random } from "@titan/platform";
+import { type Clock, type Random, randomHex } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type Claim, type MapNode, NO_CLAIM, nodeOf } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { MapView } from "../../model/map/map-source.js";
 import { NodeError } from "../../model/node-error.js";
-import { randomHex } from "../../model/random-hex.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { MetaGroup } from "../cluster/meta-group.js";
 import type { NodeDirectory } from "./node-identity.js";

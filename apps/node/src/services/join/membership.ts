@@ -6,7 +6,7 @@
  * whose directory was wiped has another token, and so is not taken for the one it was.
  */
 
-import { type Clock, type Random } from "@titan/platform";
+import { type Clock, type Random, randomHex } from "@titan/platform";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
@@ -14,7 +14,6 @@ import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
 import { type ClusterShape, genesisMap, type Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
-import { randomHex } from "../../model/random-hex.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
 import { sleep } from "../../model/waiting.js";
 import {

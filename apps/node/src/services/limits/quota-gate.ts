@@ -11,6 +11,7 @@
  * The node with the higher number gives way.
  */
 
+import { backoffMs } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { Deadline, limitsRefusal, type RequestScope } from "../../model/request-scope.js";
@@ -20,7 +21,7 @@ import type { Usage } from "../../shard/state/shard-usage.js";
 
 /** The share of a quota that all nodes together may admit without asking each other. */
 const MAX_OVERSHOOT = 0.05;
-const MAX_PAUSE_MS = 50;
+const BACKOFF = { baseMs: 1, maxMs: 50 };
 const UNITS = ["keys", "bytes"] as const;
 export const NO_USAGE: Readonly<Usage> = { keys: 0, bytes: 0 };
 
@@ -123,14 +124,14 @@ export class QuotaGate {
 
   async #serve(): Promise<void> {
     this.#isServing = true;
-    for (let pauseMs = 0; this.#waiting.size > 0; ) {
-      if (pauseMs > 0) await sleep(this.#deps.clock, pauseMs);
+    for (let failures = 0; this.#waiting.size > 0; ) {
+      if (failures > 0) await sleep(this.#deps.clock, backoffMs(failures, BACKOFF));
       this.#round += 1;
       this.#intent = this.#wanted();
       const announced = this.#unannounced;
       await this.#deps.exchange();
       this.#unannounced = subtract(this.#unannounced, announced);
-      pauseMs = this.#decideAll() ? 0 : Math.min(MAX_PAUSE_MS, 2 * pauseMs + 1);
+      failures = this.#decideAll() ? 0 : failures + 1;
     }
     this.#intent = NO_USAGE;
     this.#isServing = false;

@@ -4,12 +4,11 @@
  * interrupted at any step is simply abandoned. See docs/internals/quorum-repair.md.
  */
 
-import { type Random, reasonOf } from "@titan/platform";
+import { type Random, randomHex, reasonOf } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { MapView } from "../../model/map/map-source.js";
-import { randomHex } from "../../model/random-hex.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import type { Task } from "./repair-calls.js";

@@ -1,11 +1,10 @@
 /** Schedules the background work on quorum keyspaces. It is idle until the first one is created. */
 
-import type { Random } from "@titan/platform";
+import { type Random, randomHex } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
-import { randomHex } from "../../model/random-hex.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import { BackgroundLoop, sharedController, type Timers } from "../../model/waiting.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";

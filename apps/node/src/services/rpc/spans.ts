@@ -14,7 +14,7 @@ import {
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
-import type { Clock } from "@titan/platform";
+import { type Clock, within } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { VERSION } from "../../model/version.js";
 
@@ -92,20 +92,16 @@ export class Spans {
 
   /** Exports what is left before the process exits, but waits for a collector only briefly. */
   async flush(): Promise<void> {
-    let cancel: (() => void) | undefined;
-    const timeout = new Promise((_resolve, reject) => {
-      const message = `the export took more than ${FLUSH_MS} ms`;
-      cancel = this.#clock.schedule(FLUSH_MS, () => reject(new Error(message)));
-    });
     try {
-      await Promise.race([provider().getDelegate?.().forceFlush?.(), timeout]);
+      const flushed = Promise.all([provider().getDelegate?.().forceFlush?.()]);
+      if ((await within(this.#clock, FLUSH_MS, flushed)) === undefined) {
+        throw new Error(`the export took more than ${FLUSH_MS} ms`);
+      }
     } catch (failure) {
       // The SDK rejects with a list of errors, one for each processor.
       for (const error of [failure].flat()) {
         this.#logger.warn({ error }, "the last spans were not exported");
       }
-    } finally {
-      cancel?.();
     }
   }
 

@@ -2,6 +2,7 @@
  * Works out which keys a repair may have set back: those whose newest surviving value is older than
  * a lost record that was, or could have been, theirs.
  */
+import { toLatin1 } from "@titan/kv-common";
 import type { FileHandle, FileSystem } from "@titan/platform";
 import { openStore } from "../../engine/open/open-store.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
@@ -94,7 +95,7 @@ export class Losses {
   }
 
   #reasonFor(key: Uint8Array, sequence: number): KeyInDoubt["reason"] | undefined {
-    const loss = this.#known.get(textOf(key));
+    const loss = this.#known.get(toLatin1(key));
     if (loss !== undefined && sequence < loss.sequence)
       return loss.isDeletion ? "undeleted" : "older-value";
     const before = Math.max(this.#unknownBefore, this.#unknownByLength.get(key.length) ?? 0);
@@ -135,7 +136,7 @@ export class Losses {
   }
 
   #addKnown(key: Uint8Array, { sequence, isDeletion }: Loss): void {
-    const text = textOf(key);
+    const text = toLatin1(key);
     if (this.#known.size === MAX_KNOWN) this.#addUnknown(sequence + 1);
     else if (sequence > (this.#known.get(text)?.sequence ?? 0))
       this.#known.set(text, { sequence, isDeletion });
@@ -153,8 +154,4 @@ function sequenceAfter(id: number, files: readonly ExaminedFile[]): number {
     (least, { examination }) => Math.min(least, examination.firstSequence),
     Infinity,
   );
-}
-
-function textOf(key: Uint8Array): string {
-  return Buffer.from(key).toString("latin1");
 }

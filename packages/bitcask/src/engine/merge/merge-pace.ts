@@ -3,7 +3,7 @@
  * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
  * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
  */
-import { type Clock, turnOfEventLoop } from "@titan/platform";
+import { type Clock, turnOfEventLoop, waitFor } from "@titan/platform";
 import type { ScanPauses } from "../../files/record-scanner.js";
 
 /** 16 KiB are about a hundred small records, a tenth of a millisecond. */
@@ -96,13 +96,8 @@ export class MergePace implements ScanPauses {
   }
 
   #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#clock.schedule(ms, () => this.#wake?.());
-      this.#wake = () => {
-        cancel();
-        this.#wake = undefined;
-        resolve();
-      };
+    return waitFor(this.#clock, ms, undefined, (wake) => {
+      this.#wake = wake;
     });
   }
 }

@@ -18,7 +18,7 @@
  * any more.
  */
 import { createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
-import { type Random, seal, unseal } from "@titan/platform";
+import { type Random, randomBytes, seal, unseal } from "@titan/platform";
 import {
   EXPIRY_BYTES,
   HAS_EXPIRY,
@@ -72,11 +72,7 @@ export class FileCipher {
 
   /** A salt for {@link FileCipher.sidecarKey}. */
   drawSalt(): Buffer {
-    const salt = Buffer.alloc(SALT_BYTES);
-    for (let at = 0; at < SALT_BYTES; at += 4) {
-      salt.writeUInt32LE(this.#random.nextInt(2 ** 32), at);
-    }
-    return salt;
+    return randomBytes(this.#random, SALT_BYTES);
   }
 
   /**
@@ -105,8 +101,7 @@ export class FileCipher {
 
   #nextNonce(): Buffer {
     if (this.#count === 2 ** 32) {
-      this.#nonce.writeUInt32LE(this.#random.nextInt(2 ** 32), 0);
-      this.#nonce.writeUInt32LE(this.#random.nextInt(2 ** 32), 4);
+      this.#nonce.set(randomBytes(this.#random, 8));
       this.#count = 0;
     }
     this.#nonce.writeUInt32LE(this.#count, 8);
