@@ -10,7 +10,7 @@
 import { spawnSync } from "node:child_process";
 import { PerformanceObserver, performance } from "node:perf_hooks";
 import { fileURLToPath } from "node:url";
-import type { KeySlice } from "../src/index/keys/key-probe.js";
+import { KeySlice } from "../src/index/keys/key-probe.js";
 import { createLocation } from "../src/index/location.js";
 import { Keydir } from "../src/index/memory/keydir.js";
 
@@ -233,7 +233,7 @@ function loadInto(keydir: Keydir, count: number, files: number): number {
   const start = performance.now();
   const loader = keydir.load();
   for (const _ of loader.expecting(count));
-  const slice: KeySlice = { bytes: new Uint8Array(0), start: 0, length: KEY_BYTES };
+  const slice = new KeySlice().set(new Uint8Array(0), 0, KEY_BYTES);
   for (const [file, run] of runs.entries()) {
     location.fileId = file;
     slice.bytes = run;

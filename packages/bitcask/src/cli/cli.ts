@@ -6,11 +6,12 @@ import { Bitcask } from "../api/bitcask.js";
 import { repair } from "../api/maintenance/repair.js";
 import { restore } from "../api/maintenance/restore.js";
 import { verify } from "../api/maintenance/verify.js";
+import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import type { BitcaskOptions } from "../model/options.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
-import { LoadError, type LoadResult, load, MAX_KEY_BYTES } from "./load.js";
+import { LoadError, type LoadResult, load } from "./load.js";
 import { formatLine } from "./ndjson.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {

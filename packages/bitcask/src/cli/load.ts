@@ -9,11 +9,10 @@ import {
 } from "@titan/kv-common/import";
 import { type Clock, reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
+import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError } from "../model/errors.js";
 import type { BatchOperation } from "../model/options.js";
 
-/** The highest limit that a store can have. */
-export const MAX_KEY_BYTES = 131_071;
 /** Bytes of keys and values at which a batch is written before it has all its entries. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PROGRESS_INTERVAL_MS = 200;

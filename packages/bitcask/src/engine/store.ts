@@ -148,7 +148,7 @@ export class Store {
     void this.parts.image.stop();
     try {
       await this.#stopWriting();
-      // No group is under way or comes later: what is recorded of the files stays true.
+      // No group is in progress or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
       this.feed.close(storeClosed());

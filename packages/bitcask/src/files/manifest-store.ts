@@ -45,7 +45,7 @@ export class ManifestStore {
   readonly #amendments: ((current: Manifest) => Manifest)[] = [];
   /** False if the file system cannot sync a directory. */
   hasDurableNames = true;
-  /** Settles when the replacement under way does; never rejects. */
+  /** Settles when the replacement in progress does; never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, directory: string, health: Health, manifest: Manifest) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { recordBytes, sealRecord, writeRecord } from "../../test/format/plain-encoder.js";
 import { MemoryFileSystem } from "../testing/index.js";
-import { recordBytes, sealRecord, writeRecord } from "./format/record-format.js";
 import { findWitness, scanRecords } from "./record-scanner.js";
 
 const SALT = 99;

@@ -12,6 +12,7 @@ import { runSizes } from "../../src/index/disk/runs/run-sizes.js";
 import { RunTree } from "../../src/index/disk/runs/run-tree.js";
 import { RunWriter } from "../../src/index/disk/runs/run-writer.js";
 import { createLocation, type Location } from "../../src/index/key-index.js";
+import { bytesOfWords } from "../../src/index/keys/key-words.js";
 
 export const seed = seedFrom(process.env, 1);
 /** Keys are Latin-1, which sorts like its bytes. `undefined` is a tombstone. */
@@ -42,7 +43,8 @@ export function scan(
   for (let has = cursor.seek(start, isInclusive); has; has = cursor.next()) {
     const out = createLocation();
     cursor.location(out);
-    if (!cursor.isTombstone) found.push([cursor.key.toBytes().toString("latin1"), out]);
+    if (!cursor.isTombstone)
+      found.push([Buffer.from(bytesOfWords(cursor.key)).toString("latin1"), out]);
   }
   cursor.close();
   return found;

@@ -149,10 +149,10 @@ export async function deleteRange(
     return count;
   };
   return deleteInBatches(host, async (write) => {
-    await write(batch);
-    while (from !== undefined) {
-      await slices.pause();
+    for (;;) {
       await write(batch);
+      if (from === undefined) return;
+      await slices.pause();
     }
   });
 }

@@ -4,7 +4,7 @@
  */
 
 import { type Clock, turnOfEventLoop } from "@titan/platform";
-import { textOfWords } from "../../index/keys/key-words.js";
+import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import type { MergeParts } from "./merge-step.js";
 
@@ -95,7 +95,8 @@ export class ExpirySweep {
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
       if (!feed.isWatched) return;
-      feed.publish({ type: "expire", keyText: textOfWords(key), revision: keydir.highestSequence });
+      const keyText = Buffer.from(bytesOfWords(key)).toString("latin1");
+      feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
     });
     // After a failure, the keys are still due.
     let earliest = 0;

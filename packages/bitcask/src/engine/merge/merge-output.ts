@@ -9,16 +9,12 @@ import type { FileCipher } from "../../files/encryption/file-cipher.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../../files/format/data-file-header.js";
 import {
   COMPRESSED,
-  ENCRYPTED,
-  HAS_EXPIRY,
+  createRecordHeader,
   type RecordContent,
-  recordBytes,
-  sealRecord,
-  TOMBSTONE,
-  writeRecord,
 } from "../../files/format/record-format.js";
 import { HintBuilder } from "../../files/hint-file.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
+import { RecordBuffer, type SealedFor } from "../write/record-buffer.js";
 import type { MergeSpace } from "./merge-step.js";
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -41,8 +37,10 @@ export class MergeOutput {
   readonly #dataPath: string;
   readonly #hintPath: string;
   #handle: FileHandle | undefined;
-  #chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-  #chunkBytes = 0;
+  readonly #chunk: RecordBuffer;
+  /** The file counts only once all of it is synced, so no record has unsynced bytes before it. */
+  readonly #sealedFor: SealedFor;
+  readonly #header = createRecordHeader();
   /** Where the chunk begins in the file. */
   #written = DATA_HEADER_BYTES;
   #synced = DATA_HEADER_BYTES;
@@ -60,6 +58,10 @@ export class MergeOutput {
     hasHint = true,
   ) {
     this.hint = hasHint ? new HintBuilder() : undefined;
+    const { salt, cipher } = identity;
+    const encoding = { packer: undefined, isEncrypted: cipher !== undefined };
+    this.#chunk = new RecordBuffer(CHUNK_BYTES, Number.POSITIVE_INFINITY, encoding);
+    this.#sealedFor = { salt, cipher, size: 0, durableSize: 0 };
     this.#spare = spare;
     this.#fileSystem = fileSystem;
     this.#identity = identity;
@@ -69,7 +71,7 @@ export class MergeOutput {
 
   /** Bytes added so far, header included. */
   get size(): number {
-    return this.#written + this.#chunkBytes;
+    return this.#written + this.#chunk.length;
   }
 
   /**
@@ -77,26 +79,21 @@ export class MergeOutput {
    * @param from flags of that record: a compressed value stays as it is stored
    */
   add(content: RecordContent, sequence: number, from: number): void {
-    const { salt, cipher } = this.#identity;
-    let flags = (from & COMPRESSED) | (cipher === undefined ? 0 : ENCRYPTED);
-    const bytes = recordBytes(content, flags);
-    this.#reserve(bytes);
-    const at = this.#chunkBytes;
-    this.#chunkBytes = writeRecord(this.#chunk, at, content, flags);
-    sealRecord(this.#chunk, at, this.#chunkBytes, { sequence, unsyncedBytes: 0, salt, cipher });
-    const isTombstone = content.value === undefined;
-    flags |= (isTombstone ? TOMBSTONE : 0) | (content.expiresAt === 0 ? 0 : HAS_EXPIRY);
-    const valueSize = content.value?.length ?? 0;
-    const { expiresAt } = content;
-    const entry = { sequence, flags, valueSize, expiresAt, position: this.#written + at };
-    this.hint?.add(entry, content.key);
-    if (isTombstone) this.#tombstoneBytes += bytes;
+    const { key, value, expiresAt } = content;
+    const chunk = this.#chunk;
+    const at = chunk.length;
+    chunk.append(key, value, expiresAt, from & COMPRESSED);
+    chunk.seal(at, chunk.length, sequence, this.#sealedFor);
+    chunk.readHeader(at, this.#header);
+    const { flags, valueSize, recordSize } = this.#header;
+    this.hint?.add({ sequence, flags, valueSize, expiresAt, position: this.#written + at }, key);
+    if (value === undefined) this.#tombstoneBytes += recordSize;
     if (sequence < this.#minSequence) this.#minSequence = sequence;
   }
 
   /** Writes out what has been collected once it is worth a write. */
   async flushIfLarge(): Promise<void> {
-    if (this.#chunkBytes >= CHUNK_BYTES) await this.#flush();
+    if (this.#chunk.length >= CHUNK_BYTES) await this.#flush();
   }
 
   /**
@@ -148,26 +145,17 @@ export class MergeOutput {
     }
   }
 
-  #reserve(bytes: number): void {
-    const needed = this.#chunkBytes + bytes;
-    if (needed <= this.#chunk.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#chunk.length * 2));
-    this.#chunk.copy(grown, 0, 0, this.#chunkBytes);
-    this.#chunk = grown;
-  }
-
   async #flush(): Promise<void> {
-    if (this.#chunkBytes === 0) return;
+    if (this.#chunk.length === 0) return;
     const handle = await this.#open();
-    const write = () => handle.write(this.#chunk.subarray(0, this.#chunkBytes), this.#written);
+    const write = () => handle.write(this.#chunk.sealed(0, this.#chunk.length), this.#written);
     await (this.#spare === undefined ? write() : this.#spare.spend(write));
-    this.#written += this.#chunkBytes;
-    this.#chunkBytes = 0;
+    this.#written += this.#chunk.length;
+    this.#chunk.clear(4 * CHUNK_BYTES);
     if (this.#written - this.#synced >= SYNC_BYTES) {
       await handle.sync();
       this.#synced = this.#written;
     }
-    if (this.#chunk.length > 4 * CHUNK_BYTES) this.#chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   }
 
   async #open(): Promise<FileHandle> {

@@ -267,9 +267,7 @@ export class MergeStep implements ScanPauses {
       for (let at = 0; at < chunk.length; at = entry.end) {
         readHintEntry(chunk, at, entry);
         if (!(entry.flags & TOMBSTONE)) {
-          key.bytes = chunk;
-          key.start = entry.keyStart;
-          key.length = entry.keySize;
+          key.set(chunk, entry.keyStart, entry.keySize);
           this.#moveKey(key, created, entry.sequence, entry.position, hintedRecordSize(entry));
         }
         if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
@@ -285,9 +283,7 @@ export class MergeStep implements ScanPauses {
     let inputIndex = 0;
     return this.#scan(created, (header, buffer, at, position) => {
       if (header.flags & TOMBSTONE) return;
-      key.bytes = buffer;
-      key.start = at + header.keyStart;
-      key.length = header.keySize;
+      key.set(buffer, at + header.keyStart, header.keySize);
       to.position = position;
       to.size = header.recordSize;
       to.sequence = header.sequence;

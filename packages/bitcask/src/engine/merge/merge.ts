@@ -117,7 +117,7 @@ export class Merger {
   }
 
   /**
-   * Merges every file with dead bytes, the active one included. Joins a merge that is under way,
+   * Merges every file with dead bytes, the active one included. Joins a merge that is in progress,
    * unless it rewrites less than is wanted: then it runs after it. So at most two are waited for.
    */
   mergeAll(isForced: boolean): Promise<MergeResult> {
@@ -192,7 +192,7 @@ export class Merger {
     await writeHintOf(this.#parts, log.file).catch(() => undefined);
   }
 
-  /** Lets the step under way finish, merges due files if they are small, and then stops. */
+  /** Lets the step in progress finish, merges due files if they are small, and then stops. */
   async stop(): Promise<void> {
     this.sweep.stop();
     this.garbage.stop();

@@ -7,10 +7,10 @@ import { bytesOf } from "../../model/bytes.js";
 
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 1024 * 1024;
-/** Runs under way at once: the summing seldom waits, and one of the pool's four threads is free. */
+/** Runs in progress at once: the summing seldom waits, and one of the pool's four threads is free. */
 const BUFFERS = 3;
 /** Making a joiner costs as much as summing so many pieces. */
-const LEAST_JOINED_PIECES = 32;
+const MIN_JOINED_PIECES = 32;
 
 /** Pieces of an image, back to back. */
 interface ImagedPieces {
@@ -83,7 +83,7 @@ function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Arr
   let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
   return (bytes, sizes, sums) => {
     const size = sizes[0] as number;
-    if (sizes.length >= LEAST_JOINED_PIECES && areEqual(sizes)) {
+    if (sizes.length >= MIN_JOINED_PIECES && areEqual(sizes)) {
       if (joiner?.size !== size) joiner = { size, join: crc32Joiner(size) };
       return crc32(bytes) === joiner.join(sums);
     }

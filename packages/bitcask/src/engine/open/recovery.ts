@@ -289,7 +289,7 @@ export class Recovery {
     const handle = this.#files.handleOf(file);
     const before = file.size;
     if (this.#options.readOnly) {
-      // The bytes behind may be another process's write under way, so they are only ignored.
+      // The bytes behind may be another process's write in progress, so they are only ignored.
       file.size = scan.end;
       return {};
     }

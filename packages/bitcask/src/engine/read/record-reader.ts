@@ -23,9 +23,9 @@ import type { PersistentIndex } from "../../index/persistent-index.js";
 import { toBytes } from "../../model/bytes.js";
 import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { Entry, Key } from "../../model/entries.js";
-import { BitcaskError, isBitcaskError } from "../../model/errors.js";
+import { BitcaskError } from "../../model/errors.js";
 import type { ReadOptions } from "../../model/options.js";
-import { toBitcaskError } from "../../model/system/io-errors.js";
+import { isDamage, toBitcaskError } from "../../model/system/io-errors.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import type { StoreParts } from "../store-parts.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
@@ -319,7 +319,7 @@ export class RecordReader {
 
   #readRecord(key: Key, location: Readonly<Location>, file: DataFile): Promise<Uint8Array> {
     const kept = { ...location };
-    // The caller's buffer may change while the read is under way.
+    // The caller's buffer may change while the read is in progress.
     const sought = typeof key === "string" ? key : Uint8Array.from(key);
     return this.#files.read(file, async (handle) => {
       const source = ByteView.allocate(kept.size);
@@ -441,8 +441,7 @@ function isKeyAt(bytes: Buffer, start: number, size: number, key: Key): boolean 
 
 /** Whether `error` says that one value cannot be read, while others can. */
 export function isLostValue(error: unknown): error is BitcaskError {
-  if (!isBitcaskError(error) || error.key === undefined) return false;
-  return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
+  return isDamage(error) && error.key !== undefined;
 }
 
 function failedRead(

@@ -253,7 +253,7 @@ class Walk {
 
   /**
    * Ends the walk once its limit is reached, because a caller that asked for one row may never call
-   * again. A read under way pins its file by itself.
+   * again. A read in progress pins its file by itself.
    */
   endIfLast(): void {
     if (this.#remaining === 0) this.end();

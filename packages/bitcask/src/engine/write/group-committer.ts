@@ -43,7 +43,7 @@ export class GroupCommitter {
   readonly #health: Health;
   readonly #pace: WritePace;
   gate: WriteGate | undefined;
-  /** Range deletions under way that have found the disk full. */
+  /** Range deletions in progress that have found the disk full. */
   spaceClaims = 0;
   recordCount = 0;
   groupCount = 0;

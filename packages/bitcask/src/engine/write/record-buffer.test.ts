@@ -1,13 +1,8 @@
 import { expect, test, vi } from "vitest";
+import { recordBytes, sealRecord, writeRecord } from "../../../test/format/plain-encoder.js";
+import type { FileCipher } from "../../files/encryption/file-cipher.js";
 import { ByteView } from "../../files/format/byte-view.js";
-import {
-  BATCH_END,
-  BATCH_PART,
-  type RecordContent,
-  recordBytes,
-  sealRecord,
-  writeRecord,
-} from "../../files/format/record-format.js";
+import { BATCH_END, BATCH_PART, type RecordContent } from "../../files/format/record-format.js";
 import { SeededRandom } from "../../testing/index.js";
 import { RecordBuffer } from "./record-buffer.js";
 
@@ -46,6 +41,19 @@ test("records are, byte for byte, those of the plain encoder, whatever keys and 
     expect(buffer.seal(0, buffer.length, first, file)).toBe(count);
     expect(buffer.bytes.subarray(0, buffer.length).equals(Buffer.concat(plain))).toBe(true);
   }
+});
+
+test("encrypted records that were sealed one by one survive the growth of the buffer", () => {
+  const cipher = { seal: () => undefined } as unknown as FileCipher;
+  const file = { salt: 7, size: 0, durableSize: 0, cipher };
+  const buffer = new RecordBuffer(16, 256, { packer: undefined, isEncrypted: true });
+  const records = Array.from({ length: 50 }, (_, index) => {
+    const at = buffer.length;
+    buffer.append(`key ${index}`, "value", 0, 0);
+    buffer.seal(at, buffer.length, index + 1, file);
+    return Buffer.from(buffer.sealed(at, buffer.length));
+  });
+  expect(buffer.sealed(0, buffer.length).equals(Buffer.concat(records))).toBe(true);
 });
 
 test("a string that UTF-8 cannot express leaves the records before it as they were", () => {

@@ -58,14 +58,14 @@ export class RecordBuffer {
   /**
    * Encodes a record behind the others; sequence, unsynced distance and CRC are for `seal` to add.
    * @param value `undefined` for a tombstone
-   * @param batchFlags 0, BATCH_PART, BATCH_END or CONTROL
+   * @param given 0, BATCH_PART, BATCH_END, CONTROL, or COMPRESSED for a value that is packed already
    * @throws BitcaskError `BITCASK_INVALID_STRING`; the buffer is then as it was
    */
   append(
     key: Uint8Array | string,
     value: Uint8Array | string | undefined,
     expiresAt: number,
-    batchFlags: number,
+    given: number,
   ): void {
     const packed = value === undefined ? undefined : this.#packer?.pack(toBytes(value, "value"));
     const stored = packed ?? value;
@@ -78,7 +78,7 @@ export class RecordBuffer {
     if (this.#isEncrypted) keyStart += NONCE_BYTES;
     const valueStart = this.#put(key, keyStart, "key");
     const end = stored === undefined ? valueStart : this.#put(stored, valueStart, "value");
-    let flags = batchFlags;
+    let flags = given;
     if (value === undefined) flags |= TOMBSTONE;
     if (packed !== undefined) flags |= COMPRESSED;
     if (this.#isEncrypted) flags |= ENCRYPTED;
@@ -145,7 +145,10 @@ export class RecordBuffer {
     if (cipher === undefined) throw new Error("assertion: encrypted records in a plain file");
     const { bytes } = this.#memory;
     if (this.#ciphertext === undefined || this.#ciphertext.bytes.length < bytes.length) {
-      this.#ciphertext = ByteView.allocate(bytes.length);
+      const grown = ByteView.allocate(bytes.length);
+      // Records that were sealed earlier may not have been written yet.
+      this.#ciphertext?.bytes.copy(grown.bytes, 0, 0, at);
+      this.#ciphertext = grown;
     }
     const target = this.#ciphertext;
     bytes.copy(target.bytes, at, at, end);
@@ -194,7 +197,7 @@ export class RecordBuffer {
 }
 
 /** The data file that records will be appended to. */
-type SealedFor = Pick<DataFile, "salt" | "size" | "durableSize" | "cipher">;
+export type SealedFor = Pick<DataFile, "salt" | "size" | "durableSize" | "cipher">;
 
 /** Most bytes that the input can take up: a UTF-16 unit becomes three bytes at most. */
 export function mostBytes(input: Uint8Array | string | undefined): number {

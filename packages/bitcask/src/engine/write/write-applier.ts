@@ -25,7 +25,7 @@ import type { StoreParts } from "../store-parts.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Prefetching fewer keys than this does not pay. */
-const LEAST_AHEAD = 8;
+const MIN_AHEAD = 8;
 
 export class WriteApplier {
   readonly #keydir: KeyIndex;
@@ -133,14 +133,12 @@ export class WriteApplier {
     while (at < to && count < ahead.length) {
       records.readHeader(at, header);
       const key = ahead[count] as KeySlice;
-      key.bytes = records.bytes;
-      key.start = at + header.keyStart;
-      key.length = header.keySize;
+      key.set(records.bytes, at + header.keyStart, header.keySize);
       key.hash = undefined;
       count += 1;
       at += header.recordSize;
     }
-    if (count >= LEAST_AHEAD && this.#keydir.prefetcher !== undefined) {
+    if (count >= MIN_AHEAD && this.#keydir.prefetcher !== undefined) {
       const hashes = this.#keydir.prefetcher.fetch(ahead, 0, count);
       for (let index = 0; index < count; index++) (ahead[index] as KeySlice).hash = hashes[index];
       if (this.#hasAskedCache) this.#cache?.touch(hashes, count);

@@ -226,14 +226,14 @@ export class WriteQueue {
   async settleForGood(): Promise<void> {
     try {
       await this.settle();
-      // A delete that was under way may have raised the time floor; nothing else can any more.
+      // A delete that was in progress may have raised the time floor; nothing else can any more.
       if (this.#time.wantsFloor) await this.settle();
     } finally {
       this.stop();
     }
   }
 
-  /** Runs `work` between two groups, with no write under way; also when writes never pause. */
+  /** Runs `work` between two groups, with no write in progress; also when writes never pause. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
     if (this.#isPumping) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
     this.#isPumping = true;

@@ -1,14 +1,8 @@
 import { createSecretKey } from "node:crypto";
 import { expect, test } from "vitest";
+import { recordBytes, sealRecord, writeRecord } from "../../../test/format/plain-encoder.js";
 import { SeededRandom } from "../../testing/index.js";
-import {
-  createRecordHeader,
-  ENCRYPTED,
-  readRecordHeader,
-  recordBytes,
-  sealRecord,
-  writeRecord,
-} from "../format/record-format.js";
+import { createRecordHeader, ENCRYPTED, readRecordHeader } from "../format/record-format.js";
 import { FileCipher } from "./file-cipher.js";
 
 const identity = { keyId: 7, fileId: 3, storeId: "00112233445566778899aabbccddeeff", salt: 5 };

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { recordBytes } from "../../../test/format/plain-encoder.js";
 import {
   createHintEntry,
   decodeHintHeader,
@@ -8,7 +9,7 @@ import {
   readHintEntry,
   writeHintEntry,
 } from "./hint-format.js";
-import { HAS_EXPIRY, recordBytes, TOMBSTONE } from "./record-format.js";
+import { HAS_EXPIRY, TOMBSTONE } from "./record-format.js";
 
 const header = {
   fileId: 9,

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { recordBytes, sealRecord, writeRecord } from "../../../test/format/plain-encoder.js";
 import {
   BATCH_END,
   BATCH_PART,
@@ -12,11 +13,8 @@ import {
   RESERVED_FLAG,
   readRecordHeader,
   readUint64,
-  recordBytes,
-  sealRecord,
   syncedBefore,
   TOMBSTONE,
-  writeRecord,
   writeUint64,
 } from "./record-format.js";
 

@@ -7,7 +7,7 @@ import {
   type Location,
 } from "../key-index.js";
 import { type RangeEnd, toKeyRange } from "../key-range.js";
-import type { KeyWords } from "../keys/key-words.js";
+import { bytesOfWords, type KeyWords } from "../keys/key-words.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { DiskSnapshot } from "./disk-snapshot.js";
 import type { LayerEntry } from "./layer-merge.js";
@@ -77,11 +77,7 @@ export class DiskCursor implements IndexCursor {
   key(): Uint8Array {
     const entry = this.#merge?.current;
     if (entry === undefined) throw new RangeError("the cursor is not positioned on a key");
-    const { words, length } = entry.key;
-    const bytes = new Uint8Array(length);
-    for (let at = 0; at < length; at++)
-      bytes[at] = (words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
-    return bytes;
+    return bytesOfWords(entry.key);
   }
 
   location(out: Location): void {

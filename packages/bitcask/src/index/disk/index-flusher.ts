@@ -12,7 +12,7 @@ import type { IndexState } from "../../files/format/manifest.js";
 import type { RunInfo, RunLayout } from "../../files/format/run-format.js";
 import { indexedFileOf, withIndexState, withProgress } from "../../files/manifest-store.js";
 import type { BitcaskError } from "../../model/errors.js";
-import { isOutOfSpace, writeFailure } from "../../model/system/io-errors.js";
+import { unlessFull, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import type { Flusher, FlushHost, FlushQueue } from "../persistent-index.js";
 import type { DiskIndex } from "./disk-index.js";
@@ -120,13 +120,8 @@ export class IndexFlusher implements Flusher {
     this.#drain().catch(() => undefined);
   }
 
-  async flush(): Promise<void> {
-    try {
-      await this.#flushInTurn();
-    } catch (error) {
-      if (!isOutOfSpace(error)) throw error;
-      await this.#withSpareSpace(() => this.#flushNow());
-    }
+  flush(): Promise<void> {
+    return unlessFull(this.#flushInTurn(), () => this.#withSpareSpace(() => this.#flushNow()));
   }
 
   async rewriteRuns(isForced: boolean): Promise<void> {
@@ -212,7 +207,7 @@ export class IndexFlusher implements Flusher {
     const clear = (): void => {
       this.#requested = undefined;
     };
-    // A large batch may have come while this flush was under way.
+    // A large batch may have come while this flush was in progress.
     const recheck = (): void => {
       clear();
       this.flushIfOversized();

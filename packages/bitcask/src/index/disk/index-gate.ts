@@ -53,9 +53,7 @@ export class IndexGate implements WriteGate {
         records.readHeader(at, header);
         if (header.flags & CONTROL) continue;
         const key = this.#keys[count++] as KeySlice;
-        key.bytes = records.bytes;
-        key.start = at + header.keyStart;
-        key.length = header.keySize;
+        key.set(records.bytes, at + header.keyStart, header.keySize);
       }
       const wait = this.#prefetch(count) ?? this.#pause(count);
       if (wait !== undefined) {

@@ -14,6 +14,13 @@ export class KeySlice {
   length = 0;
   /** Spares hashing the key again. Whoever sets it resets it for the next key. */
   hash?: number | undefined = undefined;
+
+  set(bytes: Uint8Array, start: number, length: number): this {
+    this.bytes = bytes;
+    this.start = start;
+    this.length = length;
+    return this;
+  }
 }
 
 /** Up to this length a loop is faster than making a view to copy from. */
@@ -32,7 +39,7 @@ export function copyKey({ bytes, start, length }: KeySlice, into: Uint8Array, at
 export type KeyInput = string | Uint8Array | KeySlice;
 
 /**
- * The key of the call under way, as words with their hash. All calls reuse one probe, so loading a
+ * The key of the call in progress, as words with their hash. All calls reuse one probe, so loading a
  * key allocates nothing.
  */
 export class KeyProbe implements KeyWords {

@@ -58,10 +58,9 @@ export function headOf(first: number, second: number): number {
   return (first >>> 0) * 0x10_0000 + (second >>> 12);
 }
 
-/** The key's bytes as a Latin-1 string. */
-export function textOfWords({ words, wordCount, length }: KeyWords): string {
-  const bytes = Buffer.allocUnsafe(4 * wordCount);
-  for (let index = 0; index < wordCount; index++)
-    bytes.writeInt32BE(words[index] as number, 4 * index);
-  return bytes.toString("latin1", 0, length);
+export function bytesOfWords({ words, length }: KeyWords): Uint8Array {
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < length; at++)
+    bytes[at] = (words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
+  return bytes;
 }

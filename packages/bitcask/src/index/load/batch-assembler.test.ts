@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { BATCH_END, BATCH_PART } from "../../files/format/record-format.js";
+import { KeySlice } from "../keys/key-probe.js";
 import { BatchAssembler } from "./batch-assembler.js";
 
 function assembled(records: readonly (readonly [number, number])[]) {
@@ -9,7 +10,7 @@ function assembled(records: readonly (readonly [number, number])[]) {
   });
   records.forEach(([flags, sequence], index) => {
     const record = { flags, sequence, expiresAt: 0, recordSize: 100, position: index * 100 };
-    batches.add(record, { bytes: Buffer.from("k"), start: 0, length: 1 }, record.position);
+    batches.add(record, new KeySlice().set(Buffer.from("k"), 0, 1), record.position);
     for (const _ of batches.delivering());
   });
   return { delivered, fault: batches.fault, openSince: batches.openSince };
@@ -68,7 +69,7 @@ test("keys of any length are delivered as they were, though their buffer is reus
     const flags = sequence === keys.length - 1 ? BATCH_END : BATCH_PART;
     const record = { flags, sequence, expiresAt: 0, recordSize: 100, position: 0 };
     bytes.set(key, 5);
-    batches.add(record, { bytes, start: 5, length: key.length }, 0);
+    batches.add(record, new KeySlice().set(bytes, 5, key.length), 0);
   });
   for (const _ of batches.delivering());
   expect(delivered).toEqual(keys);

@@ -126,9 +126,7 @@ export class HeldRecords {
       expiresAt: numbers[at + 4] as number,
     };
     const key = this.#key;
-    key.bytes = chunk.bytes;
-    key.start = 8 * (at + FIELDS);
-    key.length = numbers[at + 5] as number;
+    key.set(chunk.bytes, 8 * (at + FIELDS), numbers[at + 5] as number);
     chunk.read = Math.ceil((key.start + key.length) / 8);
     this.length -= 1;
     take(record, key);

@@ -87,13 +87,11 @@ export function* loadHint(
   let count = 0;
   if (loader.keys !== undefined) yield* loader.keys.expecting(hint.entryCount);
   for (const entries of hint.chunks) {
-    key.bytes = entries;
     for (let at = 0; at < entries.length; at = entry.end) {
       readHintEntry(entries, at, entry);
       const { flags, sequence, expiresAt, position } = entry;
       const recordSize = hintedRecordSize(entry);
-      key.start = entry.keyStart;
-      key.length = entry.keySize;
+      key.set(entries, entry.keyStart, entry.keySize);
       loader.load(file, { flags, sequence, expiresAt, position, recordSize }, key);
       if (++count % ENTRIES_PER_STEP === 0) yield;
     }
@@ -160,9 +158,7 @@ export async function loadRecords(
     const { flags, sequence, recordSize } = header;
     const expiresAt = expiryOrFloor(header, buffer, at);
     const record = { flags, sequence, recordSize, position, expiresAt };
-    slice.bytes = buffer;
-    slice.start = at + header.keyStart;
-    slice.length = header.keySize;
+    slice.set(buffer, at + header.keyStart, header.keySize);
     if (!batches.add(record, slice, position)) {
       brokenAt = position;
       return;

@@ -4,6 +4,7 @@ import { TOMBSTONE } from "../../files/format/record-format.js";
 import { SeededRandom } from "../../testing/index.js";
 import { createKeyIndex } from "../create-key-index.js";
 import { createLocation } from "../key-index.js";
+import { KeySlice } from "../keys/key-probe.js";
 import { IndexLoader } from "./index-loader.js";
 
 function loaderOf(count: number) {
@@ -45,7 +46,7 @@ test("the newest record of a key wins, in whatever order the files come", () => 
       const [record] = records.splice(random.nextInt(records.length), 1);
       if (record === undefined) break;
       const { file, key, ...rest } = record;
-      const slice = { bytes: key, start: 0, length: key.length };
+      const slice = new KeySlice().set(key, 0, key.length);
       loader.loadCopy(file, { ...rest, expiresAt: 0, recordSize: 10, position: 64 }, slice);
     }
     for (const _ of loader.keys.finishing());

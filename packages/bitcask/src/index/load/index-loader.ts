@@ -53,11 +53,8 @@ export class IndexLoader extends RecordSink implements HintReceiver {
       this.flush();
       if (key.length > this.#copies.length) this.#copies = new Uint8Array(key.length);
     }
-    const slice = this.#slice;
     copyKey(key, this.#copies, this.#copiedBytes);
-    slice.bytes = this.#copies;
-    slice.start = this.#copiedBytes;
-    slice.length = key.length;
+    const slice = this.#slice.set(this.#copies, this.#copiedBytes, key.length);
     this.#copiedBytes += key.length;
     this.load(file, record, slice);
   }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { SeededRandom } from "../../testing/index.js";
+import { KeySlice } from "../keys/key-probe.js";
 import { createLocation, type Location } from "../location.js";
 import { Keydir } from "./keydir.js";
 
@@ -169,7 +170,7 @@ describe("a bulk load", () => {
       let puts = 0;
       for (const file of randomFiles(sorted)) {
         for (const { key, location, gone } of file) {
-          const slice = { bytes: Buffer.from(`<${key}>`), start: 1, length: key.length };
+          const slice = new KeySlice().set(Buffer.from(`<${key}>`), 1, key.length);
           if (gone) loader.addTombstone(slice, location);
           else loader.add(slice, location);
           if (!gone) puts++;

@@ -23,9 +23,9 @@ export class KeydirTables {
   readonly snapshots: SnapshotRegistry;
   readonly history: VersionHistory;
   readonly hidden: HiddenBlocks = new HiddenBlocks(this);
-  /** Holds the key of the call under way. */
+  /** Holds the key of the call in progress. */
   readonly probe: KeyProbe;
-  /** Generators under way that hold record numbers between their steps. */
+  /** Generators in progress that hold record numbers between their steps. */
   walks = 0;
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */

@@ -11,9 +11,9 @@ import type { RecordTable } from "./record-table.js";
 
 /** A coarse head is the first 31 bits of a head. */
 const HEADS_PER_COARSE = 2 ** 21;
-const MOST_COARSE = 2 ** 31 - 1;
+const MAX_COARSE = 2 ** 31 - 1;
 /** Fewer records are searched one by one, because making the coarse heads would not pay. */
-const LEAST_BATCH = 64;
+const MIN_BATCH = 64;
 
 export class Separators {
   /** `bounds[0]` stands for "before every key" and is never looked at. */
@@ -90,7 +90,7 @@ export class Separators {
     places: Int32Array,
   ): void {
     const count = this.#bounds.length;
-    if (count === 1 || to - from < LEAST_BATCH) {
+    if (count === 1 || to - from < MIN_BATCH) {
       for (let at = from; at < to; at++) places[at] = this.findRecord(records, ids[at] as number);
       return;
     }
@@ -181,7 +181,7 @@ export class Separators {
     for (let index = 1; index < count; index++) {
       coarse[index] = (heads[index] as number) / HEADS_PER_COARSE;
     }
-    coarse.fill(MOST_COARSE, count, width);
+    coarse.fill(MAX_COARSE, count, width);
     return width >>> 1;
   }
 

@@ -64,7 +64,7 @@ export function toBitcaskError(
     readonly file: string;
     /** The code to use unless the cause is a full disk, descriptors or permissions. */
     readonly otherwise: BitcaskErrorCode;
-    readonly outcome?: WriteOutcome;
+    readonly outcome?: WriteOutcome | undefined;
     readonly offset?: number;
     /** The key whose value was to be read. */
     readonly key?: Uint8Array;
@@ -113,6 +113,5 @@ export function writeFailure(
   file: string,
   outcome?: "not-applied",
 ): BitcaskError {
-  const context = { action, file, otherwise: "BITCASK_WRITE_FAILED" } as const;
-  return toBitcaskError(error, outcome === undefined ? context : { ...context, outcome });
+  return toBitcaskError(error, { action, file, otherwise: "BITCASK_WRITE_FAILED", outcome });
 }

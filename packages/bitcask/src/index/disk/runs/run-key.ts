@@ -31,14 +31,6 @@ export class RunKey implements KeyWords {
     return this;
   }
 
-  toBytes(): Buffer {
-    const bytes = Buffer.allocUnsafe(this.length);
-    for (let at = 0; at < bytes.length; at++) {
-      bytes[at] = (this.words[at >>> 2] as number) >>> (24 - 8 * (at & 3));
-    }
-    return bytes;
-  }
-
   #grow(): void {
     const words = new Int32Array(Math.max(this.wordCount, 2 * this.words.length));
     words.set(this.words);

@@ -2,7 +2,12 @@ import { ByteView } from "../../../files/format/byte-view.js";
 import { FOOTER_BYTES, type RunInfo, SUMMARY } from "../../../files/format/run-format.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../../model/work-slices.js";
 import type { Location } from "../../key-index.js";
-import { compareKeyWords, type KeyWords, shortestBetween } from "../../keys/key-words.js";
+import {
+  bytesOfWords,
+  compareKeyWords,
+  type KeyWords,
+  shortestBetween,
+} from "../../keys/key-words.js";
 import { BlockBuilder } from "./block-builder.js";
 import {
   addToLine,
@@ -136,8 +141,8 @@ export class RunWriter {
     this.#endIndexBlock();
     const summary = Buffer.concat([
       Buffer.alloc(SUMMARY.keys),
-      this.#first.toBytes(),
-      last.toBytes(),
+      bytesOfWords(this.#first),
+      bytesOfWords(last),
     ]);
     summary.writeUInt32LE(this.#first.length, SUMMARY.firstLength);
     summary.writeUInt32LE(last.length, SUMMARY.lastLength);
