@@ -9,6 +9,7 @@
  * files kept, and `maxSnapshotBytesPerSecond`.
  */
 
+import { sleep } from "@titan/platform";
 import type { LogIndex, NodeId } from "../core/ids.js";
 import type { SnapshotRequest } from "../core/message.js";
 import type { SnapshotMeta } from "../core/storage.js";
@@ -238,8 +239,6 @@ export class Pace {
     const startMs = Math.max(nowMs, this.#freeAtMs);
     this.#freeAtMs = startMs + bytes / this.#bytesPerMs;
     if (startMs <= nowMs) return;
-    await new Promise<void>((resolve) => {
-      this.#clock.schedule(startMs - nowMs, resolve);
-    });
+    await sleep(this.#clock, startMs - nowMs);
   }
 }
