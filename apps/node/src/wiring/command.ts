@@ -18,7 +18,7 @@ import { createLogger, type Logger, type LogSink, withLevels } from "../model/lo
 import { NodeError, type NodeErrorCode } from "../model/node-error.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
-import { logGrpcTo } from "../services/rpc/grpc-server.js";
+import { logGrpcTo } from "../services/grpc/grpc-server.js";
 import { CONTAINER_VARIABLE, readVariable } from "./config/environment.js";
 import { helpText } from "./config/help.js";
 import { settingsFixedByCluster } from "./config/ineffective-settings.js";

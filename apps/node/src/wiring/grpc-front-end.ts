@@ -27,6 +27,10 @@ import { readQuorumPage } from "../services/backup/quorum-entries.js";
 import { serveTransfers } from "../services/balancer/replica-change.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import type { WebConsole } from "../services/console/web-console.js";
+import { type GrpcServer, listenGrpc } from "../services/grpc/grpc-server.js";
+import { HealthState } from "../services/grpc/health-service.js";
+import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
+import { SERVED_NAMES } from "../services/grpc/reflection-service.js";
 import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { NodeIdentity } from "../services/join/node-identity.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
@@ -34,7 +38,7 @@ import { ClientRates } from "../services/limits/rates.js";
 import { createMonitoringService } from "../services/monitoring/log-level-service.js";
 import { Admission } from "../services/rpc/admission.js";
 import type { CallMonitor } from "../services/rpc/call-monitor.js";
-import { Calls } from "../services/rpc/calls.js";
+import { Calls, type ContractHandlers } from "../services/rpc/calls.js";
 import {
   toCacheActivity,
   toClusterStatus,
@@ -42,14 +46,10 @@ import {
   toStoreStatus,
 } from "../services/rpc/cluster-codec.js";
 import { createClusterService } from "../services/rpc/cluster-service.js";
-import { type ContractHandlers, type GrpcServer, listenGrpc } from "../services/rpc/grpc-server.js";
-import { HealthState } from "../services/rpc/health-service.js";
 import { KvCalls, type Shards } from "../services/rpc/kv-calls.js";
 import { kvHandlers } from "../services/rpc/kv-service.js";
-import { createPipelineService, type PipelinedShards } from "../services/rpc/pipeline-service.js";
 import { createQuotaService } from "../services/rpc/quota-service.js";
 import { RecentCalls } from "../services/rpc/recent-calls.js";
-import { SERVED_NAMES } from "../services/rpc/reflection-service.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import { type CallBudgets, createBudgets } from "./node-memory.js";
@@ -280,8 +280,6 @@ export class GrpcFrontEnd {
     const errors = new RpcErrors({
       logger: loggerOf(logger, "grpc"),
       nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
-      // This node's disk reports its own failures; the error may be that of another node.
-      onStoreFailed: () => undefined,
     });
     const calls = new Calls(this.#admission, errors, access.callerOf, monitor, this.#recent);
     const adminCalls = new Calls(this.#adminAdmission, errors, access.callerOf, monitor);

@@ -27,12 +27,18 @@ export type Release = typeof Product & {
 /** The node that each server process belongs to. */
 export const NODES = new WeakMap<Process, SimNode>();
 
-const PURE_LIBRARIES = /^(zod|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
+const PURE_LIBRARIES =
+  /^(zod|@grpc\/.*\/server-interceptors\.js|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
 const USERS = ["apps/node", "packages/client", "packages/proto", "packages/ring"];
 const require = createRequire(import.meta.url);
 
 function library(name: string): unknown {
-  if (!PURE_LIBRARIES.test(name)) return undefined;
+  if (name !== "@grpc/grpc-js") return PURE_LIBRARIES.test(name) ? load(name) : undefined;
+  const { Metadata, ServerInterceptingCall } = load(name) as Record<string, unknown>;
+  return { Metadata, ServerInterceptingCall };
+}
+
+function load(name: string): unknown {
   return require(require.resolve(name, { paths: USERS.map((folder) => join(ROOT, folder)) }));
 }
 

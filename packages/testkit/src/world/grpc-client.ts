@@ -131,8 +131,10 @@ function waitForChannelReady(channel: Channel, deadline: Date): Promise<void> {
   });
 }
 
+export const ChannelCredentials: object = { createInsecure: () => undefined };
+
 export const grpcClient: object = {
-  ChannelCredentials: { createInsecure: () => undefined },
+  ChannelCredentials,
   createChannel: (address: string, _credentials: unknown, options: KeepaliveOptions = {}) =>
     new Channel(address, options),
   createClient,

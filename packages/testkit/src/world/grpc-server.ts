@@ -1,8 +1,11 @@
-/** Stands in for the server side of `nice-grpc`, without flow control and limits on sizes. */
+/**
+ * Stands in for the server side of `nice-grpc` and grpc-js, without flow control and limits on
+ * sizes. Calls pass through the server's interceptors, as they do in grpc-js.
+ */
+import { EventEmitter } from "node:events";
 import { inspect } from "node:util";
 import { Metadata, ServerError, Status } from "nice-grpc-common";
 import {
-  type Ending,
   type Frame,
   Inbox,
   type KeepaliveOptions,
@@ -18,19 +21,105 @@ import { currentProcess } from "./world.js";
 type Handler = (request: unknown, context: object) => unknown;
 type Opening = Extract<Frame, { type: "open" }>;
 
-interface ServerOptions extends KeepaliveOptions {
-  readonly interceptors?: readonly ((method: object, call: object) => unknown)[];
+interface Listener {
+  onReceiveMetadata(metadata: object): void;
+  onReceiveMessage(message: unknown): void;
+  onReceiveHalfClose(): void;
+  onCancel(): void;
 }
 
-interface Call {
-  readonly inbox: Inbox;
-  readonly cancelled: AbortController;
+interface SentStatus {
+  readonly code: Status;
+  readonly details: string;
+  readonly metadata?: { getMap(): Record<string, string | Uint8Array> };
+}
+
+type Call = Pick<BaseCall, "start" | "sendMessage" | "sendStatus" | "getPeer">;
+
+interface ServerOptions extends KeepaliveOptions {
+  readonly interceptors?: readonly ((method: object, call: Call) => Call)[];
 }
 
 interface Session {
   readonly endpoint: Endpoint;
-  readonly calls: Map<number, Call>;
+  readonly calls: Map<number, BaseCall>;
   readonly end: () => void;
+}
+
+/** The innermost call of grpc-js, with the internal fields that the server uses. */
+class BaseCall {
+  readonly stream = Object.assign(new EventEmitter(), {
+    destroyed: false,
+    close: () => this.sendStatus({ code: Status.CANCELLED, details: "Call cancelled" }),
+  });
+  readonly decoder = { write: (bytes: Uint8Array) => [bytes], readMessageRemaining: 0 };
+  readonly #endpoint: Endpoint;
+  readonly #opening: Opening;
+  readonly #method: Method;
+  readonly #deadline: number;
+  #listener: Listener | undefined;
+
+  constructor(endpoint: Endpoint, opening: Opening, method: Method) {
+    this.#endpoint = endpoint;
+    this.#opening = opening;
+    this.#method = method;
+    const timeoutMs = Number.parseFloat(opening.metadata.get("grpc-timeout") ?? "Infinity");
+    this.#deadline = endpoint.process.machine.wallMs() + timeoutMs;
+  }
+
+  getPeer(): string {
+    return `${this.#endpoint.remoteHost}:${this.#endpoint.remotePort}`;
+  }
+
+  getDeadline(): number {
+    return this.#deadline;
+  }
+
+  start(listener: Listener): void {
+    const { metadata } = this.#opening;
+    this.#listener = listener;
+    listener.onReceiveMetadata({
+      get: (name: string) => metadata.getAll(name),
+      remove: (name: string) => metadata.delete(name),
+      set: (name: string, value: string) => metadata.set(name, value),
+    });
+  }
+
+  receive(frame: Frame): void {
+    if (frame.type === "cancel") return this.close();
+    if (frame.type === "message") {
+      for (const bytes of this.decoder.write(frame.bytes)) {
+        this.#listener?.onReceiveMessage(this.#method.requestType.decode(bytes));
+      }
+    }
+    if (frame.type === "half-close" || !this.#method.requestStream) {
+      this.#listener?.onReceiveHalfClose();
+    }
+  }
+
+  sendMessage(message: unknown, onSent: () => void): void {
+    if (this.stream.destroyed) return;
+    this.#endpoint.send(messageFrame(this.#opening.id, this.#method.responseType, message));
+    onSent();
+  }
+
+  sendStatus({ code, details, metadata }: SentStatus): void {
+    if (this.stream.destroyed) return;
+    const { id, path } = this.#opening;
+    if (code === Status.UNKNOWN) {
+      this.#endpoint.process.machine.world.fail("no crash", `${path}: ${details}`);
+    }
+    const trailer = Metadata(metadata?.getMap());
+    this.#endpoint.send({ type: "status", id, ending: { code, details, trailer } });
+    this.close();
+  }
+
+  close(): void {
+    if (this.stream.destroyed) return;
+    this.stream.destroyed = true;
+    this.#listener?.onCancel();
+    this.stream.emit("close");
+  }
 }
 
 class Server {
@@ -75,81 +164,85 @@ class Server {
   }
 
   #accept(endpoint: Endpoint): void {
-    const calls = new Map<number, Call>();
+    const calls = new Map<number, BaseCall>();
     const onFrame = (frame: Frame): void => {
-      if (frame.type === "open") void this.#serve(session, frame);
-      else if (frame.type === "message") calls.get(frame.id)?.inbox.push(frame.bytes);
-      else if (frame.type === "half-close") calls.get(frame.id)?.inbox.end();
-      else if (frame.type === "cancel") cancel(calls.get(frame.id));
+      if (frame.type === "open") this.#open(session, frame);
+      else if ("id" in frame) calls.get(frame.id)?.receive(frame);
     };
     const end = openSession(endpoint, this.#options, onFrame, () => {
-      for (const call of calls.values()) cancel(call);
       this.#sessions.delete(session);
+      for (const call of calls.values()) call.close();
       if (this.#sessions.size === 0) this.#onDrained?.();
     });
     const session: Session = { endpoint, calls, end };
     this.#sessions.add(session);
   }
 
-  async #serve({ endpoint, calls, end }: Session, opening: Opening): Promise<void> {
-    const { id } = opening;
-    const call = { inbox: new Inbox(), cancelled: new AbortController() };
-    calls.set(id, call);
-    endpoint.send({ type: "status", id, ending: await this.#answer(endpoint, opening, call) });
-    calls.delete(id);
-    if (this.#onDrained !== undefined && calls.size === 0) end();
-  }
-
-  async #answer(endpoint: Endpoint, { id, path, metadata }: Opening, call: Call): Promise<Ending> {
-    if (this.#onDrained !== undefined) return { code: Status.UNAVAILABLE, details: NOT_CONNECTED };
+  #open(session: Session, opening: Opening): void {
+    const { endpoint, calls, end } = session;
+    const { id, path } = opening;
     const route = this.#routes.get(path);
-    if (route === undefined) {
-      return { code: Status.UNIMPLEMENTED, details: "The server does not implement the method" };
+    if (route === undefined || this.#onDrained !== undefined) {
+      const ending =
+        this.#onDrained === undefined
+          ? { code: Status.UNIMPLEMENTED, details: "The server does not implement the method" }
+          : { code: Status.UNAVAILABLE, details: NOT_CONNECTED };
+      endpoint.send({ type: "status", id, ending });
+      return;
     }
     const [method, handle] = route;
-    const { signal } = call.cancelled;
-    const trailer = Metadata();
-    this.#intercept(metadata);
-    try {
-      const requests = call.inbox.read(method.requestType);
-      const request: unknown = method.requestStream ? requests : (await requests.next()).value;
-      const peer = `${endpoint.remoteHost}:${endpoint.remotePort}`;
-      const result = handle(request, { metadata, trailer, signal, peer });
-      const responses = method.responseStream ? (result as AsyncIterable<unknown>) : [await result];
-      for await (const response of responses) {
-        signal.throwIfAborted();
-        endpoint.send(messageFrame(id, method.responseType, response));
-      }
-      return { code: Status.OK, details: "", trailer };
-    } catch (error) {
-      if (error instanceof ServerError)
-        return { code: error.code, details: error.details, trailer };
-      if (!signal.aborted)
-        this.#process.machine.world.fail("no crash", `${path}: ${inspect(error)}`);
-      return { code: Status.CANCELLED, details: "Call cancelled" };
+    const base = new BaseCall(endpoint, opening, method);
+    calls.set(id, base);
+    base.stream.once("close", () => {
+      calls.delete(id);
+      if (this.#onDrained !== undefined && calls.size === 0 && this.#sessions.has(session)) end();
+    });
+    let call: Call = base;
+    for (const intercept of this.#options.interceptors ?? []) {
+      call = intercept({ ...method, path }, call);
     }
-  }
-
-  /** Shows the deadline and the metadata to interceptors, in the shape that grpc-js gives them. */
-  #intercept(metadata: Metadata): void {
-    const timeoutMs = Number.parseFloat(metadata.get("grpc-timeout") ?? "Infinity");
-    const call = {
-      getDeadline: () => this.#process.machine.wallMs() + timeoutMs,
-      sendStatus: () => undefined,
-      start: (listener: { onReceiveMetadata(metadata: object): void }) =>
-        listener.onReceiveMetadata({
-          remove: (name: string) => metadata.delete(name),
-          set: (name: string, value: string) => metadata.set(name, value),
-        }),
-    };
-    for (const intercept of this.#options.interceptors ?? []) intercept({}, call);
-    call.start({ onReceiveMetadata: () => undefined });
+    serve(call, method, handle, opening.metadata);
   }
 }
 
-function cancel(call: Call | undefined): void {
-  call?.cancelled.abort();
-  call?.inbox.abort();
+/** What nice-grpc does with a call that no interceptor answers. */
+function serve(call: Call, method: Method, handle: Handler, metadata: Metadata): void {
+  const inbox = new Inbox();
+  const requests = inbox.read();
+  const cancelled = new AbortController();
+  const { signal } = cancelled;
+  let isAnswered = false;
+  const answer = async (): Promise<void> => {
+    const trailer = Metadata();
+    let ending = { code: Status.OK, details: "" };
+    try {
+      const request: unknown = method.requestStream ? requests : (await requests.next()).value;
+      const result = handle(request, { metadata, trailer, signal, peer: call.getPeer() });
+      const responses = method.responseStream ? (result as AsyncIterable<unknown>) : [await result];
+      for await (const response of responses) {
+        signal.throwIfAborted();
+        call.sendMessage(response, () => undefined);
+      }
+    } catch (error) {
+      ending =
+        error instanceof ServerError ? error : { code: Status.UNKNOWN, details: inspect(error) };
+    }
+    isAnswered = true;
+    const getMap = () => Object.fromEntries([...trailer].map(([name, [one = ""]]) => [name, one]));
+    call.sendStatus({ code: ending.code, details: ending.details, metadata: { getMap } });
+  };
+  call.start({
+    onReceiveMetadata() {
+      if (method.requestStream) void answer();
+    },
+    onReceiveMessage: (message) => inbox.push(message),
+    onReceiveHalfClose: () => (method.requestStream ? inbox.end() : void answer()),
+    onCancel() {
+      if (isAnswered) return;
+      cancelled.abort();
+      inbox.abort();
+    },
+  });
 }
 
 export const grpcServer: object = { createServer: (options: ServerOptions) => new Server(options) };

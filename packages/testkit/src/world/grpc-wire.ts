@@ -91,12 +91,12 @@ export function openSession(
 
 /** The messages that one side of a call has received. */
 export class Inbox {
-  readonly #messages: Uint8Array[] = [];
+  readonly #messages: unknown[] = [];
   #end: { readonly error: Error | undefined } | undefined;
   #wake: (() => void) | undefined;
 
-  push(bytes: Uint8Array): void {
-    this.#messages.push(bytes);
+  push(message: unknown): void {
+    this.#messages.push(message);
     this.#wake?.();
   }
 
@@ -110,10 +110,11 @@ export class Inbox {
     this.end(Object.assign(new Error("The operation has been aborted"), { name: "AbortError" }));
   }
 
-  async *read(codec: Codec): AsyncGenerator {
+  /** @param codec for messages that were pushed as bytes */
+  async *read(codec?: Codec): AsyncGenerator {
     for (;;) {
-      const bytes = this.#messages.shift();
-      if (bytes !== undefined) yield codec.decode(bytes);
+      const message = this.#messages.shift();
+      if (message !== undefined) yield codec?.decode(message as Uint8Array) ?? message;
       else if (this.#end?.error !== undefined) throw this.#end.error;
       else if (this.#end !== undefined) return;
       else await new Promise<void>((resolve) => (this.#wake = resolve));

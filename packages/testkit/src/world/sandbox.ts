@@ -13,7 +13,7 @@ import {
   type ZlibOptions,
 } from "node:zlib";
 import { ClientError, Metadata, ServerError, Status } from "nice-grpc-common";
-import { connectivityState, grpcClient } from "./grpc-client.js";
+import { ChannelCredentials, connectivityState, grpcClient } from "./grpc-client.js";
 import { grpcServer } from "./grpc-server.js";
 import { net } from "./sockets.js";
 import { currentProcess, currentWorld } from "./world.js";
@@ -87,7 +87,7 @@ const STAND_INS: Readonly<Record<string, object>> = {
   },
   diagnostics_channel: { subscribe: ignore, unsubscribe: ignore },
   "nice-grpc": { ...grpcClient, ...grpcServer, ClientError, Metadata, ServerError, Status },
-  "@grpc/grpc-js": { connectivityState, Metadata: Map, status: Status },
+  "@grpc/grpc-js": { ChannelCredentials, connectivityState, status: Status },
 };
 
 function trip(name: string): never {
@@ -171,7 +171,7 @@ function globals(): Record<string, unknown> {
 
 /**
  * Runs a CommonJS bundle and returns its exports, which any number of worlds may use in turn.
- * @param library gives an npm package that only computes; undefined for one that must not be used
+ * @param library gives what only computes of an npm package; undefined for one that must not be used
  */
 export function loadProgram(
   code: string,
@@ -181,7 +181,10 @@ export function loadProgram(
   const loaded = new Map<string, unknown>();
   const load = (id: string): unknown => {
     const name = id.replace(/^node:/, "");
-    if (!isBuiltin(id)) return STAND_INS[name] ?? library(name) ?? tripwire(name);
+    if (!isBuiltin(id)) {
+      const pure = library(name) as object | undefined;
+      return name in STAND_INS ? { ...pure, ...STAND_INS[name] } : (pure ?? tripwire(name));
+    }
     const real = requireBuiltin(id) as object;
     return PURE_MODULES.test(name) ? real : { ...guarded(name, real), ...STAND_INS[name] };
   };

@@ -1,12 +1,11 @@
 /** A node's access control, put together. See docs/operate/access-control.md. */
 
 import { backoffMs } from "@titan/platform";
-import type { AccessServiceImplementation } from "@titan/proto";
 import type { Settings } from "../../model/settings/settings.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
 import type { NodeDirectory } from "../join/node-identity.js";
-import type { Caller, Calls, RequestContext } from "../rpc/calls.js";
+import type { Caller, Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
 import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
@@ -58,7 +57,7 @@ export class AccessControl {
     return new CheckedCaller(this.#authorizer, context).authenticate();
   }
 
-  service(calls: Calls): AccessServiceImplementation {
+  service(calls: Calls): ServiceHandlers<"access"> {
     return createAccessService(this.#authorizer, this.#admin, calls);
   }
 

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from "node:util";
 import type {
   AccessGrant,
   AccessRole,
-  AccessServiceImplementation,
   AccessUser,
   ImportAccessRequest,
   ImportAccessResponse,
@@ -22,7 +21,7 @@ import {
   type User,
 } from "../../model/map/access-state.js";
 import { lockoutReason } from "../../model/map/admin-lockout.js";
-import type { Calls, RequestContext } from "../rpc/calls.js";
+import type { Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { type AccessAdmin, toAccessChange } from "./access-admin.js";
 import type { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
@@ -34,7 +33,7 @@ export function createAccessService(
   authorizer: Authorizer,
   admin: AccessAdmin,
   calls: Calls,
-): AccessServiceImplementation {
+): ServiceHandlers<"access"> {
   const callerOf = (context: RequestContext) => new CheckedCaller(authorizer, context);
   const change = async (context: RequestContext, given: Parameters<typeof toAccessChange>[0]) => {
     await admin.change(toAccessChange(given), callerOf(context).certificateNames);

@@ -3,7 +3,6 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { METHODS } from "@titan/proto";
-import { type CallContext, Metadata } from "nice-grpc";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
 import type { AccessChange } from "../../model/map/access-state.js";
@@ -111,8 +110,9 @@ async function rig() {
   await authorizer.confirm("renew");
   const caller = (token: string) =>
     new CheckedCaller(authorizer, {
-      metadata: Metadata({ authorization: `Bearer ${token}` }),
-    } as CallContext);
+      peer: "client",
+      metadata: { get: (name) => (name === "authorization" ? `Bearer ${token}` : undefined) },
+    });
   return { apply, change, addUser, caller, meta, infos, warnings };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Judges the calls of one gRPC call or pipeline. The token is hashed once, and looked up again only
+ * Judges the calls of one request or pipeline. The token is hashed once, and looked up again only
  * when the rules change, so an allowed call on a key allocates nothing.
  */
 

@@ -1,7 +1,6 @@
 /** BackupService. The format and the files are the client's business: `@titan/client/backup`. */
 
 import type {
-  BackupServiceImplementation,
   KeyValue,
   PinShardsRequest,
   ReadPinRequest,
@@ -15,7 +14,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
-import type { Calls } from "../rpc/calls.js";
+import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
@@ -35,7 +34,7 @@ export function createBackupService(
   parts: () => Parts,
   calls: Calls,
   settings: Settings,
-): BackupServiceImplementation {
+): ServiceHandlers<"backup"> {
   const requestTimeoutMs = settings.requestTimeout;
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(

@@ -1,22 +1,20 @@
 /** Errors as the console's API reports them. */
 
-import { Status } from "nice-grpc";
-import { RichServerError } from "nice-grpc-error-details";
 import { KV_ERRORS, KvError } from "../../model/kv/kv-error.js";
+import { CallError, type StatusName } from "../rpc/rpc-error.js";
 import type { ApiError } from "./api.js";
 
-const HTTP_STATUS: Readonly<Partial<Record<Status, number>>> = {
-  [Status.INVALID_ARGUMENT]: 400,
-  [Status.FAILED_PRECONDITION]: 400,
-  [Status.UNAUTHENTICATED]: 401,
-  [Status.PERMISSION_DENIED]: 403,
-  [Status.NOT_FOUND]: 404,
-  [Status.ALREADY_EXISTS]: 409,
-  [Status.ABORTED]: 409,
-  [Status.RESOURCE_EXHAUSTED]: 429,
-  [Status.UNIMPLEMENTED]: 501,
-  [Status.UNAVAILABLE]: 503,
-  [Status.DEADLINE_EXCEEDED]: 504,
+const HTTP_STATUS: Readonly<Partial<Record<StatusName, number>>> = {
+  INVALID_ARGUMENT: 400,
+  FAILED_PRECONDITION: 400,
+  UNAUTHENTICATED: 401,
+  PERMISSION_DENIED: 403,
+  NOT_FOUND: 404,
+  ALREADY_EXISTS: 409,
+  RESOURCE_EXHAUSTED: 429,
+  UNIMPLEMENTED: 501,
+  UNAVAILABLE: 503,
+  DEADLINE_EXCEEDED: 504,
 };
 
 /** @returns undefined for an error that is a defect */
@@ -24,12 +22,12 @@ export function toApiError(error: unknown): ApiError | undefined {
   if (error instanceof KvError) {
     return { code: error.code, message: error.message, outcome: error.outcome };
   }
-  if (!(error instanceof RichServerError)) return undefined;
-  const info = error.extra.find((detail) => detail.$type === "google.rpc.ErrorInfo");
-  return info && { code: info.reason, message: error.details, outcome: info.metadata["outcome"] };
+  if (!(error instanceof CallError)) return undefined;
+  const { reason, message, metadata } = error.failure;
+  return { code: reason, message, outcome: metadata["outcome"] };
 }
 
 export function httpStatusOf(error: unknown): number {
-  if (error instanceof KvError) return HTTP_STATUS[Status[KV_ERRORS[error.code].status]] ?? 500;
-  return error instanceof RichServerError ? (HTTP_STATUS[error.code] ?? 500) : 500;
+  if (error instanceof KvError) return HTTP_STATUS[KV_ERRORS[error.code].status] ?? 500;
+  return error instanceof CallError ? (HTTP_STATUS[error.failure.status] ?? 500) : 500;
 }

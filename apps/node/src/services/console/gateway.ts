@@ -1,18 +1,16 @@
 /**
- * The console's only way to data: it calls the gRPC handlers in this process, with the browser's
+ * The console's only way to data: it calls the handlers that gRPC calls, with the browser's
  * credentials. So access rules, limits, metrics and the audit log apply as they do to any client.
  */
 
 import { type Methods, SERVICES } from "@titan/proto";
-import { Metadata } from "nice-grpc";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { ALL_KEYSPACES } from "../../model/map/access-state.js";
 import type { Reservation } from "../../model/memory-budget.js";
 import type { AccessControl } from "../access/access-control.js";
 import type { Identity } from "../access/policy.js";
 import type { ClusterParts } from "../admin/cluster.js";
-import type { MethodName, RequestContext, ResponseOf } from "../rpc/calls.js";
-import type { ContractHandlers } from "../rpc/grpc-server.js";
+import type { ContractHandlers, MethodName, RequestContext, ResponseOf } from "../rpc/calls.js";
 
 export interface GatewayDeps {
   readonly handlers: ContractHandlers;
@@ -43,20 +41,22 @@ const METHODS: Methods = Object.assign({}, ...Object.values(SERVICES).map((one) 
 
 export class Gateway {
   readonly #deps: GatewayDeps;
+  readonly #browser: Browser;
   readonly #context: RequestContext;
   readonly signal: AbortSignal;
 
   constructor(deps: GatewayDeps, browser: Browser) {
     const { peer, authorization, signal } = browser;
     this.#deps = deps;
+    this.#browser = browser;
     this.signal = signal;
     const get = (name: string) => (name === "authorization" ? authorization : undefined);
-    const outlet = { holdUntilClosed: (memory: Reservation) => holdFor(browser, memory) };
-    this.#context = { peer, metadata: { get }, trailer: Metadata(), outlet };
+    this.#context = { peer, metadata: { get } };
   }
 
   call<Name extends UnaryName>(method: Name, fields: Fields<Name>): Promise<ResponseOf<Name>> {
-    return this.#invoke(method, fields, this.signal) as Promise<ResponseOf<Name>>;
+    const outlet = { holdUntilClosed: (memory: Reservation) => holdFor(this.#browser, memory) };
+    return this.#invoke(method, fields, { outlet }) as Promise<ResponseOf<Name>>;
   }
 
   stream<Name extends StreamName>(
@@ -64,7 +64,7 @@ export class Gateway {
     fields: Fields<Name>,
     signal: AbortSignal = this.signal,
   ): AsyncIterable<ResponseOf<Name>> {
-    return this.#invoke(method, fields, signal) as AsyncIterable<ResponseOf<Name>>;
+    return this.#invoke(method, fields, { signal }) as AsyncIterable<ResponseOf<Name>>;
   }
 
   get accessMode(): string {
@@ -108,11 +108,11 @@ export class Gateway {
     return below.length > 0 ? below : [prefix];
   }
 
-  #invoke(method: MethodName, fields: unknown, signal: AbortSignal): unknown {
+  #invoke(method: MethodName, fields: unknown, more: object): unknown {
     // Encoding guarantees that a handler sees only what could have arrived by gRPC.
     const { requestType } = METHODS[method];
     const request = requestType.decode(requestType.encode(fields as never).finish());
-    const context = { ...this.#context, method, signal };
+    const context = { ...this.#context, method, ...more };
     return this.#deps.handlers[method](request as never, context as never);
   }
 }

@@ -1,16 +1,15 @@
 /** MonitoringService: reads and changes the log levels of this node and of its peers. */
 
 import { reasonOf } from "@titan/platform";
-import type { MonitoringServiceImplementation, NodeLogLevels } from "@titan/proto";
-import type { CallContext } from "nice-grpc";
+import type { NodeLogLevels } from "@titan/proto";
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { COMPONENTS, LOG_LEVELS, type LogLevels } from "../../model/logger.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterParts } from "../admin/cluster.js";
-import { timeLeft } from "../rpc/call-deadline.js";
-import type { Calls } from "../rpc/calls.js";
+import { timeoutWithin } from "../rpc/call-deadline.js";
+import type { Calls, ServiceHandlers, UnaryContext } from "../rpc/calls.js";
 
 const PEER_TIMEOUT_MS = 3_000;
 const LEVELS = [...LOG_LEVELS, "default"] as const;
@@ -33,8 +32,8 @@ export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
 export function createMonitoringService(
   cluster: () => Pick<ClusterParts, "map" | "calls">,
   calls: Calls,
-): MonitoringServiceImplementation {
-  const ask = async (nodeId: string, changes: readonly Pair[], context: CallContext) => {
+): ServiceHandlers<"monitoring"> {
+  const ask = async (nodeId: string, changes: readonly Pair[], context: UnaryContext) => {
     const { map, calls: peers } = cluster();
     const nodes = map.current.nodes.filter(
       ({ id, state }) => state !== "left" && (nodeId === "" || id === nodeId),
@@ -42,7 +41,7 @@ export function createMonitoringService(
     if (nodes.length === 0) {
       throw new KvError({ code: "NODE_UNKNOWN", message: `the cluster has no node '${nodeId}'` });
     }
-    const limits = { timeoutMs: timeLeft(context, PEER_TIMEOUT_MS) };
+    const limits = { timeoutMs: timeoutWithin(context.timeLeftMs, PEER_TIMEOUT_MS) };
     const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
       try {
         const answer = await peers.call(number, "logLevels", encodeJson(changes), limits);

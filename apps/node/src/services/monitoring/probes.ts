@@ -3,7 +3,6 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../admin/cluster.js";
 import type { RolloutGate } from "../admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/store-failure.js";
-import type { HealthState } from "../rpc/health-service.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import type { Page } from "./http-port.js";
 
@@ -12,7 +11,7 @@ export interface WatchedParts {
   readonly nodeId?: string;
   readonly tls?: NodeTls | undefined;
   readonly failure?: StoreFailure;
-  readonly health?: HealthState;
+  readonly health?: { readonly isServing: boolean };
   readonly freeBytes?: () => Promise<number>;
   readonly log?: RaftWal;
   readonly cluster?: Cluster;

@@ -1,4 +1,4 @@
-/** Bounds the work that is under way at once, and shares it fairly among clients. */
+/** Bounds the work that is in flight at once, and shares it fairly among clients. */
 
 import { setMaxListeners } from "node:events";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -10,14 +10,14 @@ import type { Quotas } from "../limits/quotas.js";
 import type { ClientRates } from "../limits/rates.js";
 import type { Caller } from "./calls.js";
 
-/** How much may be under way. {@link FairShare} adds a reserve to the limits of the node. */
+/** How much may be in flight. {@link FairShare} adds a reserve to the limits of the node. */
 interface AdmissionLimits {
   readonly concurrentRequests: number;
   /** How many of the requests may be scans. */
   readonly concurrentScans: number;
   /** Watches mostly wait, so they are counted apart from requests. @default 4096 */
   readonly concurrentWatches?: number;
-  /** Bytes of keys and values of all requests under way. One request alone may exceed it. */
+  /** Bytes of keys and values of all requests in flight. One request alone may exceed it. */
   readonly requestBytes: number;
   /** Requests of one client. @default 0, no limit */
   readonly clientRequests?: number;

@@ -1,7 +1,6 @@
 /** Times each call once, for the metrics, the slow log and traces alike. */
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
-import type { CallContext } from "nice-grpc";
 import type { CallTrace, StepName, TraceStep } from "../../model/call-trace.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import type { Logger } from "../../model/logger.js";
@@ -26,7 +25,7 @@ interface CallMonitorDeps {
 export class CallMonitor {
   readonly deps: CallMonitorDeps;
   nodeId = "";
-  /** Calls under way. */
+  /** Calls in flight. */
   readonly open: Record<CallKind, number> = { unary: 0, scan: 0, watch: 0, poll: 0, peer: 0 };
   /** Milliseconds that this node has spent writing its log. */
   logWriteMs = 0;
@@ -194,10 +193,6 @@ export function beginCall(
 export function withTrace<Given>(given: Given, call: MonitoredCall | undefined): Given {
   const trace = call?.trace;
   return trace === undefined ? given : { ...given, trace };
-}
-
-export function traceOf(context: CallContext): CallTrace | undefined {
-  return (context as CallContext & { readonly trace?: CallTrace }).trace;
 }
 
 const WINDOW_MS = 1_000;

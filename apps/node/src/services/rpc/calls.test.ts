@@ -1,10 +1,7 @@
-import { type CallContext, Metadata } from "nice-grpc";
 import { expect, test } from "vitest";
+import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { silentLogger } from "../../model/logger.js";
 import { Admission } from "./admission.js";
-import { Calls } from "./calls.js";
-import { RpcErrors } from "./rpc-error.js";
 
 function newStream() {
   const incidents: string[] = [];
@@ -17,9 +14,8 @@ function newStream() {
     incidents.push("incident");
     return "incident";
   };
-  const errors = new RpcErrors({ logger: silentLogger, nextIncident, onStoreFailed: () => {} });
   const client = new AbortController();
-  const context = { trailer: Metadata(), signal: client.signal } as CallContext;
+  const context = { ...CLIENT, method: "scan", signal: client.signal } as const;
   const freed: string[] = [];
   async function* serve(): AsyncGenerator<number, void, undefined> {
     try {
@@ -28,7 +24,7 @@ function newStream() {
       freed.push("pages");
     }
   }
-  const pages = new Calls(admission, errors).pages(serve)({}, context);
+  const pages = unrestrictedCalls(admission, nextIncident).pages(serve)({}, context);
   return { pages, client, admission, incidents, freed };
 }
 
@@ -56,9 +52,8 @@ test("memory pressure refuses writes of keys, but no administrative write", asyn
       throw new KvError({ code: "OVERLOADED", message: "near the limit" });
     },
   };
-  const deps = { logger: silentLogger, nextIncident: () => "", onStoreFailed: () => {} };
-  const calls = new Calls(admission, new RpcErrors(deps));
-  const context = { metadata: Metadata(), trailer: Metadata() } as CallContext;
+  const calls = unrestrictedCalls(admission);
+  const context = { ...CLIENT, method: "put" } as const;
   const serve = async () => "done";
   const put = calls.unary({ kind: "write", weigh: () => 1, serve }, 1_000);
   await expect(put({}, context)).rejects.toThrow("near the limit");

@@ -1,41 +1,64 @@
 /**
- * What surrounds every call: a check of its form, access control, admission and errors. These are
- * plain functions, since nice-grpc middleware would wrap each call in another async generator.
+ * The one path of every call, whatever its protocol: a check of its form, access control, admission,
+ * quotas, deadline, memory, metrics, audit and errors. A front end decodes a request, passes it to
+ * one of the {@link ContractHandlers} with a context, and encodes the answer or the `CallError`.
  */
-import type { Methods } from "@titan/proto";
-import type { CallContext } from "nice-grpc";
-import { invalidField } from "../../model/kv/kv-error.js";
-import { Reservation, UNCOUNTED_BYTES } from "../../model/memory-budget.js";
+import type { Methods, SERVICES } from "@titan/proto";
+import { KvError } from "../../model/kv/kv-error.js";
+import { Reservation, SMALL_BYTES, UNCOUNTED_BYTES } from "../../model/memory-budget.js";
 import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { answerSizeOf } from "./answer-sizes.js";
-import { timeLeft } from "./call-deadline.js";
+import { timeoutWithin } from "./call-deadline.js";
 import { beginCall, type CallMonitor, withTrace } from "./call-monitor.js";
 import type { KvCall } from "./kv-calls.js";
-import { type AnswerOutlet, Outlet, UNSENT_BYTES } from "./outlet.js";
 import type { RecentCalls } from "./recent-calls.js";
-import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
+import { CallError, type FailureStatus, type RpcErrors } from "./rpc-error.js";
 
 /** A method of the contract, such as `"compareAndSet"`. */
 export type MethodName = keyof Methods;
 
-type HeaderName = "authorization" | "traceparent" | "titan-internal-time-left-ms";
-
-/** As much of nice-grpc's context as a call on keys needs. */
-export interface RequestContext extends Pick<CallContext, "peer" | "trailer"> {
-  readonly metadata: { get(name: HeaderName): string | undefined };
-  readonly outlet?: AnswerOutlet | undefined;
-  /** Whether the client has cancelled the call. */
-  readonly isGone?: boolean;
+/** Who sent a request. */
+export interface RequestContext {
+  /** `HOST:PORT` of the client's end of the connection. */
+  readonly peer: string;
+  readonly metadata: { get(name: "authorization" | "traceparent"): string | undefined };
 }
 
-/** A stream's context, with the memory that it must reserve its data in. */
-type StreamContext = CallContext & { readonly memory?: Reservation | undefined };
+export interface UnaryContext extends RequestContext {
+  readonly method: MethodName;
+  /** How long the client will wait. */
+  readonly timeLeftMs?: number | undefined;
+  /** Whether the client has cancelled the call. */
+  readonly isGone?: boolean;
+  /** Releases the memory of a large answer when that is sent or the client is gone. */
+  readonly outlet?: { holdUntilClosed(memory: Reservation): void };
+}
 
-/** The client of one gRPC call. All calls in a pipeline share one. */
+export interface StreamContext extends RequestContext {
+  readonly method: MethodName;
+  /** Aborts when the client is gone. */
+  readonly signal: AbortSignal;
+  readonly outlet?: StreamOutlet | undefined;
+}
+
+/** Keeps the memory of a stream's messages reserved until the client has read them. */
+export interface StreamOutlet {
+  readonly unsentBytes: number;
+  /** `memory` is all that a stream holds. It is released when the stream closes. */
+  beginStream(memory: Reservation): void;
+  /** Must be called for each message of a stream, before it is yielded. */
+  sending(bytes: number): void;
+  /** Resolves when at most `bytes` of a stream's messages are unsent, or the stream has closed. */
+  drained(bytes: number): Promise<void>;
+}
+
+/** A stream goes on reading while this much of it is unsent. */
+const UNSENT_BYTES = 2 * SMALL_BYTES;
+
+/** The client of one call. All calls in a pipeline share one. */
 export interface Caller {
-  /** `HOST:PORT` of the client's end of the connection. */
   readonly address: string;
   readonly metadata: RequestContext["metadata"];
   /** Known once {@link Caller.authorize} has run. Undefined without valid credentials. */
@@ -57,108 +80,59 @@ export interface Caller {
   audit(method: MethodName, request: unknown, code: string, result?: unknown): void;
 }
 
-/** A caller who may do everything. */
-function unrestrictedCaller({ peer, metadata }: RequestContext): Caller {
-  return {
-    address: peer,
-    metadata,
-    user: undefined,
-    authorize: () => undefined,
-    supervise: () => () => undefined,
-    audit: () => undefined,
-  };
-}
-
 export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
 
 export type ResponseOf<Name extends MethodName> = ReturnType<
   Methods[Name]["responseType"]["decode"]
 >;
 
-export type Unary<Request, Response, Context = CallContext> = (
+export type Unary<Request, Response> = (
   request: Request,
-  context: Context,
+  context: UnaryContext,
 ) => Promise<Response>;
 
-type Streaming<Request, Response> = (
+type Streaming<Request, Response, Context = StreamContext> = (
   request: Request,
-  context: StreamContext,
+  context: Context,
 ) => AsyncGenerator<Response, void, undefined>;
 
-type Duplex<Request, Response> = (
-  requests: AsyncIterable<Request>,
-  context: CallContext,
-) => AsyncGenerator<Response, void, undefined>;
+/** A response in which fields with default values may be left out. */
+type Answer<Name extends MethodName> = Parameters<Methods[Name]["responseType"]["fromPartial"]>[0];
+
+/** A handler for each method of the contract. All must be made by {@link Calls}. */
+export type ContractHandlers = {
+  [Name in MethodName]: Methods[Name]["requestStream"] extends true
+    ? Streaming<AsyncIterable<RequestOf<Name>>, Answer<Name>>
+    : Methods[Name]["responseStream"] extends true
+      ? Streaming<RequestOf<Name>, Answer<Name>>
+      : Unary<RequestOf<Name>, Answer<Name>>;
+};
+
+export type ServiceHandlers<Service extends keyof typeof SERVICES> = Pick<
+  ContractHandlers,
+  keyof (typeof SERVICES)[Service]["methods"] & MethodName
+>;
+
+/** What a stream is served with. It must reserve its data in `memory`. */
+interface StreamScope extends Pick<RequestScope, "trace"> {
+  readonly signal: AbortSignal;
+  readonly memory: Reservation | undefined;
+}
 
 /** The answer or failure of a call, as a value. */
 type PipelinedResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 
-/** Stands in for a request whose bytes were no message. */
-class MalformedRequest {
-  readonly problem: string;
-  constructor(problem: string) {
-    this.problem = problem;
-  }
-}
-
-interface Method {
-  readonly requestType: { decode(bytes: Uint8Array): unknown };
-}
-
-/**
- * Turns malformed bytes into a request that is refused with `FIELD_INVALID`. gRPC itself would
- * answer with a bare INTERNAL, as if the server had failed.
- */
-export function withMalformedRequests<
-  Definition extends { readonly methods: Readonly<Record<string, Method>> },
->(definition: Definition): Definition {
-  const methods = Object.entries(definition.methods).map(([name, method]) => {
-    const { requestType } = method;
-    const decode = (bytes: Uint8Array): unknown => {
-      try {
-        return requestType.decode(bytes);
-      } catch (error) {
-        return new MalformedRequest(error instanceof Error ? error.message : "undecodable");
-      }
-    };
-    return [name, { ...method, requestType: { ...requestType, decode } }] as const;
-  });
-  return { ...definition, methods: Object.fromEntries(methods) };
-}
-
-async function raiseOfStream(
-  errors: RpcErrors,
-  error: unknown,
-  context: CallContext,
-): Promise<never> {
-  // The client has cancelled, which is no defect to be logged.
-  if (context.signal.aborted) throw context.signal.reason;
-  return errors.raise(error, "read", context);
-}
-
-/** @throws KvError `FIELD_INVALID` */
+/** For a request that it cannot decode, a front end passes on the error to refuse it with. */
 export function checkForm(request: unknown): void {
-  if (request instanceof MalformedRequest) {
-    throw invalidField("request", `malformed message: ${request.problem}`);
-  }
-}
-
-/** `addServices` or `answerDirectly` has put the name there. */
-function methodOf(context: RequestContext): MethodName {
-  return (context as RequestContext & { readonly method: MethodName }).method;
-}
-
-function streamOutletOf(context: CallContext): Outlet | undefined {
-  const { outlet } = context as RequestContext;
-  return outlet instanceof Outlet ? outlet : undefined;
+  if (request instanceof KvError) throw request;
 }
 
 interface CallScope extends RequestScope {
   /** A larger read does not wait for memory, but answers {@link TOO_LARGE}. */
   readonly largestReadBytes?: number;
-  readonly client?: Pick<RequestContext, "isGone">;
+  readonly client?: Pick<UnaryContext, "isGone">;
 }
 
 export const TOO_LARGE: object = {};
@@ -166,17 +140,17 @@ export const TOO_LARGE: object = {};
 /** Where a pipeline's answers wait for the client. */
 export interface PipelineOutput {
   readonly memory: Reservation | undefined;
-  readonly outlet: Outlet | undefined;
+  readonly outlet: StreamOutlet | undefined;
 }
 
-/** How a call with one answer is served. Without `weigh` it does not count as work under way. */
+/** How a call with one answer is served. Without `weigh` it does not count as work in flight. */
 interface Work<Request, Response, Given> {
   readonly kind: "read" | "write";
   weigh?(request: Request): number;
   serve(request: Request, given: Given, caller: Caller): Response | Promise<Response>;
 }
 
-/** Wraps handlers as gRPC methods: checks the request, applies admission, maps errors. */
+/** Makes handlers, by wrapping the functions that serve calls. */
 export class Calls {
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
@@ -187,7 +161,7 @@ export class Calls {
   constructor(
     admission: Admission,
     errors: RpcErrors,
-    callerOf = unrestrictedCaller,
+    callerOf: (context: RequestContext) => Caller,
     monitor?: CallMonitor,
     recent?: Record<"read" | "write", RecentCalls>,
   ) {
@@ -204,28 +178,36 @@ export class Calls {
     return answers && new Reservation(answers.budget, address);
   }
 
-  /** A read that is answered almost at once, and so does not count as work under way. */
+  /** A read that is answered almost at once, and so does not count as work in flight. */
   read<Request, Response>(
-    serve: (request: Request, context: CallContext, caller: Caller) => Response | Promise<Response>,
+    serve: (
+      request: Request,
+      context: UnaryContext,
+      caller: Caller,
+    ) => Response | Promise<Response>,
   ): Unary<Request, Response> {
     return this.#unary({ kind: "read", serve }, (context) => context);
   }
 
   /** An administrative write, whose request is too small to be weighed. */
   write<Request, Response>(
-    serve: (request: Request, context: CallContext, caller: Caller) => Promise<Response>,
+    serve: (request: Request, context: UnaryContext, caller: Caller) => Promise<Response>,
   ): Unary<Request, Response> {
     return this.#unary({ kind: "write", weigh: () => 0, serve }, (context) => context);
   }
 
-  /** A call on keys. @param mostMs the longest that it may take, whatever its client allows */
+  /** A call on keys. @param maxMs the longest that it may take, whatever its client allows */
   unary<Request, Response>(
     call: KvCall<Request, Response>,
-    mostMs: number,
-  ): Unary<Request, Response, RequestContext> {
+    maxMs: number,
+  ): Unary<Request, Response> {
     return this.#unary(
       call,
-      (context, memory) => ({ timeoutMs: timeLeft(context, mostMs), memory, client: context }),
+      (context, memory) => ({
+        timeoutMs: timeoutWithin(context.timeLeftMs, maxMs),
+        memory,
+        client: context,
+      }),
       true,
     );
   }
@@ -252,7 +234,9 @@ export class Calls {
   }
 
   /** A stream of pages. If the client goes away it fails, and what the pages hold is freed. */
-  pages<Request, Response>(serve: Streaming<Request, Response>): Streaming<Request, Response> {
+  pages<Request, Response>(
+    serve: Streaming<Request, Response, StreamScope>,
+  ): Streaming<Request, Response> {
     return (request, context) => this.#stream("scan", serve, request, context);
   }
 
@@ -261,20 +245,16 @@ export class Calls {
    * must end when its signal aborts.
    */
   watch<Request, Response>(
-    serve: (
-      request: Request,
-      signal: AbortSignal,
-      memory: Reservation | undefined,
-    ) => AsyncGenerator<Response, void, undefined>,
+    serve: Streaming<Request, Response, StreamScope>,
   ): Streaming<Request, Response> {
     const { stopping } = this.#admission;
-    const untilStopped = async function* untilStopped(request: Request, context: StreamContext) {
-      const end = endOf(context.signal);
+    const untilStopped = async function* untilStopped(request: Request, scope: StreamScope) {
+      const end = endOf(scope.signal);
       // `AbortSignal.any` would leak, since `stopping` lives as long as the node.
       const stop = (): void => end.abort();
       stopping.addEventListener("abort", stop, { once: true });
       try {
-        if (!stopping.aborted) yield* serve(request, end.signal, context.memory);
+        if (!stopping.aborted) yield* serve(request, { ...scope, signal: end.signal });
       } finally {
         stopping.removeEventListener("abort", stop);
         end.abort();
@@ -295,51 +275,57 @@ export class Calls {
       caller: Caller,
       output: PipelineOutput,
     ) => AsyncGenerator<Response, void, undefined>,
-  ): Duplex<Request, Response> {
-    const errors = this.#errors;
-    const callerOf = this.#callerOf;
-    const open = (context: CallContext) => this.#openStream(context);
-    return async function* duplex(requests, context) {
-      const output = open(context);
+  ): Streaming<AsyncIterable<Request>, Response> {
+    return async function* duplex(
+      this: Calls,
+      requests: AsyncIterable<Request>,
+      context: StreamContext,
+    ) {
+      const output = this.#openStream(context);
       try {
-        const caller = callerOf(context);
-        await caller.authorize(methodOf(context), undefined);
+        const caller = this.#callerOf(context);
+        await caller.authorize(context.method, undefined);
         yield* serve(requests, context.signal, caller, output);
       } catch (error) {
-        await raiseOfStream(errors, error, context);
+        throw this.#streamError(error, context);
       } finally {
         if (output.outlet === undefined) output.memory?.release();
       }
-    };
+    }.bind(this);
   }
 
-  #openStream(context: CallContext): PipelineOutput {
+  #openStream(context: StreamContext): PipelineOutput {
     const memory = this.reserve(context.peer);
-    const outlet = memory && streamOutletOf(context);
+    const outlet = memory && context.outlet;
     if (memory !== undefined) outlet?.beginStream(memory);
     return { memory, outlet };
   }
 
-  #unary<Request, Response, Given, Context extends RequestContext>(
+  /** That the client has cancelled is no defect to be logged. */
+  #streamError(error: unknown, { signal }: StreamContext): unknown {
+    return signal.aborted ? signal.reason : new CallError(this.#errors.describe(error, "read"));
+  }
+
+  #unary<Request, Response, Given>(
     work: Work<Request, Response, Given>,
-    givenBy: (context: Context, memory: Reservation | undefined) => Given,
+    givenBy: (context: UnaryContext, memory: Reservation | undefined) => Given,
     isOnKeys = false,
-  ): Unary<Request, Response, Context> {
+  ): Unary<Request, Response> {
     return async (request, context) => {
-      const method = methodOf(context);
+      const { method } = context;
       const caller = this.#callerOf(context);
       const memory = isOnKeys ? this.reserve(context.peer) : undefined;
       const result = await this.#run(method, caller, work, request, givenBy(context, memory));
       if (result.type === "failure") {
         memory?.release();
         caller.audit(method, request, result.failure.reason, result.failure);
-        return raiseFailure(result.failure, context);
+        throw new CallError(result.failure);
       }
       const bytes = answerSizeOf(method)?.of(result.answer) ?? 0;
       const outlet = bytes > UNCOUNTED_BYTES ? context.outlet : undefined;
       if (memory === undefined || outlet === undefined) memory?.release();
       else {
-        // gRPC keeps the request for as long as the call.
+        // Front ends keep the request for as long as the call.
         memory.resize(bytes + (work.weigh?.(request) ?? 0));
         outlet.holdUntilClosed(memory);
       }
@@ -426,11 +412,11 @@ export class Calls {
 
   async *#stream<Request, Response>(
     kind: "scan" | "watch",
-    serve: Streaming<Request, Response>,
+    serve: Streaming<Request, Response, StreamScope>,
     request: Request,
-    context: CallContext,
+    context: StreamContext,
   ): AsyncGenerator<Response, void, undefined> {
-    const method = methodOf(context);
+    const { method } = context;
     const caller = this.#callerOf(context);
     const end = endOf(context.signal);
     let denial: unknown;
@@ -447,10 +433,11 @@ export class Calls {
         end.abort();
       });
       try {
-        for await (const page of serve(
-          request,
-          withTrace({ ...context, signal: end.signal, memory }, call),
-        )) {
+        for await (const page of serve(request, {
+          signal: end.signal,
+          memory,
+          trace: call?.trace,
+        })) {
           const verdict = caller.authorize(method, request);
           if (verdict !== undefined) await verdict;
           end.signal.throwIfAborted();
@@ -466,7 +453,7 @@ export class Calls {
       }
     } catch (error) {
       failure = denial ?? error;
-      await raiseOfStream(this.#errors, failure, context);
+      throw this.#streamError(failure, context);
     } finally {
       call?.end(context.signal.aborted ? context.signal.reason : failure);
       end.abort();

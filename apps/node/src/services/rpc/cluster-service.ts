@@ -1,11 +1,5 @@
 /** ClusterService and QuorumService: the status of a node and its cluster, and their administration. */
-import type {
-  ClusterServiceImplementation,
-  GetStatusResponse,
-  HelloRequest,
-  HelloResponse,
-  QuorumServiceImplementation,
-} from "@titan/proto";
+import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
 import type { MapCommand } from "../../model/map/map-command.js";
@@ -16,7 +10,7 @@ import { countKeys } from "../admin/count-keys.js";
 import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
 import { removePredecessor } from "../admin/replace-member.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
-import type { Calls } from "./calls.js";
+import type { Calls, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 
 const MAX_WAIT_MS = 60_000;
@@ -34,7 +28,7 @@ interface ClusterServiceDeps {
 export function createClusterService(
   { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
   calls: Calls,
-): ClusterServiceImplementation & QuorumServiceImplementation {
+): ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
   const change = async (command: MapCommand) => {
     await cluster().meta.change(command, ADMIN_CHANGE);
     return {};

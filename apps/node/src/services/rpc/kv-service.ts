@@ -1,4 +1,4 @@
-/** The gRPC handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
+/** The handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
 
 import { fromEntry } from "@titan/kv-common";
 import {
@@ -13,9 +13,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { WatchEvent } from "../../routing/watch/watch.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
-import { traceOf } from "./call-monitor.js";
-import type { Calls, RequestOf, ResponseOf, Unary } from "./calls.js";
-import type { ContractHandlers } from "./grpc-server.js";
+import type { Calls, ContractHandlers, RequestOf, ResponseOf } from "./calls.js";
 import type { KvCall, KvCallTable, KvMethod, Shards } from "./kv-calls.js";
 import { toBounds, toPositions } from "./kv-codec.js";
 import { toKeyspaceLevel, withVersions } from "./quorum-codec.js";
@@ -25,10 +23,8 @@ const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
   delete: ChangeKind.DELETE,
   expire: ChangeKind.EXPIRE,
 };
-const LONGEST_PROGRESS_MS = 3_600_000;
+const MAX_PROGRESS_MS = 3_600_000;
 const NOTHING = new Uint8Array(0);
-
-type UnaryHandlers = { [Name in KvMethod]: Unary<RequestOf<Name>, ResponseOf<Name>> };
 
 export function kvHandlers(
   shards: () => Shards,
@@ -41,17 +37,16 @@ export function kvHandlers(
     calls.unary(call, requestTimeout),
   ]);
   return {
-    ...(Object.fromEntries(unary) as UnaryHandlers),
-    scan: calls.pages((request: RequestOf<"scan">, context) => {
-      const limits = {
+    ...(Object.fromEntries(unary) as Pick<ContractHandlers, KvMethod>),
+    scan: calls.pages((request: RequestOf<"scan">, { signal, trace, memory }) =>
+      scanResponses(shards(), request, {
         timeoutMs: requestTimeout,
-        signal: context.signal,
-        trace: traceOf(context),
-        stream: context.memory,
-      };
-      return scanResponses(shards(), request, limits);
-    }),
-    watch: calls.watch((request: WatchRequest, signal, memory) =>
+        signal,
+        trace,
+        stream: memory,
+      }),
+    ),
+    watch: calls.watch((request: WatchRequest, { signal, memory }) =>
       watchResponses(shards(), request, signal, scanPageBytes, memory),
     ),
   };
@@ -89,8 +84,8 @@ async function* watchResponses(
   memory: Reservation | undefined,
 ): AsyncGenerator<WatchResponse, void, undefined> {
   const { progressIntervalMs, keysOnly } = request;
-  if (progressIntervalMs > LONGEST_PROGRESS_MS) {
-    throw invalidField("progress_interval_ms", `is more than ${LONGEST_PROGRESS_MS}`);
+  if (progressIntervalMs > MAX_PROGRESS_MS) {
+    throw invalidField("progress_interval_ms", `is more than ${MAX_PROGRESS_MS}`);
   }
   const { number } = router.keyspace(request.keyspace);
   const { keyspaceNumber = number } = request;

@@ -1,6 +1,6 @@
 /** QuotaService: sets and lists the quotas of keyspaces. */
 
-import type { QuotaServiceImplementation, SetQuotaRequest } from "@titan/proto";
+import type { SetQuotaRequest } from "@titan/proto";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { presentNodes } from "../../model/map/cluster-map.js";
@@ -8,7 +8,7 @@ import { setQuotaSchema } from "../../model/map/map-schema.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE } from "../admin/cluster-admin.js";
 import { requireOperationsLevel } from "../admin/raise-feature-level.js";
-import type { Calls } from "./calls.js";
+import type { Calls, ServiceHandlers } from "./calls.js";
 
 /** How long a change waits for a node to learn of it. */
 const SYNC_LIMITS = { timeoutMs: 1_000 };
@@ -16,7 +16,7 @@ const SYNC_LIMITS = { timeoutMs: 1_000 };
 export function createQuotaService(
   cluster: () => ClusterParts,
   calls: Calls,
-): QuotaServiceImplementation {
+): ServiceHandlers<"quota"> {
   return {
     setQuota: calls.write(async (request: SetQuotaRequest) => {
       await changeQuota(cluster(), request);

@@ -1,17 +1,16 @@
 /** The life of the connections to a port with TLS: handshakes, limits, and checking them again. */
 
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import {
-  createServer,
-  type DetailedPeerCertificate,
-  type SecureContext,
-  type SecureContextOptions,
-  type Server,
-  TLSSocket,
-} from "node:tls";
+import { createServer, type DetailedPeerCertificate, type Server, TLSSocket } from "node:tls";
 import type { Clock } from "@titan/platform";
 import type { TlsSettings } from "../../model/settings/tls-settings.js";
-import { type ClientCertificate, identify, nodeProblem } from "./certificates.js";
+import {
+  type Certificates,
+  type ClientCertificate,
+  identify,
+  nodeProblem,
+} from "./certificates.js";
 
 export interface ConnectionVerdict {
   readonly isPlaintext: boolean;
@@ -79,7 +78,7 @@ export class Handshakes {
   readonly #waiting = new Map<string, (socket: Socket) => void>();
 
   constructor(
-    options: SecureContextOptions,
+    options: Certificates["options"],
     protocol: { readonly alpn: string; readonly requestCert: boolean },
     onFailure: (reason: string) => void,
   ) {
@@ -103,12 +102,10 @@ export class Handshakes {
   }
 
   /** Applies to new connections. */
-  use(options: SecureContextOptions): void {
-    this.#server.setSecureContext(options);
-    if (options.allowPartialTrustChain !== true) return;
-    // `tls.Server` drops this option. Without the internal field, chains must reach a root.
-    const { _sharedCreds } = this.#server as { _sharedCreds?: SecureContext };
-    _sharedCreds?.context.setAllowPartialTrustChain?.();
+  use(options: Certificates["options"]): void {
+    // `tls.Server` ignores this option, so the authorities are marked as trust anchors instead.
+    const ca = options.allowPartialTrustChain ? options.ca.map(asTrustAnchor) : options.ca;
+    this.#server.setSecureContext({ ...options, ca });
   }
 
   /**
@@ -130,6 +127,21 @@ export class Handshakes {
       this.#server.emit("connection", raw);
     });
   }
+}
+
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+/** OpenSSL's trust settings in DER: `SEQUENCE { trust SEQUENCE { clientAuth } }`. */
+const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
+
+/** As `openssl x509 -addtrust clientAuth`: a client's chain may end at it, even if it is no root. */
+function asTrustAnchor(pem: string): string {
+  const { raw, keyUsage } = new X509Certificate(pem);
+  // OpenSSL does not check the extended key usage of a certificate with trust settings.
+  if (keyUsage?.includes(CLIENT_AUTH) === false) return pem;
+  const lines = Buffer.concat([raw, TRUSTED_FOR_CLIENTS])
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {

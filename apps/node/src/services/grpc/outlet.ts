@@ -1,25 +1,18 @@
 /**
  * Keeps the memory of answers reserved until the client has read them, and lets the budget cut off
- * a client that does not. This uses an internal field of grpc-js; without it only the bound is lost.
+ * a client that does not.
  */
 import { constants, type ServerHttp2Stream } from "node:http2";
-import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
-import { type Reservation, SMALL_BYTES, type Stallable } from "../../model/memory-budget.js";
-
-/** Where the answer to a unary call goes. */
-export interface AnswerOutlet {
-  /** Releases `memory` when the answer is sent or the client is gone. */
-  holdUntilClosed(memory: Reservation): void;
-}
-
-export const OUTLET_HEADER = "titan-internal-outlet";
+import type { Reservation, Stallable } from "../../model/memory-budget.js";
+import type { StreamOutlet } from "../rpc/calls.js";
+import { hasQueuedWrites } from "./internals.js";
 
 /** How many checks of the budget, at four per second, a message may stay unread. */
 const PATIENCE = { silent: 8, stream: 16, unary: 80 };
 /** A connection that sends less between two checks carries only pings and small answers. */
 const MOVING_BYTES = 16 * 1024;
 
-export class Outlet implements AnswerOutlet, Stallable {
+export class Outlet implements StreamOutlet, Stallable {
   owner = "";
   isSlow = false;
   readonly #stream: ServerHttp2Stream;
@@ -42,11 +35,6 @@ export class Outlet implements AnswerOutlet, Stallable {
     this.#stream = stream;
   }
 
-  static of(call: ServerInterceptingCallInterface): Outlet | undefined {
-    const { stream } = call as { readonly stream?: ServerHttp2Stream };
-    return stream && new Outlet(stream);
-  }
-
   get unsentBytes(): number {
     return this.#unsentBytes;
   }
@@ -55,13 +43,11 @@ export class Outlet implements AnswerOutlet, Stallable {
     if (this.#attach(memory)) memory.budget.supervise(this);
   }
 
-  /** `memory` is all that a stream holds. It is released when the stream closes. */
   beginStream(memory: Reservation): void {
     this.#patience = PATIENCE.stream;
     if (this.#attach(memory)) this.#unsentMemory = memory.part();
   }
 
-  /** Must be called for each message of a stream, before it is yielded. */
   sending(bytes: number): void {
     if (this.#unsentMemory === undefined) return;
     if (this.#unsent.push(bytes) === 1) this.#unsentMemory.budget.supervise(this);
@@ -79,7 +65,6 @@ export class Outlet implements AnswerOutlet, Stallable {
     this.#onSent?.();
   }
 
-  /** Resolves when at most `bytes` of a stream's messages are unsent, or the stream has closed. */
   async drained(bytes: number): Promise<void> {
     while (this.#unsentBytes > bytes) {
       await new Promise<void>((resolve) => {
@@ -129,53 +114,6 @@ export class Outlet implements AnswerOutlet, Stallable {
 /** A client that has paused one stream leaves the connection's window open and its socket empty. */
 function isSaturated(session: ServerHttp2Stream["session"]): boolean {
   if (session?.destroyed !== false) return false;
-  const { _handle } = session.socket as { readonly _handle?: { readonly writeQueueSize?: number } };
   const { remoteWindowSize = Infinity } = session.state;
-  return remoteWindowSize < MOVING_BYTES || (_handle?.writeQueueSize ?? 0) > 0;
-}
-
-/** A stream goes on reading while this much of it is unsent. */
-export const UNSENT_BYTES = 2 * SMALL_BYTES;
-
-/** nice-grpc gives a handler no access to its call, so a number in the metadata leads to it. */
-export class Outlets {
-  readonly #open = new Map<string, Outlet>();
-  #count = 0;
-
-  /** @param paths the methods that need an outlet */
-  interceptor(paths: ReadonlySet<string>): ServerInterceptor {
-    return ({ path, responseStream }, call) => {
-      if (paths.has(path)) this.#intercept(call, responseStream);
-      return call as ReturnType<ServerInterceptor>;
-    };
-  }
-
-  find(id: string | undefined): Outlet | undefined {
-    return id === undefined ? undefined : this.#open.get(id);
-  }
-
-  #intercept(call: ServerInterceptingCallInterface, isStream: boolean): void {
-    const { stream } = call as { readonly stream?: ServerHttp2Stream };
-    if (stream === undefined) return;
-    const outlet = new Outlet(stream);
-    const id = String((this.#count += 1));
-    this.#open.set(id, outlet);
-    stream.once("close", () => this.#open.delete(id));
-    const start = call.start.bind(call);
-    call.start = (listener) => {
-      const onReceiveMetadata = listener.onReceiveMetadata.bind(listener);
-      listener.onReceiveMetadata = (metadata) => {
-        metadata.set(OUTLET_HEADER, id);
-        onReceiveMetadata(metadata);
-      };
-      start(listener);
-    };
-    if (!isStream) return;
-    const sendMessage = call.sendMessage.bind(call);
-    call.sendMessage = (message, callback) =>
-      sendMessage(message, () => {
-        outlet.sent();
-        callback();
-      });
-  }
+  return remoteWindowSize < MOVING_BYTES || hasQueuedWrites(session.socket);
 }

@@ -3,18 +3,14 @@
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import {
-  type ConnectionInjector,
-  Server as GrpcJsServer,
-  ServerCredentials,
-  type ServerInterceptor,
-} from "@grpc/grpc-js";
+import type { ConnectionInjector } from "@grpc/grpc-js";
 import { posixCode } from "@titan/platform";
-import { type Server as NiceServer, Status } from "nice-grpc";
+import type { Server as NiceServer } from "nice-grpc";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
-import { richStatus } from "./rpc-error.js";
+import { toGrpcStatus } from "./grpc-status.js";
+import { type SentStatus, startWithoutPort } from "./internals.js";
 
 /** It is answered in plaintext too, because the gRPC probes of Kubernetes cannot use TLS. */
 const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
@@ -31,15 +27,6 @@ export class SecureGrpcPort {
     this.#tls = tls;
     this.#gate = tls.gate("h2", (socket, verdict) => this.#serve(socket, verdict));
   }
-
-  /** Answers the calls that their connection may not make, without starting a handler. */
-  readonly interceptor: ServerInterceptor = ({ path }, call) => {
-    const refusal = this.#refusalOf(path, call.getPeer());
-    if (refusal !== undefined) {
-      call.start = () => void refusal.then((answer) => call.sendStatus(answer));
-    }
-    return call as ReturnType<ServerInterceptor>;
-  };
 
   /** Listens on each address of the host that this machine has. @returns the port */
   async listen(server: NiceServer, address: string): Promise<number> {
@@ -95,7 +82,8 @@ export class SecureGrpcPort {
     return drain;
   }
 
-  #refusalOf(path: string, peer: string): ReturnType<typeof richStatus> | undefined {
+  /** The answer to a call that its connection may not make. */
+  refusalOf(path: string, peer: string): Promise<SentStatus> | undefined {
     const verdict = this.#tls.grpcConnections.get(peer);
     if (verdict === undefined) return refuse("the connection has ended");
     const message = verdict.refusal;
@@ -108,34 +96,11 @@ export class SecureGrpcPort {
 
 function refuse(message: string) {
   const reason = "UNAUTHENTICATED";
-  return richStatus({
-    status: Status[reason],
+  return toGrpcStatus({
+    status: reason,
     message,
     reason,
     metadata: { outcome: "not-applied", layer: "tls" },
     retryMs: undefined,
   });
-}
-
-/**
- * nice-grpc creates its grpc-js server in `listen`, binds it at once and never exposes it. So
- * `bindAsync` is replaced for that one synchronous step. Should that ever miss, the address is
- * invalid, and the start fails rather than serve plaintext.
- */
-async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
-  const { prototype } = GrpcJsServer;
-  // eslint-disable-next-line typescript/unbound-method -- it is only put back
-  const { bindAsync } = prototype;
-  let newInjector: (() => ConnectionInjector) | undefined;
-  prototype.bindAsync = function (this: GrpcJsServer, _address, _credentials, onBound) {
-    newInjector = () => this.createConnectionInjector(ServerCredentials.createInsecure());
-    onBound(null, 0);
-  };
-  const started = server.listen("ipv4:none");
-  prototype.bindAsync = bindAsync;
-  await started.catch((error: unknown) => {
-    if (newInjector !== undefined) throw error;
-  });
-  if (newInjector !== undefined) return newInjector;
-  throw new Error("TLS needs nice-grpc and Titan to share one @grpc/grpc-js: run npm dedupe");
 }

@@ -1,6 +1,6 @@
 /**
  * PipelineService: calls that arrive together in frames of one stream, and are answered together.
- * Calls under way and unread answers hold up the reading, and HTTP/2 then holds up the client. A
+ * Calls in flight and unread answers hold up the reading, and HTTP/2 then holds up the client. A
  * stopping node says so and refuses further calls, so the client knows the outcome of each.
  */
 import type {
@@ -8,23 +8,30 @@ import type {
   PipelineCall,
   PipelineRequest,
   PipelineResponse,
-  PipelineServiceImplementation,
   ShardLeader,
 } from "@titan/proto";
+import { Status } from "nice-grpc";
 import { invalidField, starting } from "../../model/kv/kv-error.js";
 import type { Reservation } from "../../model/memory-budget.js";
 import type { Router } from "../../routing/router.js";
-import { spare } from "./call-deadline.js";
-import { type Caller, type Calls, checkForm, type PipelineOutput, TOO_LARGE } from "./calls.js";
-import { bytesOfAnswer, type KvCall, type KvCallTable, type KvMethod } from "./kv-calls.js";
-import type { FailureStatus } from "./rpc-error.js";
+import { timeoutWithin } from "../rpc/call-deadline.js";
+import {
+  type Caller,
+  type Calls,
+  checkForm,
+  type PipelineOutput,
+  type ServiceHandlers,
+  TOO_LARGE,
+} from "../rpc/calls.js";
+import { bytesOfAnswer, type KvCall, type KvCallTable, type KvMethod } from "../rpc/kv-calls.js";
+import type { FailureStatus } from "../rpc/rpc-error.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
-/** The most calls of one stream that are under way, or whose answers wait for the client. */
-const MOST_CALLS = 4096;
+/** The most calls of one stream that are in flight, or whose answers wait for the client. */
+const MAX_CALLS = 4096;
 /** The most bytes of values in answers that wait for the client. */
-const MOST_WAITING_BYTES = 8 * 1024 * 1024;
+const MAX_WAITING_BYTES = 8 * 1024 * 1024;
 /** A get with a larger value would hold up the answers behind it, so the client asks apart. */
 const LARGEST_ANSWER_BYTES = 128 * 1024;
 /** What an answer takes beside its values. */
@@ -42,7 +49,7 @@ export function createPipelineService(
   current: () => PipelinedShards | undefined,
   calls: Calls,
   requestTimeoutMs: number,
-): PipelineServiceImplementation {
+): ServiceHandlers<"pipeline"> {
   return {
     pipeline: calls.duplex((requests, signal, caller, output) =>
       new PipelineStream({ current, calls, caller, requestTimeoutMs, ...output }).serve(
@@ -140,7 +147,7 @@ class PipelineStream {
 
   get #isFull(): boolean {
     const calls = this.#calls + this.#answers.length;
-    if (calls >= MOST_CALLS || this.#waitingBytes >= MOST_WAITING_BYTES) return true;
+    if (calls >= MAX_CALLS || this.#waitingBytes >= MAX_WAITING_BYTES) return true;
     const memory = this.#memory;
     return this.#answers.length > 0 && memory?.budget.hasRoom(memory.owner, true) === false;
   }
@@ -167,7 +174,7 @@ class PipelineStream {
     if (memory !== undefined && asked.$case === "getMany")
       memory.mostBytes = 2 * LARGEST_ANSWER_BYTES;
     const limits = {
-      timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
+      timeoutMs: timeoutWithin(timeoutMs || undefined, requestTimeoutMs),
       traceparent,
       memory,
       client: this.#client,
@@ -276,6 +283,12 @@ function toFailure({ status, message, reason, metadata, retryMs }: FailureStatus
   const details = Object.entries(metadata).map(([name, value]) => ({ name, value }));
   return {
     $case: "failure",
-    value: { status, message, reason, metadata: details, retryAfterMs: retryMs ?? 0 },
+    value: {
+      status: Status[status],
+      message,
+      reason,
+      metadata: details,
+      retryAfterMs: retryMs ?? 0,
+    },
   };
 }

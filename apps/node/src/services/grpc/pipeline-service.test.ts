@@ -1,20 +1,13 @@
-import {
-  type PipelineCall,
-  type PipelineRequest,
-  type PipelineResponse,
-  PipelineServiceDefinition,
-} from "@titan/proto";
-import { type CallContext, Metadata, Status } from "nice-grpc";
+import type { PipelineCall, PipelineRequest, PipelineResponse } from "@titan/proto";
+import { Status } from "nice-grpc";
 import { describe, expect, test } from "vitest";
-import { KvError } from "../../model/kv/kv-error.js";
-import { silentLogger } from "../../model/logger.js";
+import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
-import { Admission } from "./admission.js";
-import { Calls, withMalformedRequests } from "./calls.js";
-import type { KvCalls } from "./kv-calls.js";
+import { Admission } from "../rpc/admission.js";
+import type { KvCalls } from "../rpc/kv-calls.js";
 import { createPipelineService } from "./pipeline-service.js";
-import { RpcErrors } from "./rpc-error.js";
 
 type Frames = AsyncIterator<PipelineResponse>;
 
@@ -26,11 +19,6 @@ function rig(
 ) {
   const answers = budget && { budget, valueBytes: 1_000_000, responseBytes: 1_000_000 };
   const admission = new Admission({ ...LIMITS, ...(answers && { answers }) });
-  const errors = new RpcErrors({
-    logger: silentLogger,
-    nextIncident: () => "incident",
-    onStoreFailed: () => undefined,
-  });
   const state = { begun: 0, isOpen: true, leader: undefined as number | undefined };
   const kvCalls = {
     get: {
@@ -44,7 +32,7 @@ function rig(
   } as unknown as KvCalls;
   const router = { leaderElsewhere: () => state.leader };
   const current = () => (state.isOpen ? { kvCalls, router } : undefined);
-  const service = createPipelineService(current, new Calls(admission, errors), 1_000);
+  const service = createPipelineService(current, unrestrictedCalls(admission), 1_000);
   const client = new AbortController();
   const requests: unknown[] = [];
   let isEnded = false;
@@ -61,7 +49,7 @@ function rig(
       }
     }
   }
-  const context = { peer: "client", trailer: Metadata(), signal: client.signal } as CallContext;
+  const context = { ...CLIENT, method: "pipeline", signal: client.signal } as const;
   const responses = service.pipeline(sent(), context);
   const frames = responses[Symbol.asyncIterator]() as Frames;
   const send = (...calls: Partial<PipelineCall>[]): void => {
@@ -221,8 +209,7 @@ test("calls that wait for memory read nothing once their client is gone", async 
 
 test("a pipeline fails with a status of ours for what it cannot read", async () => {
   const { frames, requests, end } = rig();
-  const { methods } = withMalformedRequests(PipelineServiceDefinition);
-  requests.push(methods.pipeline.requestType.decode(Uint8Array.of(0xff)));
+  requests.push(invalidField("request", "malformed message"));
   end();
-  await expect(frames.next()).rejects.toMatchObject({ code: Status.INVALID_ARGUMENT });
+  await expect(frames.next()).rejects.toMatchObject({ failure: { status: "INVALID_ARGUMENT" } });
 });

@@ -1,33 +1,30 @@
 /** The gRPC server: which services, which bounds, where it listens, how it stops. */
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import type { Http2Stream } from "node:http2";
 import { isIP, type Socket } from "node:net";
-import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
-import { allowPingsWhileDraining, reasonOf } from "@titan/platform";
+import { setLogger } from "@grpc/grpc-js";
+import { reasonOf } from "@titan/platform";
 import { HealthDefinition, type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
-import { createServer, type ServiceImplementation } from "nice-grpc";
+import { type CallContext, createServer, type Server } from "nice-grpc";
+import { invalidField } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import type { MemoryBudget } from "../../model/memory-budget.js";
 import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
+import type { ContractHandlers, MethodName, StreamContext } from "../rpc/calls.js";
+import { CallError } from "../rpc/rpc-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
-import { tellTimeLeft } from "./call-deadline.js";
-import { type MethodName, type Unary, withMalformedRequests } from "./calls.js";
-import { answerDirectly } from "./direct-unary.js";
+import { GrpcCall, type GrpcCallDeps, OUTLET_HEADER, type Route } from "./grpc-call.js";
+import { toServerError } from "./grpc-status.js";
 import type { HealthState } from "./health-service.js";
-import { OUTLET_HEADER, Outlets } from "./outlet.js";
+import { checkInternals, unwrapBindError } from "./internals.js";
 import { reflectionService } from "./reflection-service.js";
-import { boundUploads, explainOversizedRequests } from "./request-bounds.js";
+import { requestBounds } from "./request-bounds.js";
 import { SecureGrpcPort } from "./secure-grpc-port.js";
 
-/** A handler for each method of the contract. All must be made by `Calls`, which checks access. */
-export type ContractHandlers = ServiceImplementation<{
-  name: string;
-  fullName: string;
-  methods: Methods;
-}>;
+type MethodEntry = [MethodName, Methods[MethodName]];
+type StreamHandler = (request: unknown, context: StreamContext) => AsyncIterable<unknown>;
 
 export interface GrpcServer {
   /** `HOST:PORT` with the actual port. */
@@ -43,20 +40,6 @@ export interface GrpcServer {
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
-/** The methods with values in their answers, except those that `answerDirectly` serves. */
-const WITH_OUTLETS: ReadonlySet<string> = new Set<MethodName>([
-  "scan",
-  "watch",
-  "pipeline",
-  "readPin",
-]);
-
-/** grpc-js exposes a connection's session only through an internal field of its calls. */
-const keepAliveWhileDraining: ServerInterceptor = (_method, call) => {
-  allowPingsWhileDraining((call as { readonly stream?: Http2Stream }).stream?.session);
-  return call as ReturnType<ServerInterceptor>;
-};
-
 export async function listenGrpc(
   address: string,
   handlers: ContractHandlers,
@@ -64,19 +47,18 @@ export async function listenGrpc(
   settings: Settings,
   { uploads, tls }: { readonly uploads: MemoryBudget; readonly tls: NodeTls | undefined },
 ): Promise<GrpcServer> {
+  checkInternals();
   const messageBytes = maxMessageBytes(settings);
   const secure = tls && new SecureGrpcPort(tls);
-  const outlets = new Outlets();
+  const routes = new Map<string, Route>();
+  const deps: GrpcCallDeps = {
+    routes,
+    bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
+    outlets: new Map(),
+    refusalOf: (path, peer) => secure?.refusalOf(path, peer),
+  };
   const server = createServer({
-    interceptors: [
-      keepAliveWhileDraining,
-      await explainOversizedRequests(messageBytes),
-      await boundUploads(uploads, settings.requestTimeout),
-      outlets.interceptor(pathsOf(WITH_OUTLETS)),
-      tellTimeLeft(Date.now),
-      answerDirectly(handlers),
-      ...(secure === undefined ? [] : [secure.interceptor]),
-    ],
+    interceptors: [(method, call) => new GrpcCall(deps, method, call)],
     "grpc.max_receive_message_length": messageBytes,
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": settings.maxStreamsPerConnection,
@@ -85,7 +67,18 @@ export async function listenGrpc(
     // Channelz would keep statistics for each call and message, which nobody reads.
     "grpc.enable_channelz": 0,
   });
-  addServices(server, handlers, outlets);
+  for (const service of Object.values(SERVICES)) {
+    const methods: Record<string, unknown> = {};
+    const streams: Record<string, unknown> = {};
+    for (const [method, definition] of Object.entries(service.methods) as MethodEntry[]) {
+      const handle = definition.responseStream ? undefined : (handlers[method] as Route["handle"]);
+      routes.set(`/${service.fullName}/${definition.name}`, { method, handle });
+      methods[method] = { ...definition, requestType: refusingMalformed(definition.requestType) };
+      // nice-grpc wants a handler for unary methods too, although `GrpcCall` answers those.
+      streams[method] = handle ?? streamHandler(method, handlers[method] as StreamHandler, deps);
+    }
+    server.add({ ...service, methods } as never, streams as never);
+  }
   server.add(HealthDefinition, health.service());
   server.add(ServerReflectionDefinition, reflectionService);
   const sockets = new ServerSockets(address);
@@ -109,9 +102,7 @@ export async function listenGrpc(
 }
 
 function cannotListen(address: string, cause: unknown): NodeError {
-  const message = reasonOf(cause);
-  // grpc-js wraps the system's message: "No address added … errors: [listen …]".
-  const why = /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
+  const why = unwrapBindError(reasonOf(cause));
   const advice = why.includes("EADDRINUSE")
     ? "another server is using the address: stop it, or choose another address with --grpc-addr"
     : "choose an address of this machine with --grpc-addr";
@@ -119,7 +110,7 @@ function cannotListen(address: string, cause: unknown): NodeError {
 }
 
 async function stop(
-  server: ReturnType<typeof createServer>,
+  server: Server,
   secure: SecureGrpcPort | undefined,
   timeoutMs: number,
 ): Promise<boolean> {
@@ -134,33 +125,32 @@ async function stop(
   return isDrained;
 }
 
-function pathsOf(names: ReadonlySet<string>): Set<string> {
-  const paths = Object.values(SERVICES).flatMap(({ fullName, methods }) =>
-    Object.entries<{ readonly name: string }>(methods)
-      .filter(([method]) => names.has(method))
-      .map(([, { name }]) => `/${fullName}/${name}`),
-  );
-  return new Set(paths);
+/**
+ * Turns malformed bytes into a request that is refused with `FIELD_INVALID`. gRPC itself would
+ * answer with a bare INTERNAL, as if the server had failed.
+ */
+function refusingMalformed(requestType: { decode(bytes: Uint8Array): unknown }): object {
+  const decode = (bytes: Uint8Array): unknown => {
+    try {
+      return requestType.decode(bytes);
+    } catch (error) {
+      return invalidField("request", `malformed message: ${reasonOf(error)}`);
+    }
+  };
+  return { ...requestType, decode };
 }
 
-/** Adds all services, and puts the name of the method into each call's context for `Calls`. */
-function addServices(
-  server: ReturnType<typeof createServer>,
-  handlers: ContractHandlers,
-  outlets: Outlets,
-): void {
-  for (const definition of Object.values(SERVICES)) {
-    const named = Object.keys(definition.methods).map((method) => {
-      const handle = handlers[method as MethodName] as Unary<unknown, unknown>;
-      const hasOutlet = WITH_OUTLETS.has(method);
-      const withName: typeof handle = (request, context) => {
-        const outlet = hasOutlet ? outlets.find(context.metadata.get(OUTLET_HEADER)) : undefined;
-        return handle(request, Object.assign(context, { method, outlet }));
-      };
-      return [method, withName] as const;
-    });
-    server.add(withMalformedRequests(definition), Object.fromEntries(named) as never);
-  }
+function streamHandler(method: MethodName, handle: StreamHandler, { outlets }: GrpcCallDeps) {
+  return async function* stream(request: unknown, context: CallContext) {
+    const outlet = outlets.get(context.metadata.get(OUTLET_HEADER) ?? "");
+    try {
+      yield* handle(request, { ...context, method, outlet });
+    } catch (error) {
+      throw error instanceof CallError
+        ? await toServerError(error.failure, context.trailer)
+        : error;
+    }
+  };
 }
 
 /**

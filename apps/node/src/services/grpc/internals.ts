@@ -1,0 +1,140 @@
+/**
+ * All that the server uses of grpc-js and Node beyond their public APIs, because they offer no
+ * supported way. grpc-js is pinned, {@link checkInternals} runs at start-up, and
+ * `internals.test.ts` and `grpc-call.test.ts` fail when a new version changes any of it.
+ */
+import { EventEmitter } from "node:events";
+import type { ServerHttp2Stream } from "node:http2";
+import { createRequire } from "node:module";
+import type { Socket } from "node:net";
+import * as ownGrpc from "@grpc/grpc-js";
+import * as ownCalls from "@grpc/grpc-js/build/src/server-interceptors.js";
+import { allowPingsWhileDraining } from "@titan/platform";
+import { ChannelCredentials, type Server as NiceServer } from "nice-grpc";
+import { NodeError } from "../../model/node-error.js";
+
+export type BaseCall = ownGrpc.ServerInterceptingCallInterface;
+export type SentStatus = Parameters<BaseCall["sendStatus"]>[0];
+
+interface Decoder {
+  write(data: Buffer): readonly Buffer[];
+  readonly readMessageSize: number;
+  readonly readMessageRemaining: number;
+  readPartialMessage: Buffer[];
+}
+
+interface CallObserver {
+  /** Request bytes have arrived. @param hasCompleted whether they completed a message */
+  onData(hasCompleted: boolean): void;
+  /** The call is ending without metadata, as when grpc-js itself ends it.
+   * @returns what to send instead, if anything */
+  onOwnStatus(sent: SentStatus): SentStatus | undefined;
+}
+
+/** The parts of a call that interceptors cannot see: its HTTP/2 stream and incomplete requests. */
+export class CallInternals {
+  readonly stream: ServerHttp2Stream;
+  readonly #decoder: Decoder;
+
+  /** @param call as the first interceptor receives it */
+  constructor(call: BaseCall, observer: CallObserver) {
+    const { stream, decoder } = call as BaseCall & { stream: ServerHttp2Stream; decoder: Decoder };
+    this.stream = stream;
+    this.#decoder = decoder;
+    allowPingsWhileDraining(stream.session);
+    const write = decoder.write.bind(decoder);
+    decoder.write = (data) => {
+      const messages = write(data);
+      observer.onData(messages.length > 0);
+      return messages;
+    };
+    // Its own statuses pass no interceptor. Unlike the failures of handlers, they have no metadata.
+    const sendStatus = call.sendStatus.bind(call);
+    call.sendStatus = (sent) => {
+      const status = sent.metadata ? sent : observer.onOwnStatus(sent);
+      if (status !== undefined) sendStatus(status);
+    };
+  }
+
+  /** The announced size of the message that is being received. */
+  get messageBytes(): number {
+    return this.#decoder.readMessageSize;
+  }
+
+  get missingBytes(): number {
+    return this.#decoder.readMessageRemaining;
+  }
+
+  /** Frees an incomplete message and ignores further data, even while the stream stays open. */
+  discard(): void {
+    this.#decoder.readPartialMessage = [];
+    this.#decoder.write = () => [];
+  }
+}
+
+/** @throws NodeError if the memory of requests and answers could not be bounded */
+export function checkInternals(): void {
+  const stream = Object.assign(new EventEmitter(), { pause: () => undefined });
+  let cause: unknown;
+  try {
+    const { BaseServerInterceptingCall } = inUse(ownCalls, "/build/src/server-interceptors.js");
+    const call = new BaseServerInterceptingCall(stream as never, {}, null, {} as never, {});
+    const seen: unknown[] = [];
+    const internals: CallInternals = new CallInternals(call, {
+      onData: () => seen.push(internals.messageBytes, internals.missingBytes),
+      onOwnStatus: () => undefined,
+    });
+    // The first byte of a message of three.
+    stream.emit("data", Buffer.of(0, 0, 0, 0, 3, 0));
+    const { readPartialMessage } = Reflect.get(call, "decoder") as Decoder;
+    if ([...seen, readPartialMessage.length].join() === "3,2,1") return;
+  } catch (error) {
+    cause = error;
+  }
+  const message =
+    "the installed @grpc/grpc-js is not supported, so the memory of calls cannot be bounded: " +
+    "make nice-grpc use the version that @titan/node depends on (npm dedupe, or an override)";
+  throw new NodeError("NODE_CONFIG_INVALID", message, { cause });
+}
+
+/** A module of the grpc-js that nice-grpc uses, which an installer may have made a second copy. */
+function inUse<Module>(own: Module, path: string): Module {
+  if (ChannelCredentials === ownGrpc.ChannelCredentials) return own;
+  const niceGrpc = createRequire(import.meta.url).resolve("nice-grpc");
+  return createRequire(niceGrpc)(`@grpc/grpc-js${path}`) as Module;
+}
+
+/**
+ * nice-grpc creates its grpc-js server in `listen`, binds it at once and never exposes it. So
+ * `bindAsync` is replaced for that one synchronous step. Should that ever miss, the address is
+ * invalid, and the start fails rather than serve plaintext. The certificate providers of grpc-js
+ * are no alternative: they cannot serve plaintext on the same port, or tell a client why its
+ * certificate is refused.
+ */
+export async function startWithoutPort(
+  server: NiceServer,
+): Promise<() => ownGrpc.ConnectionInjector> {
+  const { Server, ServerCredentials } = inUse(ownGrpc, "");
+  // eslint-disable-next-line typescript/unbound-method -- it is only put back
+  const { bindAsync } = Server.prototype;
+  const servers: ownGrpc.Server[] = [];
+  Server.prototype.bindAsync = function (this: ownGrpc.Server, _address, _credentials, onBound) {
+    servers.push(this);
+    onBound(null, 0);
+  };
+  const started = server.listen("ipv4:none");
+  Server.prototype.bindAsync = bindAsync;
+  await started;
+  return () =>
+    (servers[0] as ownGrpc.Server).createConnectionInjector(ServerCredentials.createInsecure());
+}
+
+/** The system's message within that of grpc-js: "No address added … errors: [listen …]". */
+export function unwrapBindError(message: string): string {
+  return /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
+}
+
+/** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */
+export function hasQueuedWrites(socket: Socket): boolean {
+  return ((socket as { _handle?: { writeQueueSize?: number } })._handle?.writeQueueSize ?? 0) > 0;
+}
