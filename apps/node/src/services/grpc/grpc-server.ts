@@ -2,7 +2,7 @@
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
-import { setLogger } from "@grpc/grpc-js";
+import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
 import { reasonOf } from "@titan/platform";
 import { HealthDefinition, type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
 import { type CallContext, createServer, type Server } from "nice-grpc";
@@ -57,8 +57,9 @@ export async function listenGrpc(
     outlets: new Map(),
     refusalOf: (path, peer) => secure?.refusalOf(path, peer),
   };
+  const intercept: ServerInterceptor = (method, call) => new GrpcCall(deps, method, call);
   const server = createServer({
-    interceptors: [(method, call) => new GrpcCall(deps, method, call)],
+    interceptors: [intercept],
     "grpc.max_receive_message_length": messageBytes,
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": settings.maxStreamsPerConnection,
