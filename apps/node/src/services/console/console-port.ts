@@ -1,13 +1,10 @@
 /** The console's listener: TLS, and the limits on connections and request bodies. */
 
-import { once } from "node:events";
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
-import { reasonOf } from "@titan/platform";
+import type { Socket } from "node:net";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
-import { NodeError } from "../../model/node-error.js";
-import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import { listenHttp } from "../monitoring/http-port.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
 
@@ -42,13 +39,9 @@ export class ConsolePort {
 
   /** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
   async listen(address: string, logger: Logger): Promise<string> {
-    const { host, port } = splitAddress(address);
-    await once(this.#server.listen(port, hostOf(address)), "listening").catch((cause: unknown) => {
-      const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another --console-addr`;
-      throw new NodeError("NODE_ADDRESS", message, { cause });
-    });
+    const bound = await listenHttp(this.#server, address, "--console-addr");
     this.#server.on("error", (error) => logger.warn({ error }, "a console connection was lost"));
-    return `${host}:${(this.#server.address() as AddressInfo).port}`;
+    return bound;
   }
 
   /** Makes a connection the last one to be closed for room. */

@@ -102,10 +102,8 @@ export class WebConsole {
     // Only the end of the path counts, so a proxy may pass its subpath on or remove it.
     const [name = "", parent] = (request.url?.split("?")[0] ?? "").split("/").reverse();
     const isApi = parent === "api" && name !== "" && !name.includes(".");
-    const { tls } = this.#deps;
-    const tlsRefusal = tls?.refusalOf(request.socket);
-    if (tlsRefusal !== undefined) tls?.noteRefusal(tlsRefusal, request.socket.remoteAddress);
-    const message = tlsRefusal ?? this.#sameOrigin.refusalOf(request.headers);
+    const message =
+      this.#deps.tls?.refusalOf(request.socket) ?? this.#sameOrigin.refusalOf(request.headers);
     if (message !== undefined) {
       if (isApi) this.#fail(response, new KvError({ code: "PERMISSION_DENIED", message }));
       else sendText(response, 403, message);

@@ -92,10 +92,8 @@ class PipelineStream {
     requests: AsyncIterable<PipelineRequest>,
     signal: AbortSignal,
   ): AsyncGenerator<PipelineResponse, void, undefined> {
-    const {
-      calls: { stopping },
-      outlet,
-    } = this.#deps;
+    const { calls, outlet } = this.#deps;
+    const { stopping } = calls;
     const wake = (): void => this.#wake();
     for (const one of [signal, stopping]) one.addEventListener("abort", wake);
     this.#read(requests).catch((error: unknown) => {
@@ -158,15 +156,9 @@ class PipelineStream {
     const { current, calls, caller, requestTimeoutMs } = this.#deps;
     const shards = current();
     this.#calls += 1;
-    if (asked === undefined) {
-      this.#finish({
-        id,
-        answer: toFailure(calls.describe(invalidField("call", "must be set exactly once"))),
-      });
-      return;
-    }
-    if (shards === undefined) {
-      this.#finish({ id, answer: toFailure(calls.describe(starting())) });
+    if (asked === undefined || shards === undefined) {
+      const error = asked ? starting() : invalidField("call", "must be set exactly once");
+      this.#finish({ id, answer: toFailure(calls.describe(error)) });
       return;
     }
     const memory = calls.reserve(caller.address);
@@ -182,7 +174,7 @@ class PipelineStream {
         asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
     };
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
-    void calls.pipelined(asked.$case, caller, call, asked.value, limits).then((result) => {
+    void calls.run(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
       else {
         const reply = toReply(id, asked.$case, result.answer);

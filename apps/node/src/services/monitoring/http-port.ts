@@ -6,7 +6,12 @@
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { type AddressInfo, createServer as createListener, type Socket } from "node:net";
+import {
+  type AddressInfo,
+  createServer as createListener,
+  type Server,
+  type Socket,
+} from "node:net";
 import { type Clock, reasonOf } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
@@ -63,21 +68,26 @@ export async function openHttpPort(address: string, deps: HttpPortDeps): Promise
     });
     http.emit("connection", socket);
   });
-  const { host, port } = splitAddress(address);
-  listener.listen(port, hostOf(address));
-  await once(listener, "listening").catch((cause: unknown) => {
-    const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another --http-addr`;
-    throw new NodeError("NODE_ADDRESS", message, { cause });
-  });
+  const bound = await listenHttp(listener, address, "--http-addr");
   listener.on("error", (error) => deps.logger.warn({ error }, "an HTTP connection was lost"));
   return {
-    address: `${host}:${(listener.address() as AddressInfo).port}`,
+    address: bound,
     close: () =>
       new Promise((resolve) => {
         listener.close(() => resolve());
         for (const socket of sockets) drop(socket);
       }),
   };
+}
+
+/** @returns `HOST:PORT` with the actual port @throws NodeError `NODE_ADDRESS` */
+export async function listenHttp(server: Server, address: string, flag: string): Promise<string> {
+  const { host, port } = splitAddress(address);
+  await once(server.listen(port, hostOf(address)), "listening").catch((cause: unknown) => {
+    const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another ${flag}`;
+    throw new NodeError("NODE_ADDRESS", message, { cause });
+  });
+  return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
 async function answer(request: IncomingMessage, response: ServerResponse, deps: HttpPortDeps) {
@@ -98,10 +108,7 @@ async function pageOf(
 ): Promise<Page> {
   const path = request.url?.replace(ORIGIN, "").split("?")[0] ?? "";
   const refusal = OPEN_PATHS.has(path) ? undefined : tls?.refusalOf(request.socket);
-  if (refusal !== undefined) {
-    tls?.noteRefusal(refusal, request.socket.remoteAddress);
-    return { status: 403, body: `${refusal}\n` };
-  }
+  if (refusal !== undefined) return { status: 403, body: `${refusal}\n` };
   const page = pages.get(path);
   if (page === undefined) {
     return { status: 404, body: `This port serves ${[...pages.keys()].join(", ")}.\n` };

@@ -120,7 +120,7 @@ interface StreamScope extends Pick<RequestScope, "trace"> {
 }
 
 /** The answer or failure of a call, as a value. */
-type PipelinedResult<Answer> =
+type CallResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 
@@ -212,17 +212,6 @@ export class Calls {
     );
   }
 
-  /** Runs a call of a pipeline. Never rejects. The caller releases the memory of `limits`. */
-  pipelined<Request, Response>(
-    method: MethodName,
-    caller: Caller,
-    call: KvCall<Request, Response>,
-    request: Request,
-    limits: CallScope,
-  ): Promise<PipelinedResult<Response>> {
-    return this.#run(method, caller, call, request, limits);
-  }
-
   /** How clients are told of an error of a call that may have been a write. */
   describe(error: unknown): FailureStatus {
     return this.#errors.describe(error, "write");
@@ -266,7 +255,7 @@ export class Calls {
 
   /**
    * Streams in both directions. `serve` checks the form of what comes, passes each call in it to
-   * {@link Calls.pipelined}, and ends when its signal aborts.
+   * {@link Calls.run}, and ends when its signal aborts.
    */
   duplex<Request, Response>(
     serve: (
@@ -315,7 +304,7 @@ export class Calls {
       const { method } = context;
       const caller = this.#callerOf(context);
       const memory = isOnKeys ? this.reserve(context.peer) : undefined;
-      const result = await this.#run(method, caller, work, request, givenBy(context, memory));
+      const result = await this.run(method, caller, work, request, givenBy(context, memory));
       if (result.type === "failure") {
         memory?.release();
         caller.audit(method, request, result.failure.reason, result.failure);
@@ -334,13 +323,14 @@ export class Calls {
     };
   }
 
-  async #run<Request, Response, Given>(
+  /** Runs one call, such as one of a pipeline, whose caller releases its memory. Never rejects. */
+  async run<Request, Response, Given>(
     method: MethodName,
     caller: Caller,
     work: Work<Request, Response, Given>,
     request: Request,
     given: Given,
-  ): Promise<PipelinedResult<Response>> {
+  ): Promise<CallResult<Response>> {
     const call = beginCall(this.#monitor, method, caller, request, given);
     const recent = work.kind === "read" ? this.#recent?.read : this.#recent?.write;
     const startMs = recent?.nowMs() ?? 0;

@@ -119,9 +119,11 @@ export class NodeTls {
     return this.grpcConnections.get(peer)?.certificate;
   }
 
-  /** Why a request to a server of {@link NodeTls.secureHttp} must be refused. */
+  /** Why a request to a server of {@link NodeTls.secureHttp} must be refused. Counts it. */
   refusalOf(socket: Socket): string | undefined {
-    return judgeConnection(socket, this.#settings).refusal;
+    const { refusal } = judgeConnection(socket, this.#settings);
+    if (refusal !== undefined) this.noteRefusal(refusal, socket.remoteAddress);
+    return refusal;
   }
 
   stats(): TlsStats {
