@@ -10,6 +10,8 @@ export interface TestCertificateOptions {
   readonly days?: readonly [number, number];
   /** Whether servers may use it too. @default false */
   readonly isServer?: boolean;
+  /** Whether clients may use it. @default true */
+  readonly isClient?: boolean;
   readonly isSelfSigned?: boolean;
   /** Makes an intermediate CA. With `isServer: false`, it may only sign for clients. */
   readonly isAuthority?: boolean;
@@ -82,6 +84,10 @@ async function sign(name: string, options: TestCertificateOptions, root?: Signed
   const self = { subject: `CN=${name}`, key: keys.privateKey };
   const issuer = root === undefined || isSelfSigned ? self : root;
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
+  const usages = [
+    ...(options.isClient === false ? [] : [clientAuth]),
+    ...(isServer ? [serverAuth] : []),
+  ];
   const names = hosts.map((value) => ({ type: isIP(value) > 0 ? "ip" : "dns", value }) as const);
   const certificate = await x509.X509CertificateGenerator.create({
     subject: self.subject,
@@ -94,7 +100,7 @@ async function sign(name: string, options: TestCertificateOptions, root?: Signed
     extensions: [
       root === undefined
         ? new x509.BasicConstraintsExtension(true, undefined, true)
-        : new x509.ExtendedKeyUsageExtension(isServer ? [clientAuth, serverAuth] : [clientAuth]),
+        : new x509.ExtendedKeyUsageExtension(usages),
       ...(options.isAuthority ? [new x509.BasicConstraintsExtension(true, 0, true)] : []),
       ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
     ],

@@ -28,7 +28,7 @@ async function open(handle?: Route["handle"], headers: object = {}) {
   const answers: string[] = [];
   let resolve: (ending: Ending) => void;
   const ended = new Promise<Ending>((onEnd) => (resolve = onEnd));
-  const end = (sent: Record<string, unknown>): void => {
+  const end = (sent: Record<string, string | number>): void => {
     if (sent["grpc-status"] === undefined) return;
     const details = Buffer.from(String(sent["grpc-status-details-bin"] ?? ""), "base64").toString();
     resolve({

@@ -1,6 +1,6 @@
 /** Failures as gRPC statuses with google.rpc details. */
 
-import { Metadata as GrpcMetadata, type StatusObject } from "@grpc/grpc-js";
+import { Metadata as GrpcMetadata, status as GrpcStatus, type StatusObject } from "@grpc/grpc-js";
 import { ERROR_DOMAIN } from "@titan/proto";
 import { type CallContext, Metadata, Status } from "nice-grpc";
 import {
@@ -17,11 +17,10 @@ const DETAILS_KEY = "grpc-status-details-bin";
 /** A failure as grpc-js sends it. */
 export async function toGrpcStatus(failure: FailureStatus): Promise<StatusObject> {
   const trailer = Metadata();
-  const { code, details } = await toServerError(failure, trailer);
+  await toServerError(failure, trailer);
   const metadata = new GrpcMetadata();
   for (const bytes of trailer.getAll(DETAILS_KEY)) metadata.set(DETAILS_KEY, Buffer.from(bytes));
-  // The two libraries have an enumeration each, with the same numbers.
-  return { code: code as number, details, metadata };
+  return { code: GrpcStatus[failure.status], details: failure.message, metadata };
 }
 
 /** A failure as nice-grpc sends it. Its details are put into `trailer`. */

@@ -147,7 +147,7 @@ export interface PipelineOutput {
 interface Work<Request, Response, Given> {
   readonly kind: "read" | "write";
   weigh?(request: Request): number;
-  serve(request: Request, given: Given, caller: Caller): Response | Promise<Response>;
+  serve(request: Request, given: Given): Response | Promise<Response>;
 }
 
 /** Makes handlers, by wrapping the functions that serve calls. */
@@ -191,7 +191,7 @@ export class Calls {
 
   /** An administrative write, whose request is too small to be weighed. */
   write<Request, Response>(
-    serve: (request: Request, context: UnaryContext, caller: Caller) => Promise<Response>,
+    serve: (request: Request, context: UnaryContext) => Promise<Response>,
   ): Unary<Request, Response> {
     return this.#unary({ kind: "write", weigh: () => 0, serve }, (context) => context);
   }
@@ -350,7 +350,7 @@ export class Calls {
         const scope = withTrace(given, call);
         const { memory } = scope as Partial<RequestScope>;
         const answer = await (!(memory instanceof Reservation)
-          ? work.serve(request, scope, caller)
+          ? work.serve(request, scope)
           : this.#serveWithin(
               memory,
               method,

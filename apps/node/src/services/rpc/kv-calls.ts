@@ -39,7 +39,7 @@ export interface Shards {
 /** How a call is served. It fails with a `KvError`. */
 export interface KvCall<Request, Response> {
   readonly kind: "read" | "write";
-  /** Bytes that the request holds while it is under way. */
+  /** Bytes that the request holds while it is in flight. */
   weigh(request: Request): number;
   serve(request: Request, limits: RequestScope): Promise<Response>;
 }
@@ -57,8 +57,8 @@ export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
 /** What a result takes beside its value. */
 const RESULT_BYTES = 24;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
-const LEAST_SESSION_IDLE_MS = 1_000;
-const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
+const MIN_SESSION_IDLE_MS = 1_000;
+const MAX_SESSION_IDLE_MS = 24 * 3_600_000;
 
 /** One field for each method of the contract: the compiler asks for a missing one. */
 export class KvCalls implements KvCallTable {
@@ -313,10 +313,10 @@ function refuseContext(quorum: PutRequest["quorum"]): void {
 }
 
 function toIdleTimeout(askedMs: number): number {
-  if (askedMs > LONGEST_SESSION_IDLE_MS) {
-    throw invalidField("idle_timeout_ms", `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`);
+  if (askedMs > MAX_SESSION_IDLE_MS) {
+    throw invalidField("idle_timeout_ms", `${askedMs} is more than ${MAX_SESSION_IDLE_MS}`);
   }
-  return askedMs === 0 ? DEFAULT_SESSION_IDLE_MS : Math.max(LEAST_SESSION_IDLE_MS, askedMs);
+  return askedMs === 0 ? DEFAULT_SESSION_IDLE_MS : Math.max(MIN_SESSION_IDLE_MS, askedMs);
 }
 
 function bytesOfKey(request: { readonly key: Uint8Array }): number {

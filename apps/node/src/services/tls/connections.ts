@@ -135,9 +135,9 @@ const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 
 /** As `openssl x509 -addtrust clientAuth`: a client's chain may end at it, even if it is no root. */
 function asTrustAnchor(pem: string): string {
-  const { raw, keyUsage } = new X509Certificate(pem);
+  const { raw, ext_key_usage: usages } = new X509Certificate(pem).toLegacyObject();
   // OpenSSL does not check the extended key usage of a certificate with trust settings.
-  if (keyUsage?.includes(CLIENT_AUTH) === false) return pem;
+  if (usages?.includes(CLIENT_AUTH) === false) return pem;
   const lines = Buffer.concat([raw, TRUSTED_FOR_CLIENTS])
     .toString("base64")
     .replace(/.{1,64}/g, "$&\n");
