@@ -5,14 +5,9 @@ import { StreamDecoder } from "@grpc/grpc-js/build/src/stream-decoder.js";
 import { HealthDefinition } from "@titan/proto";
 import { createChannel, createClient, createServer } from "nice-grpc";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { hasQueuedWrites } from "../../model/node-internals.js";
 import { HealthState } from "./health-service.js";
-import {
-  CallInternals,
-  checkInternals,
-  hasQueuedWrites,
-  startWithoutPort,
-  unwrapBindError,
-} from "./internals.js";
+import { CallInternals, checkInternals, startWithoutPort, unwrapBindError } from "./internals.js";
 
 async function listen(server: ReturnType<typeof createTcpServer>): Promise<number> {
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -1,12 +1,11 @@
 /**
- * All that the server uses of grpc-js and Node beyond their public APIs, because they offer no
+ * All that the server uses of grpc-js beyond its public API, because it offers no
  * supported way. grpc-js is pinned, {@link checkInternals} runs at start-up, and
  * `internals.test.ts` and `grpc-call.test.ts` fail when a new version changes any of it.
  */
 import { EventEmitter } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
 import { createRequire } from "node:module";
-import type { Socket } from "node:net";
 import * as ownGrpc from "@grpc/grpc-js";
 import * as ownCalls from "@grpc/grpc-js/build/src/server-interceptors.js";
 import { allowPingsWhileDraining } from "@titan/platform";
@@ -132,9 +131,4 @@ export async function startWithoutPort(
 /** The system's message within that of grpc-js: "No address added … errors: [listen …]". */
 export function unwrapBindError(message: string): string {
   return /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
-}
-
-/** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */
-export function hasQueuedWrites(socket: Socket): boolean {
-  return ((socket as { _handle?: { writeQueueSize?: number } })._handle?.writeQueueSize ?? 0) > 0;
 }

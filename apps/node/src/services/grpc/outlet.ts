@@ -4,8 +4,8 @@
  */
 import { constants, type ServerHttp2Stream } from "node:http2";
 import type { Reservation, Stallable } from "../../model/memory-budget.js";
+import { hasQueuedWrites } from "../../model/node-internals.js";
 import type { StreamOutlet } from "../rpc/calls.js";
-import { hasQueuedWrites } from "./internals.js";
 
 /** How many checks of the budget, at four per second, a message may stay unread. */
 const PATIENCE = { silent: 8, stream: 16, unary: 80 };

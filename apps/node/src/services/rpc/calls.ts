@@ -180,11 +180,7 @@ export class Calls {
 
   /** A read that is answered almost at once, and so does not count as work in flight. */
   read<Request, Response>(
-    serve: (
-      request: Request,
-      context: UnaryContext,
-      caller: Caller,
-    ) => Response | Promise<Response>,
+    serve: (request: Request, context: UnaryContext) => Response | Promise<Response>,
   ): Unary<Request, Response> {
     return this.#unary({ kind: "read", serve }, (context) => context);
   }

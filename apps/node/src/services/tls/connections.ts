@@ -1,16 +1,17 @@
 /** The life of the connections to a port with TLS: handshakes, limits, and checking them again. */
 
-import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import { createServer, type DetailedPeerCertificate, type Server, TLSSocket } from "node:tls";
-import type { Clock } from "@titan/platform";
-import type { TlsSettings } from "../../model/settings/tls-settings.js";
 import {
-  type Certificates,
-  type ClientCertificate,
-  identify,
-  nodeProblem,
-} from "./certificates.js";
+  createServer,
+  type DetailedPeerCertificate,
+  type SecureContextOptions,
+  type Server,
+  TLSSocket,
+} from "node:tls";
+import type { Clock } from "@titan/platform";
+import { allowPartialTrustChain } from "../../model/node-internals.js";
+import type { TlsSettings } from "../../model/settings/tls-settings.js";
+import { type ClientCertificate, identify, nodeProblem } from "./certificates.js";
 
 export interface ConnectionVerdict {
   readonly isPlaintext: boolean;
@@ -78,7 +79,7 @@ export class Handshakes {
   readonly #waiting = new Map<string, (socket: Socket) => void>();
 
   constructor(
-    options: Certificates["options"],
+    options: SecureContextOptions,
     protocol: { readonly alpn: string; readonly requestCert: boolean },
     onFailure: (reason: string) => void,
   ) {
@@ -102,10 +103,9 @@ export class Handshakes {
   }
 
   /** Applies to new connections. */
-  use(options: Certificates["options"]): void {
-    // `tls.Server` ignores this option, so the authorities are marked as trust anchors instead.
-    const ca = options.allowPartialTrustChain ? options.ca.map(asTrustAnchor) : options.ca;
-    this.#server.setSecureContext({ ...options, ca });
+  use(options: SecureContextOptions): void {
+    this.#server.setSecureContext(options);
+    if (options.allowPartialTrustChain === true) allowPartialTrustChain(this.#server);
   }
 
   /**
@@ -127,21 +127,6 @@ export class Handshakes {
       this.#server.emit("connection", raw);
     });
   }
-}
-
-const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
-/** OpenSSL's trust settings in DER: `SEQUENCE { trust SEQUENCE { clientAuth } }`. */
-const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
-
-/** As `openssl x509 -addtrust clientAuth`: a client's chain may end at it, even if it is no root. */
-function asTrustAnchor(pem: string): string {
-  const { raw, ext_key_usage: usages } = new X509Certificate(pem).toLegacyObject();
-  // OpenSSL does not check the extended key usage of a certificate with trust settings.
-  if (usages?.includes(CLIENT_AUTH) === false) return pem;
-  const lines = Buffer.concat([raw, TRUSTED_FOR_CLIENTS])
-    .toString("base64")
-    .replace(/.{1,64}/g, "$&\n");
-  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
 }
 
 function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {

@@ -1,0 +1,21 @@
+/**
+ * The internal fields of Node that the server uses. `tls/connections.test.ts` and
+ * `grpc/internals.test.ts` fail when they change.
+ */
+import type { Socket } from "node:net";
+import type { SecureContext, Server } from "node:tls";
+
+/**
+ * `tls.Server` drops the option `allowPartialTrustChain`. Passing a CA as a `TRUSTED CERTIFICATE`
+ * is no alternative, because OpenSSL then ignores its expiry.
+ */
+export function allowPartialTrustChain(server: Server): void {
+  const context = (server as { _sharedCreds?: SecureContext })._sharedCreds?.context;
+  if (context?.setAllowPartialTrustChain !== undefined) context.setAllowPartialTrustChain();
+  else process.emitWarning("this Node.js needs the root of every CA in --tls-ca-file: add it");
+}
+
+/** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */
+export function hasQueuedWrites(socket: Socket): boolean {
+  return ((socket as { _handle?: { writeQueueSize?: number } })._handle?.writeQueueSize ?? 0) > 0;
+}
