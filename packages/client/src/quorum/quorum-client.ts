@@ -1,7 +1,7 @@
 /** Implements {@link api.QuorumKeyspace} with the quorum options of the ordinary calls. */
 
 import { type Change, completeUpdate } from "@titan/kv-common";
-import { checkOptions } from "@titan/platform";
+import { checkOptions, randomBytes } from "@titan/platform";
 import type { PutRequest, QuorumOptions as QuorumMessage, Sibling, Versions } from "@titan/proto";
 import { notQuorumKeyspace } from "../call/keyspace-kinds.js";
 import { RECOGNISED_WRITE, REPEATABLE_WRITE } from "../call/natures.js";
@@ -145,11 +145,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
     if (expiresAtMs !== undefined) quorum.expiresAtMs = expiresAtMs;
     request.quorum = quorum;
     if (!this.#retries(options)) return caller.call("put", request, options);
-    const id = Buffer.allocUnsafe(REQUEST_ID_BYTES);
-    for (let at = 0; at < id.length; at += 4) {
-      id.writeUInt32LE(caller.context.random.nextInt(2 ** 32), at);
-    }
-    quorum.requestId = id;
+    quorum.requestId = randomBytes(caller.context.random, REQUEST_ID_BYTES);
     // Without a context, a late copy would replace newer values, so it is not hedged.
     const nature = quorum.context === undefined ? REPEATABLE_WRITE : RECOGNISED_WRITE;
     return caller.call("put", request, options, nature);
