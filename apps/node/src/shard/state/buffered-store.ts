@@ -10,6 +10,7 @@
  */
 
 import { ChurnMap, type Clock, waitFor } from "@titan/platform";
+import { countBefore } from "../../model/collections.js";
 import { MAX_KEYSPACE_NUMBER, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import type { ShardRange } from "../shard-replica.js";
 import { overlayView } from "../store/overlay-view.js";
@@ -262,8 +263,9 @@ export class BufferedStore implements StoreReader {
     if (this.#walks < WALKS_BEFORE_SORTING) return this.#buffer.keys();
     if (this.#walks === WALKS_BEFORE_SORTING) this.#sorted = [...this.#buffer.keys()].sort();
     const sorted = this.#sorted;
-    const start = countBelow(sorted, toMapKey(gt ?? gte ?? prefix ?? NOTHING));
-    return sorted.slice(start, lt && countBelow(sorted, toMapKey(lt)));
+    const countBelow = (bound: string) => countBefore(sorted, (name) => name < bound);
+    const start = countBelow(toMapKey(gt ?? gte ?? prefix ?? NOTHING));
+    return sorted.slice(start, lt && countBelow(toMapKey(lt)));
   }
 
   /** Scans the store between the buffered keys, so a value that they replace is never read. */
@@ -302,17 +304,6 @@ export class BufferedStore implements StoreReader {
 /** About what a key adds to the store's `indexBytes`. */
 function indexBytesOf({ length }: Uint8Array): number {
   return 64 + (length > 16 ? length - 4 : 0);
-}
-
-function countBelow(sorted: readonly string[], bound: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as string) < bound) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** The names that are in a range, in its order. Names compare like their keys. */
