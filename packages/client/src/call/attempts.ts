@@ -6,7 +6,7 @@
  * - A write whose outcome is unknown is sent again only if the call's nature allows that.
  * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
-import { reasonOf } from "@titan/platform";
+import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
 import {
   abortedError,
   ClientError,
@@ -15,7 +15,7 @@ import {
   type Outcome,
 } from "../errors.js";
 import { type Clock, type Logger, type Random, RpcFailure } from "../ports.js";
-import { equalJitterMs, fullJitterMs, type RetryBudget } from "../retry/backoff.js";
+import type { RetryBudget } from "../retry/backoff.js";
 import type { CallScope } from "../retry/call-scope.js";
 import { type CallNature, judge, toClientError } from "../retry/failure-mapping.js";
 import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";

@@ -1,8 +1,6 @@
 /** Limits how many retries there may be. */
 import type { Clock } from "../ports.js";
 
-export { type BackoffBounds, equalJitterMs, fullJitterMs } from "@titan/platform";
-
 /** In the long run this allows one retry for every ten calls that succeed. */
 const REFILL_PER_SUCCESS = 0.1;
 

@@ -1,7 +1,6 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
-import { onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import { type BackoffBounds, equalJitterMs, onTimeoutOrAbort, reasonOf } from "@titan/platform";
 import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
-import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
 import { throwIfAborted } from "../retry/call-scope.js";
 import { WrongCluster } from "./cluster-identity.js";
 

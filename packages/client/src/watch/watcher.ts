@@ -2,6 +2,7 @@
  * Reads the frames of a watch. When a stream breaks, the next one begins where it ended, on any
  * node. A server that has failed, or misses its progress interval, is left for another.
  */
+import { type BackoffBounds, equalJitterMs } from "@titan/platform";
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
 import { CallLimiter } from "../call/call-limiter.js";
@@ -9,7 +10,6 @@ import type { Caller } from "../call/caller.js";
 import { tracedStream } from "../call/interceptors.js";
 import { READ } from "../call/natures.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
-import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
 import { type CallScope, nothing } from "../retry/call-scope.js";
 import type { HistoryPlaces } from "./history-places.js";
 

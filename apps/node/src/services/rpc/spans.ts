@@ -93,7 +93,7 @@ export class Spans {
   /** Exports what is left before the process exits, but waits for a collector only briefly. */
   async flush(): Promise<void> {
     try {
-      const flushed = Promise.all([provider().getDelegate?.().forceFlush?.()]);
+      const flushed = Promise.resolve(provider().getDelegate?.().forceFlush?.()).then(() => true);
       if ((await within(this.#clock, FLUSH_MS, flushed)) === undefined) {
         throw new Error(`the export took more than ${FLUSH_MS} ms`);
       }
