@@ -1,4 +1,5 @@
 import {
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -158,4 +159,15 @@ test("the base of a stream stays until it is deleted by hand", async () => {
   await add(2);
   expect(list()).toEqual([1, 2].map(nameOf));
   expect(warnings).toEqual([expect.stringContaining("went to standard output")]);
+});
+
+test("a base in a copy of its series stays there, although the original exists", async () => {
+  const [original, copy] = [series(1), series(1)];
+  await original.add(1, { series: original.directory });
+  cpSync(original.directory, copy.directory, { recursive: true });
+  await noteDependent(join(copy.directory, nameOf(1)), "8".repeat(32), undefined);
+  await copy.add(2);
+  await original.add(2);
+  expect(copy.list()).toEqual([1, 2].map(nameOf));
+  expect(original.list()).toEqual([1, 2].map(nameOf));
 });

@@ -78,20 +78,21 @@ export async function noteDependent(
   id: string,
   path: string | undefined,
 ): Promise<void> {
-  const directory = await datedBackupOf(base);
-  if (directory === undefined) return;
-  const note = join(directory, `needed-by-${id}`);
-  await writeFile(note, resolve(path ?? note), { flush: true });
+  for (const directory of await datedBackupsOf(base)) {
+    const note = join(directory, `needed-by-${id}`);
+    await writeFile(note, resolve(path ?? note), { flush: true });
+  }
 }
 
-async function datedBackupOf(base: string): Promise<string | undefined> {
+/** A series may have been copied, and `--keep` may run in either place. */
+async function datedBackupsOf(base: string): Promise<string[]> {
   const named = (await realpath(base)).replace(/manifest\.json$/, "");
+  const found = COMPLETE.test(basename(named)) ? [named] : [];
   const manifest = await manifestOf(base);
+  // The manifests of earlier releases do not name their series.
   const original = manifest?.series && datedPath(manifest.series, manifest);
-  if (original && (await manifestOf(original))?.id === manifest?.id) return original;
-  // The series may have moved, and the manifests of earlier releases do not name it.
-  if (COMPLETE.test(basename(named))) return named;
-  if (!original || !base.endsWith(".json")) return undefined;
+  if (original && (await manifestOf(original))?.id === manifest?.id) found.push(original);
+  if (found.length > 0 || !original || !base.endsWith(".json")) return found;
   throw new Error(`${original} is not on this machine; keep it, or a copy, with this backup`);
 }
 
