@@ -17,9 +17,11 @@ const SERVICES = [
   "backup",
   "monitoring",
   "console",
+  "grpc",
 ];
 const STORE_LAYERS = ["model", "files", "index", "engine", "api"];
 const SERVER = "^apps/node/src/";
+const GRPC = "node_modules/(@grpc/|nice-grpc)";
 const STORE = "^packages/bitcask/src/";
 
 /** Within `root`, each folder may import only itself and those listed before it. */
@@ -36,6 +38,16 @@ module.exports = {
   forbidden: [
     ...ordered(SERVER, LAYERS),
     ...ordered(`${SERVER}services/`, SERVICES),
+    {
+      // The path of a call serves every protocol. The exceptions are gRPC clients.
+      name: "no-grpc-outside-its-front-end",
+      severity: "error",
+      from: {
+        path: SERVER,
+        pathNot: `${SERVER}(services/grpc/|services/join/cluster-dialer|wiring/dev/)`,
+      },
+      to: { path: GRPC },
+    },
     // The store's entry points are in no layer, so no layer may import them.
     ...ordered(STORE, STORE_LAYERS),
     ...["memory", "disk"].map((folder) => ({
@@ -52,7 +64,8 @@ module.exports = {
     },
   ],
   options: {
-    includeOnly: "^(apps|packages)/[^/]+/src/",
+    includeOnly: `^(apps|packages)/[^/]+/src/|${GRPC}`,
+    doNotFollow: { path: "node_modules" },
     exclude: "\\.test\\.ts$",
     // Type imports count too.
     tsPreCompilationDeps: true,

@@ -8,7 +8,7 @@
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
 
-import { SortedMap } from "@titan/kv-common";
+import { SortedMap, toLatin1 as toKeyText } from "@titan/kv-common";
 import { ChurnMap, turnOfEventLoop } from "@titan/platform";
 import type { FrozenView } from "../../engine/read/scan.js";
 import type { Store } from "../../engine/store.js";
@@ -147,11 +147,7 @@ export function deletionOf(key: Uint8Array): QueuedRecord {
   return { key, value: undefined, expiresAt: 0 };
 }
 
-/** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */
-export function toKeyText(key: Uint8Array): string {
-  // Copying a short array is faster than asking for its `buffer`, which moves it off the heap.
-  return (Buffer.isBuffer(key) ? key : Buffer.from(key)).toString("latin1");
-}
+export { toKeyText };
 
 export function fromKeyText(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));

@@ -3,6 +3,7 @@
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
 
+import { toLatin1 } from "@titan/kv-common";
 import { type Clock, turnOfEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
@@ -95,7 +96,7 @@ export class ExpirySweep {
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
       if (!feed.isWatched) return;
-      const keyText = Buffer.from(bytesOfWords(key)).toString("latin1");
+      const keyText = toLatin1(bytesOfWords(key));
       feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
     });
     // After a failure, the keys are still due.

@@ -16,6 +16,7 @@
  * crash in between, the surplus copies count as dead.
  */
 
+import { toLatin1 } from "@titan/kv-common";
 import { turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import {
@@ -321,8 +322,7 @@ export class MergeStep implements ScanPauses {
     if (isSame && keydir.forget(key, this.#found, this.#found)) {
       files.get(this.#found.fileId).liveBytes -= this.#found.size;
       if (!feed.isWatched) return;
-      const keyText = Buffer.from(key).toString("latin1");
-      feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
+      feed.publish({ type: "expire", keyText: toLatin1(key), revision: keydir.highestSequence });
     }
   }
 

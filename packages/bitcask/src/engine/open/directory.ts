@@ -9,6 +9,7 @@ import {
   type FileSystem,
   isHeldOpen,
   type Random,
+  randomHex,
   readSmallFile,
   syncNames,
   unlinkIfPresent,
@@ -114,7 +115,7 @@ export async function prepareDirectory(
   }
   if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
   const manifest: Manifest = {
-    storeId: newStoreId(options.random),
+    storeId: randomHex(options.random, 32),
     generation: 0,
     nextFileId: 1,
     nextSequence: 1,
@@ -237,11 +238,6 @@ async function isLeftoverData(
     `${path} belongs to the store and holds records, but the manifest does not list it: the ` +
     `manifest is older than the data. ${RESTORE_OR_REPAIR}`;
   throw corruption(message, path);
-}
-
-function newStoreId(random: Random): string {
-  const words = Array.from({ length: 4 }, () => random.nextInt(2 ** 32));
-  return words.map((word) => word.toString(16).padStart(8, "0")).join("");
 }
 
 export function noStore(directory: string, remark = ""): BitcaskError {
