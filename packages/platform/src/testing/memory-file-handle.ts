@@ -1,11 +1,6 @@
 /** An open file of {@link MemoryFileSystem}. */
 import type { FileHandle } from "../ports.js";
-import {
-  type Fault,
-  FileSystemError,
-  type OperationKind,
-  type OperationRequest,
-} from "./fault-plan.js";
+import type { Fault, OperationKind, OperationRequest } from "./fault-plan.js";
 import type { MemoryFile } from "./memory-file.js";
 
 /** What a handle needs of the file system that opened it. */
@@ -20,7 +15,8 @@ export interface HandleOwner {
   readonly fullCode: string;
   /** Bytes that one file may have. */
   readonly maxFileBytes: number;
-  closed(): void;
+  createError(code: string, path: string): Error;
+  closed?(): void;
 }
 
 /** A call's work. An effect that gets a fault applies what the fault leaves of it, and throws. */
@@ -97,7 +93,11 @@ export class MemoryFileHandle implements FileHandle {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#file.openHandles -= 1;
-    this.#owner.closed();
+    this.#owner.closed?.();
+  }
+
+  protected assertOpen(): void {
+    if (!this.#isOpen) throw this.#error("EBADF");
   }
 
   #readEffect(into: Uint8Array, position: number, fault: Fault | undefined): number {
@@ -110,11 +110,12 @@ export class MemoryFileHandle implements FileHandle {
   }
 
   #writeEffect(chunk: Uint8Array, position: number, fault: Fault | undefined): void {
+    this.assertOpen();
     if (fault?.type === "error") {
       this.#file.write(chunk.subarray(0, fault.writtenBytes ?? 0), position);
     }
     this.#assertUsable(fault, true);
-    const growth = position + chunk.length - this.#file.size;
+    const growth = chunk.length === 0 ? 0 : position + chunk.length - this.#file.size;
     const refusal = this.#refusalOf(growth);
     if (refusal !== undefined) {
       const room = Math.min(this.#owner.room(), this.#owner.maxFileBytes - this.#file.size);
@@ -125,7 +126,7 @@ export class MemoryFileHandle implements FileHandle {
   }
 
   /** Why the file cannot grow by so many bytes, if it cannot. */
-  #refusalOf(growth: number): FileSystemError | undefined {
+  #refusalOf(growth: number): Error | undefined {
     const { maxFileBytes, fullCode } = this.#owner;
     if (growth > 0 && this.#file.size + growth > maxFileBytes) return this.#error("EFBIG");
     return growth > this.#owner.room() ? this.#error(fullCode) : undefined;
@@ -138,13 +139,13 @@ export class MemoryFileHandle implements FileHandle {
   }
 
   #assertUsable(fault: Fault | undefined, forWriting: boolean): void {
-    if (!this.#isOpen) throw this.#error("EBADF");
+    this.assertOpen();
     if (forWriting && !this.#isWritable) throw this.#error("EBADF");
     if (fault?.type === "error") throw this.#error(fault.code);
   }
 
-  #error(code: string): FileSystemError {
-    return new FileSystemError(code, this.#path);
+  #error(code: string): Error {
+    return this.#owner.createError(code, this.#path);
   }
 
   #request(kind: OperationKind, position?: number, length?: number): OperationRequest {

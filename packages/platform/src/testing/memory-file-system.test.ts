@@ -243,6 +243,21 @@ describe("limits", () => {
     await second.write(BYTES, 0);
   });
 
+  test("an empty write needs no room, even past the end", async () => {
+    const handle = await newFile(new MemoryFileSystem({ capacityBytes: 0 }));
+    await handle.write(new Uint8Array(0), 100);
+    expect(await handle.size()).toBe(0);
+  });
+
+  test("a closed handle writes nothing, not even the part that a planted fault leaves", async () => {
+    const fileSystem = new MemoryFileSystem();
+    const handle = await newFile(fileSystem);
+    await handle.close();
+    fileSystem.faults.add({ fault: { type: "error", code: "EIO", writtenBytes: 4 } });
+    await expect(handle.write(BYTES, 0)).rejects.toMatchObject({ code: "EBADF" });
+    expect(textOf(fileSystem)).toBe("");
+  });
+
   test("one handle too many fails with EMFILE", async () => {
     const fileSystem = new MemoryFileSystem({ maxOpenHandles: 1 });
     const handle = await newFile(fileSystem);

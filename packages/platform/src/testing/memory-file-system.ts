@@ -87,6 +87,7 @@ export class MemoryFileSystem implements FileSystem {
       room: () => this.room(),
       fullCode: options.fullCode ?? "ENOSPC",
       maxFileBytes: options.maxFileBytes ?? Number.POSITIVE_INFINITY,
+      createError: (code, path) => new FileSystemError(code, path),
       closed: () => {
         this.openHandles -= 1;
       },

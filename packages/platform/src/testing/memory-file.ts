@@ -214,6 +214,15 @@ export class MemoryFile {
     return twin;
   }
 
+  /** Takes on the contents of a file that has survived a power cut, and forgets the history. */
+  protected replaceWith(survivor: MemoryFile): void {
+    this.#cached = survivor.#cached;
+    this.#durable = survivor.#durable;
+    this.#dirty.clear();
+    this.#abandoned.clear();
+    this.#sizes = [];
+  }
+
   #forgetVersions(index: number, upTo: number): void {
     const later = this.#dirty.get(index)?.filter((version) => version.ordinal > upTo) ?? [];
     if (later.length > 0) this.#dirty.set(index, later);

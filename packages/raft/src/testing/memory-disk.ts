@@ -5,6 +5,7 @@
 import {
   type Choose,
   DirectoryTree,
+  type FailedSyncPages,
   SECTOR_BYTES,
   MemoryFile as SharedFile,
 } from "@titan/platform/testing";
@@ -82,53 +83,31 @@ export class MemoryDisk {
   }
 }
 
-export class MemoryFile {
-  #file: SharedFile;
-
-  constructor(inode: number) {
-    this.#file = new SharedFile(inode);
-  }
-
-  get size(): number {
-    return this.#file.size;
-  }
-
-  /** Whether a power cut now could take something back. */
-  get isDirty(): boolean {
-    return this.#file.isDirty;
-  }
-
-  read(into: Uint8Array, position: number): number {
-    return this.#file.read(into, position);
-  }
-
-  write(chunk: Uint8Array, position: number): void {
-    this.#file.write(chunk, position);
-  }
-
+export class MemoryFile extends SharedFile {
   /** @returns the number of the last write that a sync which begins now covers */
   beginSync(): number {
-    return this.#file.ordinal;
+    return this.ordinal;
   }
 
   endSync(through: number): void {
-    this.#file.sync(through);
+    this.sync(through);
   }
 
   /** Ends a sync with a failure; `choose` says which sectors it has written. */
-  failSync(through: number, choose: Choose): void {
-    this.#file.failSyncBySector(through, choose);
+  override failSync(through: number | FailedSyncPages, choose: Choose = () => 0): void {
+    if (typeof through === "number") this.failSyncBySector(through, choose);
+    else super.failSync(through);
   }
 
   /** Flips a bit, unless it is past the end or in a dirty sector. @returns whether it did */
   rot(position: number, bit: number): boolean {
-    const isClean = this.#file.versionCount(Math.floor(position / SECTOR_BYTES)) === 0;
+    const isClean = this.versionCount(Math.floor(position / SECTOR_BYTES)) === 0;
     if (!isClean || position >= this.size) return false;
-    this.#file.flipBit(position, bit);
+    this.flipBit(position, bit);
     return true;
   }
 
   cutPower(choose: Choose): void {
-    this.#file = this.#file.surviveByChance(choose);
+    this.replaceWith(this.surviveByChance(choose));
   }
 }

@@ -2,10 +2,19 @@
  * A file system in memory that fails on demand: power cuts, failed syncs and writes, a full disk,
  * slow and hanging calls. The same calls with the same answers of `fate` and `choose` give the same
  * outcome. What a call changes is visible at once, however late the caller is answered.
+ *
+ * Directories, files and handles are the platform's. This adds only when calls end, and how.
  */
 
 import { posix } from "node:path";
-import { type Choose, SECTOR_BYTES } from "@titan/platform/testing";
+import {
+  type Choose,
+  type Effect,
+  type HandleOwner,
+  MemoryFileHandle,
+  type OperationRequest,
+  SECTOR_BYTES,
+} from "@titan/platform/testing";
 import type { Clock, FileHandle, FileStat, FileSystem, OpenMode } from "../wal/ports.js";
 import { DiskError, MemoryDisk, type MemoryFile } from "./memory-disk.js";
 
@@ -114,7 +123,7 @@ export class MemoryFileSystem implements FileSystem {
   async run<Result>(
     operation: DiskOperation,
     effect: () => Result,
-    ends: { readonly end?: () => void; readonly fail?: () => void } = {},
+    ends: { readonly end?: () => void; readonly fail?: (code: string) => void } = {},
   ): Promise<Result> {
     const { clock, fate } = this.#options;
     const { delayMs = 0, error } = fate?.(operation) ?? {};
@@ -126,7 +135,7 @@ export class MemoryFileSystem implements FileSystem {
       });
     }
     if (error !== undefined) {
-      ends.fail?.();
+      ends.fail?.(error);
       throw new DiskError(error, operation.path);
     }
     ends.end?.();
@@ -134,10 +143,14 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   /** @internal A call that blocks. */
-  runSync<Result>(operation: DiskOperation, effect: () => Result, fail?: () => void): Result {
+  runSync<Result>(
+    operation: DiskOperation,
+    effect: () => Result,
+    fail?: (code: string) => void,
+  ): Result {
     const { error } = this.#options.fate?.(operation) ?? {};
     if (error === undefined) return effect();
-    fail?.();
+    fail?.(error);
     throw new DiskError(error, operation.path);
   }
 
@@ -149,106 +162,71 @@ export class MemoryFileSystem implements FileSystem {
   #open(path: string, mode: OpenMode): FileHandle {
     const isNew = mode === "create-exclusive";
     const file = isNew ? this.disk.create(path) : this.disk.file(path);
-    return new MemoryFileHandle(this, file, path, mode);
+    return new FatedHandle(this, file, path, mode !== "read");
   }
 }
 
-class MemoryFileHandle implements FileHandle {
+/** The platform's handle, but a sync ends well after a close, and fails sector by sector. */
+class FatedHandle extends MemoryFileHandle {
   readonly #fileSystem: MemoryFileSystem;
   readonly #file: MemoryFile;
-  readonly #path: string;
-  readonly #isWritable: boolean;
-  #isOpen = true;
+  readonly #sync: DiskOperation;
 
-  constructor(fileSystem: MemoryFileSystem, file: MemoryFile, path: string, mode: OpenMode) {
+  constructor(fileSystem: MemoryFileSystem, file: MemoryFile, path: string, isWritable: boolean) {
+    super(ownerOf(fileSystem), file, path, isWritable);
     this.#fileSystem = fileSystem;
     this.#file = file;
-    this.#path = path;
-    this.#isWritable = mode !== "read";
+    this.#sync = { kind: "sync", path };
   }
 
-  read(into: Uint8Array, position: number): Promise<number> {
-    const effect = (): number => this.#usable().read(into, position);
-    return this.#fileSystem.run(this.#operation("read"), effect);
-  }
-
-  readSync(into: Uint8Array, position: number): number {
-    const effect = (): number => this.#usable().read(into, position);
-    return this.#fileSystem.runSync(this.#operation("read"), effect);
-  }
-
-  write(chunk: Uint8Array, position: number): Promise<void> {
-    const effect = (): void => this.#write(chunk, position);
-    const fail = (): void => this.#writePart(chunk, position);
-    return this.#fileSystem.run(this.#operation("write"), effect, { fail });
-  }
-
-  writeSync(chunk: Uint8Array, position: number): void {
-    const effect = (): void => this.#write(chunk, position);
-    const fail = (): void => this.#writePart(chunk, position);
-    this.#fileSystem.runSync(this.#operation("write"), effect, fail);
-  }
-
-  sync(): Promise<void> {
+  override sync(): Promise<void> {
     const through = this.#file.beginSync();
-    return this.#fileSystem.run(this.#operation("sync"), () => void this.#usable(), {
+    return this.#fileSystem.run(this.#sync, () => this.assertOpen(), {
       end: () => this.#file.endSync(through),
       fail: () => this.#failSync(through),
     });
   }
 
-  syncSync(): void {
+  override syncSync(): void {
     const through = this.#file.beginSync();
-    const effect = (): void => this.#usable().endSync(through);
     const fail = (): void => this.#failSync(through);
-    this.#fileSystem.runSync(this.#operation("sync"), effect, fail);
-  }
-
-  size(): Promise<number> {
-    return this.#fileSystem.run(this.#operation("size"), () => this.#usable().size);
-  }
-
-  close(): Promise<void> {
-    this.#isOpen = false;
-    return Promise.resolve();
-  }
-
-  closeSync(): void {
-    this.#isOpen = false;
-  }
-
-  #operation(kind: DiskOperation["kind"]): DiskOperation {
-    return { kind, path: this.#path };
-  }
-
-  #usable(): MemoryFile {
-    if (!this.#isOpen) throw new DiskError("EBADF", this.#path);
-    return this.#file;
-  }
-
-  #write(chunk: Uint8Array, position: number): void {
-    const file = this.#usable();
-    if (!this.#isWritable) throw new DiskError("EBADF", this.#path);
-    const growth = chunk.length === 0 ? 0 : position + chunk.length - file.size;
-    const { freeBytes } = this.#fileSystem;
-    if (growth <= freeBytes) {
-      file.write(chunk, position);
-      return;
-    }
-    const fitting = Math.max(0, chunk.length - (growth - freeBytes));
-    file.write(chunk.subarray(0, fitting), position);
-    throw new DiskError("ENOSPC", this.#path);
-  }
-
-  #writePart(chunk: Uint8Array, position: number): void {
-    const sectors = Math.ceil(chunk.length / SECTOR_BYTES);
-    const done = this.#fileSystem.choose(sectors + 1) * SECTOR_BYTES;
-    this.#usable().write(chunk.subarray(0, done), position);
+    this.#fileSystem.runSync(this.#sync, () => this.assertOpen(), fail);
+    this.#file.endSync(through);
   }
 
   #failSync(through: number): void {
     this.#file.failSync(through, (count) => this.#fileSystem.choose(count));
   }
+}
+
+/** Lets `fate` decide a handle's reads and writes, and `choose` how much of a failed write is done. */
+function ownerOf(fileSystem: MemoryFileSystem): HandleOwner {
+  const callOf = <Result>(
+    { kind, path, length = 0 }: OperationRequest,
+    effect: Effect<Result>,
+  ) => ({
+    operation: { kind, path } as DiskOperation,
+    succeed: () => effect(undefined),
+    fail(code: string): void {
+      if (kind !== "write") return;
+      const writtenBytes = fileSystem.choose(Math.ceil(length / SECTOR_BYTES) + 1) * SECTOR_BYTES;
+      effect({ type: "error", code, writtenBytes });
+    },
+  });
+  return {
+    run(request, effect) {
+      const { operation, succeed, fail } = callOf(request, effect);
+      return fileSystem.run(operation, succeed, { fail });
+    },
+    runSync(request, effect) {
+      const { operation, succeed, fail } = callOf(request, effect);
+      return fileSystem.runSync(operation, succeed, fail);
+    },
+    room: () => fileSystem.freeBytes,
+    fullCode: "ENOSPC",
+    maxFileBytes: Number.POSITIVE_INFINITY,
+    createError: (code, path) => new DiskError(code, path),
+  };
 }
 
 function openOperation(path: string, mode: OpenMode): DiskOperation {
