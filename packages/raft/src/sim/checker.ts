@@ -7,7 +7,7 @@ import type { Entry } from "../core/entry.js";
 import type { CoreEvent } from "../core/options.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import type { GroupUpdate } from "../wal/group-update.js";
-import { GroupFacts, type Voters } from "./group-facts.js";
+import { GroupFacts, isQuorum, type Voters } from "./group-facts.js";
 import type { SimNode } from "./sim-node.js";
 import type { SimWorld } from "./sim-world.js";
 
@@ -111,12 +111,8 @@ export class Checker {
     this.#world.coverage.hit("leader-elected");
     const facts = this.facts(group);
     const { term } = event;
-    const other = facts.leaders.get(term) ?? node.id;
-    facts.leaders.set(term, node.id);
-    if (other !== node.id) {
-      const message = `group ${group}: nodes ${other} and ${node.id} both lead term ${term}`;
-      this.report("election-safety", message);
-    }
+    const problem = facts.noteLeader(term, node.id);
+    if (problem !== undefined) this.report("election-safety", `group ${group}: ${problem}`);
     this.#expectNoLease(node, group, term);
     const last = facts.lastCommittedBefore(term);
     const committed = facts.committed.get(last);
@@ -222,13 +218,7 @@ export class Checker {
     for (const { id, model } of this.#world.nodes.values()) {
       if (model.durable(group).has(entry.index, entry.term)) holders.add(id);
     }
-    const isQuorum = (voters: readonly number[]): boolean => {
-      return voters.filter((id) => holders.has(id)).length * 2 > voters.length;
-    };
-    const isHeld = either.some(({ incoming, outgoing }) => {
-      return isQuorum(incoming) && (outgoing.length === 0 || isQuorum(outgoing));
-    });
-    if (isHeld) return;
+    if (either.some((voters) => isQuorum(voters, (id) => holders.has(id)))) return;
     const where = [...holders].join(", ");
     const message = `group ${group}: entry ${entry.index} is committed, and durable only on ${where}`;
     this.report("commit-durable", message);

@@ -1,6 +1,7 @@
 /**
  * What is known of one group, from all of its members: who led which term, what was committed, what
  * was applied. Each fact, once known, holds for ever; whatever contradicts one is a violation.
+ * The simulator of hosts and the tests' simulator of bare cores both check safety with it.
  */
 
 import { crc32 } from "node:zlib";
@@ -34,8 +35,15 @@ export interface KnownState {
 
 const TYPE_FACTORS = { normal: 1, "config-change": 2, "single-config-change": 3 } as const;
 
+/** Whether a majority of each half agrees. It avoids the core's quorum code, which is under test. */
+export function isQuorum({ incoming, outgoing }: Voters, agrees: (id: number) => boolean): boolean {
+  const isMajority = (half: readonly number[]): boolean =>
+    half.filter(agrees).length * 2 > half.length;
+  return isMajority(incoming) && (outgoing.length === 0 || isMajority(outgoing));
+}
+
 export class GroupFacts {
-  readonly leaders = new Map<number, number>();
+  readonly #leaders = new Map<number, number>();
   /** All entries seen, by index and term. */
   readonly #entries = new Map<string, KnownEntry>();
   /** Committed entries by index, without gaps from the first one known. */
@@ -51,6 +59,13 @@ export class GroupFacts {
   newestConfig: { readonly changedAt: number; readonly voters: Voters } | undefined;
   /** The lowest index that a read which begins now may see. */
   floor = 0;
+
+  /** @returns a description, if another node has led `term` */
+  noteLeader(term: number, node: number): string | undefined {
+    const other = this.#leaders.get(term) ?? node;
+    this.#leaders.set(term, node);
+    return other === node ? undefined : `nodes ${other} and ${node} both lead term ${term}`;
+  }
 
   /** @returns what contradicts an entry of the same index and term elsewhere */
   noteEntry(entry: Entry, termBefore: number | undefined): string | undefined {

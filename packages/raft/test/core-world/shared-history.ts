@@ -13,17 +13,16 @@
  */
 
 import type { ConfigState, Entry, HardState, PeerMessage } from "../../src/core/index.js";
+import { GroupFacts, isQuorum, type Voters } from "../../src/sim/group-facts.js";
 import type { WorldNode } from "./world-node.js";
 
 export class SharedHistory {
-  readonly #leaders = new Map<number, number>();
+  readonly #facts = new GroupFacts();
+  /** Terms whose election has been checked. */
+  readonly #checkedTerms = new Set<number>();
   readonly #votes = new Map<string, number>();
-  readonly #entries = new Map<string, { readonly text: string; readonly before: number }>();
-  /** By index: the entry's term, and the term in which somebody first knew it to be committed. */
-  readonly #committed = new Map<number, { readonly term: number; readonly knownIn: number }>();
   readonly #applied = new Map<number, string>();
-  /** State and configuration by the index that they were reached with. */
-  readonly #hashes = new Map<number, number>();
+  /** Configurations by the index that they were reached with. */
   readonly #configs = new Map<number, string>();
   readonly #checkedCommit = new Map<number, number>();
   readonly #readFloors = new Map<number, number>();
@@ -87,19 +86,10 @@ export class SharedHistory {
 
   /** `entry` is in a log, behind one of term `before`. */
   checkEntry(id: number, entry: Entry, before: number | undefined): void {
-    const key = `${entry.index} ${entry.term}`;
-    const text = `${entry.type} ${entry.data.join(",")}`;
-    const known = this.#entries.get(key);
-    if (known === undefined) {
-      const isEarly = entry.type !== "normal" && !this.#committedTerms.has(entry.term);
-      const what = `configuration change ${key} precedes every commit of its term`;
-      demand(!isEarly || !this.#isStrict, what);
-      this.#entries.set(key, { text, before: before ?? -1 });
-      return;
-    }
-    demand(known.text === text, `entry ${key} differs on ${id}`);
-    const matches = before === undefined || known.before < 0 || known.before === before;
-    demand(matches, `what precedes entry ${key} differs on ${id}`);
+    const isEarly = entry.type !== "normal" && !this.#committedTerms.has(entry.term);
+    const what = `configuration change ${entry.index} ${entry.term} precedes every commit of its term`;
+    demand(!isEarly || !this.#isStrict, what);
+    refuse(id, this.#facts.noteEntry(entry, before));
   }
 
   checkApplied(id: number, entry: Entry, lastApplied: number): void {
@@ -113,9 +103,7 @@ export class SharedHistory {
 
   /** @param config of that index; undefined where the member does not know it */
   checkState(id: number, index: number, hash: number, config: ConfigState | undefined): void {
-    const known = this.#hashes.get(index) ?? hash;
-    demand(known === hash, `the state of ${id} at ${index} is ${hash}, not ${known}`);
-    this.#hashes.set(index, hash);
+    refuse(id, this.#facts.noteState(index, hash));
     if (config === undefined) return;
     const text = JSON.stringify(config);
     const other = this.#configs.get(index) ?? text;
@@ -141,15 +129,14 @@ export class SharedHistory {
   }
 
   #checkLeader(node: WorldNode, term: number): void {
-    const known = this.#leaders.get(term);
-    if (known === node.id) return;
-    demand(known === undefined, `two leaders in term ${term}`);
-    this.#leaders.set(term, node.id);
+    refuse(node.id, this.#facts.noteLeader(term, node.id));
+    if (this.#checkedTerms.has(term)) return;
+    this.#checkedTerms.add(term);
     this.#checkElection(node, term);
     const { firstIndex } = node.core.status();
-    for (const [index, committed] of this.#committed) {
+    for (const [index, committed] of this.#facts.committed) {
       // A late winner of an earlier term is no leader to those who have moved on.
-      if (index < firstIndex || committed.knownIn >= term) continue;
+      if (index < firstIndex || committed.knownInTerm >= term) continue;
       const isThere = node.logTerm(index) === committed.term;
       demand(isThere, `the leader of term ${term} lacks committed entry ${index}`);
     }
@@ -157,16 +144,15 @@ export class SharedHistory {
 
   /** Who leads was given the votes of a quorum, all of them stored. */
   #checkElection(node: WorldNode, term: number): void {
-    const { config } = node.core.status();
-    const { voters, votersOutgoing } = config;
-    const isVoter = voters.includes(node.core.id) || votersOutgoing.includes(node.core.id);
+    const { incoming, outgoing } = votersOf(node);
+    const isVoter = incoming.includes(node.core.id) || outgoing.includes(node.core.id);
     demand(isVoter, `${node.id} leads and is no voter`);
     demand(!node.hasUnappliedChange, `${node.id} leads with a change to apply`);
-    for (const half of [voters, votersOutgoing]) {
-      const granted = half.filter((voter) => this.#votes.get(`${voter} ${term}`) === node.id);
-      const isQuorum = half.length === 0 || granted.length * 2 > half.length;
-      demand(isQuorum, `${node.id} leads by ${granted.length} votes of ${half.join()}`);
-    }
+    const isElected = isQuorum(
+      votersOf(node),
+      (id) => this.#votes.get(`${id} ${term}`) === node.id,
+    );
+    demand(isElected, `${node.id} leads term ${term} without the votes of a quorum`);
   }
 
   #checkCommitted(node: WorldNode, commitIndex: number, nodes: readonly WorldNode[]): void {
@@ -175,30 +161,26 @@ export class SharedHistory {
     for (let index = from + 1; index <= commitIndex; index += 1) {
       const term = node.logTerm(index);
       if (term === undefined) continue;
-      const known = this.#committed.get(index) ?? { term, knownIn: node.core.term };
-      demand(known.term === term, `entry ${index} committed in terms ${known.term} and ${term}`);
-      this.#committed.set(index, known);
+      refuse(node.id, this.#facts.noteCommitted(index, term, node.core.term));
       this.#committedTerms.add(term);
     }
     this.#checkedCommit.set(node.id, commitIndex);
     const { role, term } = node.core;
     if (role === "leader" && node.logTerm(commitIndex) === term) {
-      checkQuorumHolds(node, commitIndex, nodes);
+      const holds = (id: number): boolean => nodes[id - 1]?.holds(commitIndex, term) === true;
+      const what = `${node.id} commits ${commitIndex}, which is not durable on a quorum`;
+      demand(isQuorum(votersOf(node), holds), what);
     }
   }
 }
 
-/** What a leader commits is durable on a quorum of each half of its configuration. */
-function checkQuorumHolds(leader: WorldNode, index: number, nodes: readonly WorldNode[]): void {
-  const { config, term } = leader.core.status();
-  for (const half of [config.voters, config.votersOutgoing]) {
-    const holders = half.filter((id) => nodes[id - 1]?.holds(index, term));
-    const isQuorum = half.length === 0 || holders.length * 2 > half.length;
-    demand(
-      isQuorum,
-      `${leader.id} commits ${index}, durable on ${holders.length} of ${half.join()}`,
-    );
-  }
+function votersOf(node: WorldNode): Voters {
+  const { voters, votersOutgoing } = node.core.status().config;
+  return { incoming: voters, outgoing: votersOutgoing };
+}
+
+function refuse(id: number, problem: string | undefined): void {
+  if (problem !== undefined) throw new Error(`${problem} (node ${id})`);
 }
 
 export function demand(holds: boolean, what: string): void {
