@@ -6,12 +6,9 @@ import { startService } from "../service/start-service.js";
 import { SeededRandom } from "../testing/seeded-random.js";
 import { transportError } from "../transport/errors.js";
 import type { OutgoingStream } from "../transport/transport.js";
-import type { ProcessIdentity } from "../wal/ports.js";
 import { SimNode } from "./sim-node.js";
 import { SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
-
-const MAX_LAG_US = 200;
 
 export class ServiceNode<State, Command, Result> extends SimNode {
   address: string;
@@ -19,14 +16,11 @@ export class ServiceNode<State, Command, Result> extends SimNode {
   service: Service<State, Command, Result> | undefined;
   /** What a new process does. */
   main: () => void = () => undefined;
-  readonly #world: SimWorld;
   readonly #random: SeededRandom;
-  #transport: SimTransport | undefined;
 
   constructor(world: SimWorld, id: number) {
     super(world, id, false);
     this.address = `node${id}:1`;
-    this.#world = world;
     this.#random = new SeededRandom(world.seed, 3000 + id);
     world.nodes.set(id, this);
   }
@@ -35,14 +29,13 @@ export class ServiceNode<State, Command, Result> extends SimNode {
     if (this.isRunning) return;
     this.isRunning = true;
     this.disk.restart();
-    this.#world.trace.log(() => `node ${this.id} starts at ${this.address}`);
+    this.world.trace.log(() => `node ${this.id} starts at ${this.address}`);
     this.process.after(0, this.main);
   }
 
   override crash(power: boolean): void {
     super.crash(power);
     this.service = undefined;
-    if (this.#transport !== undefined) this.#world.network.detach(this.#transport);
   }
 
   /** Opens the member in the current process. */
@@ -51,29 +44,22 @@ export class ServiceNode<State, Command, Result> extends SimNode {
   ): Promise<Service<State, Command, Result>> {
     const { process, id: nodeId, address } = this;
     const { epoch } = process;
-    const self = { pid: epoch + 1, host: "simulated", startToken: String(epoch) };
     const ports = {
-      fileSystem: this.disk.fileSystem,
+      ...this.ports(this.#random),
       clock: {
         ...process.clock,
         // The end of a stream can wake the code of a dead process, which must get no further.
         schedule: (delayMs: number, run: () => void) =>
           process.clock.schedule(delayMs, () => epoch === process.epoch && run()),
       },
-      random: new SeededRandom(this.#random.nextInt(2 ** 32), epoch),
-      processes: {
-        self: () => self,
-        isAlive: ({ pid }: ProcessIdentity) => (pid === self.pid ? "alive" : "dead"),
-      } as const,
-      defer: (run: () => void) => void process.after(this.#random.nextInt(MAX_LAG_US), run),
     };
     const identify = async (at: string): Promise<number> => {
-      const id = nodeAt(this.#world, at);
+      const id = nodeAt(this.world, at);
       if (id === undefined) throw new Error(`${at} refuses connections`);
       return id;
     };
-    const transport = new AddressedTransport(this.#world, this);
-    this.#transport = transport;
+    const transport = new AddressedTransport(this.world, this);
+    this.transport = transport;
     const settings = resolveOptions({ nodeId, directory: "/data", address, ...options });
     const service = await startService({ ports, transport, identify }, settings);
     this.service = service as Service<State, Command, Result>;

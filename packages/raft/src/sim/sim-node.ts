@@ -7,14 +7,12 @@ import { shiftIndex } from "../core/ids.js";
 import type { HostObserver } from "../host/observer.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import { RaftHost } from "../host/raft-host.js";
-import { SeededRandom } from "../testing/seeded-random.js";
 import { isRaftWalError } from "../wal/errors.js";
-import type { ProcessIdentity } from "../wal/ports.js";
 import { RaftWal } from "../wal/raft-wal.js";
+import { BaseNode } from "./base-node.js";
 import { LogModel, watchLog } from "./log-model.js";
-import { LOG_DIRECTORY, SimDisk } from "./sim-disk.js";
+import { LOG_DIRECTORY } from "./sim-disk.js";
 import { US_PER_MS } from "./sim-loop.js";
-import { SimProcess } from "./sim-process.js";
 import { SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
 import { MachineWatch } from "./watched-machine.js";
@@ -23,29 +21,20 @@ import { MachineWatch } from "./watched-machine.js";
 const MAX_RESTART_MS = 150;
 /** A process that cannot start tries again so much later. */
 const RETRY_MS = 40;
-const MAX_LAG_US = 200;
 /** By how much a clock runs too fast or too slow: well within what leases allow for. */
 const MAX_DRIFT_PERMILLE = 20;
 
-export class SimNode {
-  readonly id: number;
+export class SimNode extends BaseNode {
   readonly model = new LogModel();
-  readonly process: SimProcess;
-  readonly disk: SimDisk;
   /** State machines by group. */
   readonly machines = new Map<number, MachineWatch>();
-  /** Whether there is a process, even one that is still starting. */
-  isRunning = false;
   /** The disk is lost, so the node never comes back. */
   isDead = false;
   /** A bit of the disk has flipped since the process last came up. */
   isRotten = false;
-  readonly #world: SimWorld;
-  readonly #random: SeededRandom;
   #host: RaftHost | undefined;
   /** Whether all groups have been opened. */
   #isUp = false;
-  #transport: SimTransport | undefined;
   /** How often each group was removed here. Each time its state machine gets a new directory. */
   readonly #removals = new Map<number, number>();
   /** Groups whose removal has begun, and has not been seen to end. */
@@ -54,13 +43,9 @@ export class SimNode {
   readonly #isFounder: boolean;
 
   constructor(world: SimWorld, id: number, isFounder: boolean) {
-    this.#world = world;
-    this.id = id;
+    super(world, id, MAX_DRIFT_PERMILLE);
     this.#isFounder = isFounder;
-    this.#random = new SeededRandom(world.seed, 1000 + id);
-    const clockRate = 1 + this.#random.between(-MAX_DRIFT_PERMILLE, MAX_DRIFT_PERMILLE) / 1000;
-    this.process = new SimProcess(world.loop, clockRate, () => world.touched.add(this));
-    this.disk = new SimDisk(world, id, this.process.clock);
+    this.process.onRun = () => world.touched.add(this);
   }
 
   /** The host, once it has come up with all of its groups. */
@@ -77,35 +62,20 @@ export class SimNode {
     if (this.host === undefined || !this.disk.rot(dice)) return;
     this.crash(false);
     this.isRotten = true;
-    this.#world.coverage.hit("bit-flipped");
-    this.#world.loop.afterMs(downMs, () => this.start());
+    this.world.coverage.hit("bit-flipped");
+    this.world.loop.afterMs(downMs, () => this.start());
   }
 
-  start(): void {
-    if (this.isRunning || this.isDead) return;
-    this.isRunning = true;
-    this.disk.restart();
-    this.#world.trace.log(() => `node ${this.id} starts`);
-    this.process.after(0, () => {
-      const { epoch } = this.process;
-      this.#boot(epoch).catch((error: unknown) => {
-        if (epoch === this.process.epoch) this.#onBootFailed(error);
-      });
-    });
+  override start(): void {
+    if (!this.isDead) super.start();
   }
 
-  /** Ends the process at once. */
-  crash(power: boolean): void {
+  override crash(power: boolean): void {
     if (!this.isRunning) return;
-    this.#world.trace.log(() => `node ${this.id} ${power ? "loses power" : "is killed"}`);
-    this.isRunning = false;
     this.#host = undefined;
     this.#isUp = false;
-    this.process.end();
     this.machines.clear();
-    if (this.#transport !== undefined) this.#world.network.detach(this.#transport);
-    this.#transport = undefined;
-    if (power) this.disk.cutPower();
+    super.crash(power);
   }
 
   /** Ends the process and loses the disk, for good. */
@@ -117,8 +87,8 @@ export class SimNode {
   /** The supervisor of the process starts it again, a while after it has failed. */
   restart(): void {
     this.crash(false);
-    const delayMs = this.#random.between(1, MAX_RESTART_MS);
-    this.#world.loop.afterMs(delayMs, () => this.start());
+    const delayMs = this.random.between(1, MAX_RESTART_MS);
+    this.world.loop.afterMs(delayMs, () => this.start());
   }
 
   /** Whether the group was removed here before: this node has forgotten what it had of it. */
@@ -155,12 +125,10 @@ export class SimNode {
     try {
       await take(host);
       this.machines.delete(group);
-      await new Promise<void>((resolve) => {
-        this.process.after(forMs * US_PER_MS, resolve);
-      });
+      await this.process.sleep(forMs * US_PER_MS);
       if (epoch !== this.process.epoch) return;
       await this.#openGroup(host, group);
-      this.#world.coverage.hit("group-reopened");
+      this.world.coverage.hit("group-reopened");
     } catch (error) {
       // If the process has ended meanwhile, its next start opens all groups.
       if (epoch === this.process.epoch && host === this.host) {
@@ -173,7 +141,7 @@ export class SimNode {
   #noteRemoved(group: number): void {
     this.#beingRemoved.delete(group);
     this.#removals.set(group, (this.#removals.get(group) ?? 0) + 1);
-    this.#world.coverage.hit("group-removed");
+    this.world.coverage.hit("group-removed");
   }
 
   /** Finds out from the log which removals were done when the process died. */
@@ -185,36 +153,27 @@ export class SimNode {
   }
 
   async #openGroup(host: RaftHost, group: number): Promise<void> {
-    this.#world.checker.onStart(this, group);
+    this.world.checker.onStart(this, group);
     await host.openGroup(this.#groupInit(group));
   }
 
-  async #boot(epoch: number): Promise<void> {
-    const { settings, network, checker } = this.#world;
-    const { fileSystem } = this.disk;
-    const { clock } = this.process;
-    const random = new SeededRandom(this.#random.nextInt(2 ** 32), epoch);
-    const processes = {
-      self: () => identityOf(epoch),
-      isAlive: (holder: ProcessIdentity): "alive" | "dead" => {
-        return holder.pid === identityOf(epoch).pid ? "alive" : "dead";
-      },
-    };
-    const observer = { onPoisoned: () => this.#world.coverage.hit("log-poisoned") };
-    const ports = { fileSystem, clock, random, processes };
+  protected async boot(): Promise<void> {
+    const { settings, network, checker } = this.world;
+    const ports = this.ports();
+    const observer = { onPoisoned: () => this.world.coverage.hit("log-poisoned") };
     const wal = await RaftWal.open(LOG_DIRECTORY, ports, { ...settings.wal, observer });
     this.#judgeRecovery(wal);
     this.#finishRemovals(wal);
     const transport = new SimTransport(network, this.id, this.process);
-    this.#transport = transport;
+    this.transport = transport;
     const host = await RaftHost.start(
       {
         nodeId: this.id,
         log: watchLog(wal, this, checker),
         transport,
-        ports: { clock, random, defer: (run) => this.#defer(run) },
+        ports,
         freeBytes: () => Promise.resolve(this.disk.fileSystem.freeBytes),
-        snapshots: { fileSystem, directory: "/data/snapshots" },
+        snapshots: { fileSystem: ports.fileSystem, directory: "/data/snapshots" },
       },
       { ...settings.host, observer: this.#observer() },
     );
@@ -222,11 +181,11 @@ export class SimNode {
     for (let group = 1; group <= settings.groups; group += 1) await this.#openGroup(host, group);
     this.#isUp = true;
     this.isRotten = false;
-    this.#world.trace.log(() => `node ${this.id} is up`);
+    this.world.trace.log(() => `node ${this.id} is up`);
   }
 
   #groupInit(group: number) {
-    const { settings } = this.#world;
+    const { settings } = this.world;
     const removals = this.#removals.get(group) ?? 0;
     const place = {
       node: this.id,
@@ -234,8 +193,8 @@ export class SimNode {
       fileSystem: this.disk.fileSystem,
       directory: `/data/state-${group}${removals === 0 ? "" : `-${removals}`}`,
     };
-    const delay = settings.isApplySlow ? () => this.#delayApply() : undefined;
-    const watch = new MachineWatch(this.#world, place, delay);
+    const delay = (): Promise<void> => this.process.sleep(this.random.nextInt(5 * US_PER_MS));
+    const watch = new MachineWatch(this.world, place, settings.isApplySlow ? delay : undefined);
     this.machines.set(group, watch);
     const voters = Array.from({ length: settings.founders }, (_, at) => at + 1);
     return {
@@ -248,7 +207,7 @@ export class SimNode {
 
   /** Checks a log that was opened against its model, and against the other members. */
   #judgeRecovery(wal: RaftWal): void {
-    const { checker, coverage, settings } = this.#world;
+    const { checker, coverage, settings } = this.world;
     if (wal.recovery.tornBytes > 0) coverage.hit("torn-tail-cut");
     const difference = this.model.reopen(wal.groupIds(), (group) => wal.storage(group));
     if (difference !== undefined) {
@@ -266,7 +225,7 @@ export class SimNode {
   }
 
   #observer(): HostObserver {
-    const { checker, coverage, trace } = this.#world;
+    const { checker, coverage, trace } = this.world;
     return {
       onGroupEvent: (group, event) => {
         checker.onEvent(this, group, event);
@@ -275,7 +234,7 @@ export class SimNode {
         if (event.type === "became") {
           trace.log(() => `node ${this.id}, group ${group}: ${event.role} of term ${event.term}`);
         }
-        this.#world.onGroupEvent(this, group, event);
+        this.world.onGroupEvent(this, group, event);
       },
       // Injected disk faults cause these, and the host tries again.
       onSnapshotFailed: () => undefined,
@@ -295,40 +254,26 @@ export class SimNode {
   /** Restarts the process. A failure is a violation unless the disk has failed. */
   #onFailed(what: string, error: unknown): void {
     const message = `node ${this.id}: ${what} has failed: ${describe(error)}`;
-    this.#world.trace.log(() => message);
-    if (!this.disk.hasFailed) this.#world.checker.report("no-failure", message);
+    this.world.trace.log(() => message);
+    if (!this.disk.hasFailed) this.world.checker.report("no-failure", message);
     this.process.after(0, () => this.restart());
   }
 
-  #onBootFailed(error: unknown): void {
-    const { checker, coverage, trace, loop } = this.#world;
+  protected onBootFailed(error: unknown): void {
+    const { checker, coverage, trace, loop } = this.world;
     const message = `node ${this.id} cannot start: ${describe(error)}`;
     trace.log(() => message);
     const isDamage = isRaftWalError(error) && error.code === "RAFT_WAL_DAMAGED";
     if (isDamage && this.isRotten) {
       this.isRotten = false;
       coverage.hit("bit-flip-found");
-      this.#world.administrator.wipe(this);
+      this.world.administrator.wipe(this);
       return;
     }
     if (!this.disk.hasFailed || isDamage) checker.report("no-failure", message);
     this.crash(false);
     loop.afterMs(RETRY_MS, () => this.start());
   }
-
-  #defer(run: () => void): void {
-    this.process.after(this.#random.nextInt(MAX_LAG_US), run);
-  }
-
-  #delayApply(): Promise<void> {
-    return new Promise((resolve) => {
-      this.process.after(this.#random.nextInt(5 * US_PER_MS), resolve);
-    });
-  }
-}
-
-function identityOf(pid: number): ProcessIdentity {
-  return { pid: pid + 1, host: "simulated", startToken: String(pid) };
 }
 
 function describe(error: unknown): string {

@@ -17,20 +17,17 @@ export class SimProcess {
   /** Counts the times that the process has ended, to tell its incarnations apart. */
   epoch = 0;
   isPaused = false;
+  /** Called before anything of this process runs. */
+  onRun: (() => void) | undefined;
   readonly #loop: SimLoop;
-  readonly #onRun: () => void;
   #heldBack: (() => void)[] = [];
   /** For how long the monotonic clock has stood still, and since when it does. */
   #stoppedUs = 0;
   #suspendedAtUs: number | undefined;
 
-  /**
-   * @param clockRate how fast its clocks run, 1 for the true rate
-   * @param onRun told before anything of this process runs
-   */
-  constructor(loop: SimLoop, clockRate: number, onRun: () => void) {
+  /** @param clockRate how fast its clocks run, 1 for the true rate */
+  constructor(loop: SimLoop, clockRate: number) {
     this.#loop = loop;
-    this.#onRun = onRun;
     const usPerMs = US_PER_MS / clockRate;
     this.clock = {
       monotonicMs: () => ((this.#suspendedAtUs ?? loop.nowUs) - this.#stoppedUs) / usPerMs,
@@ -53,11 +50,16 @@ export class SimProcess {
         this.#heldBack.push(guarded);
         return;
       }
-      this.#onRun();
+      this.onRun?.();
       run();
     };
     const event = this.#loop.after(delayUs, guarded);
     return event;
+  }
+
+  /** Resolves `delayUs` from now at the earliest; never, if this incarnation ends first. */
+  sleep(delayUs: number): Promise<void> {
+    return new Promise((resolve) => void this.after(delayUs, resolve));
   }
 
   /** Ends this incarnation. */

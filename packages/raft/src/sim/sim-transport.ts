@@ -149,9 +149,7 @@ export class SimStream implements OutgoingStream {
   /** Resolves when the next piece has come to the other end. */
   async #travel(): Promise<void> {
     this.#assertWhole();
-    await new Promise<void>((resolve) => {
-      this.#from.process.after(this.#network.latencyUs(), resolve);
-    });
+    await this.#from.process.sleep(this.#network.latencyUs());
     if (this.#network.isStreamBreaking()) this.abort();
     this.#assertWhole();
   }

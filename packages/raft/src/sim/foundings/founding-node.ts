@@ -6,17 +6,14 @@ import type { HostObserver } from "../../host/observer.js";
 import type { RaftGroup } from "../../host/raft-group.js";
 import { RaftHost } from "../../host/raft-host.js";
 import type { Command, InMemoryStateMachine } from "../../host/state-machine.js";
-import { SeededRandom } from "../../testing/seeded-random.js";
-import type { ProcessIdentity } from "../../wal/ports.js";
 import { RaftWal } from "../../wal/raft-wal.js";
-import { LOG_DIRECTORY, SimDisk } from "../sim-disk.js";
-import { SimProcess } from "../sim-process.js";
+import { BaseNode } from "../base-node.js";
+import { LOG_DIRECTORY } from "../sim-disk.js";
 import { SimTransport } from "../sim-transport.js";
 import { logWithoutHistory, transportWithoutHistory } from "./earlier-release.js";
 import type { FoundingWorld } from "./founding-world.js";
 
 const GROUP = 1;
-const MAX_LAG_US = 200;
 
 /** Remembers its first and last command. Commands are numbers from 1, each proposed once. */
 class Chain implements InMemoryStateMachine {
@@ -50,29 +47,20 @@ class Chain implements InMemoryStateMachine {
   }
 }
 
-export class FoundingNode {
-  readonly id: number;
-  readonly process: SimProcess;
-  disk: SimDisk;
+export class FoundingNode extends BaseNode {
   /** Both take effect at the next start. */
   founders: readonly number[] | undefined;
   isEarlierRelease = false;
-  isRunning = false;
   group: RaftGroup | undefined;
   chain: Chain | undefined;
   /** The code with which the group has stopped in this process. */
   failure: string | undefined;
-  readonly #world: FoundingWorld;
-  readonly #random: SeededRandom;
+  readonly #foundings: FoundingWorld;
   #log: RaftWal | undefined;
-  #transport: SimTransport | undefined;
 
   constructor(world: FoundingWorld, id: number) {
-    this.#world = world;
-    this.id = id;
-    this.#random = new SeededRandom(world.base.seed, 1000 + id);
-    this.process = new SimProcess(world.base.loop, 1, () => undefined);
-    this.disk = this.emptyDisk();
+    super(world.base, id);
+    this.#foundings = world;
   }
 
   /** The history ID in the log, once it is final. */
@@ -81,64 +69,36 @@ export class FoundingNode {
     return history?.isCommitted === true ? history.id : undefined;
   }
 
-  emptyDisk(): SimDisk {
-    return new SimDisk(this.#world.base, this.id, this.process.clock);
+  override start(): void {
+    if (!this.isRunning) this.failure = undefined;
+    super.start();
   }
 
-  start(): void {
-    if (this.isRunning) return;
-    this.isRunning = true;
-    this.failure = undefined;
-    this.disk.restart();
-    this.#world.log(`node ${this.id} starts`);
-    this.process.after(0, () => {
-      const { epoch } = this.process;
-      this.#boot(epoch).catch((error: unknown) => {
-        if (epoch === this.process.epoch) this.#onFailed(error);
-      });
-    });
-  }
-
-  crash(power: boolean): void {
+  override crash(power: boolean): void {
     if (!this.isRunning) return;
-    this.#world.log(`node ${this.id} ${power ? "loses power" : "is killed"}`);
-    this.isRunning = false;
     this.group = undefined;
     this.chain = undefined;
-    this.process.end();
-    if (this.#transport !== undefined) this.#world.base.network.detach(this.#transport);
-    if (power) this.disk.cutPower();
+    super.crash(power);
   }
 
-  async #boot(epoch: number): Promise<void> {
-    const { settings, network } = this.#world.base;
-    const { fileSystem } = this.disk;
-    const { clock } = this.process;
-    const random = new SeededRandom(this.#random.nextInt(2 ** 32), epoch);
-    const self: ProcessIdentity = { pid: epoch + 1, host: "simulated", startToken: String(epoch) };
-    const processes = {
-      self: () => self,
-      isAlive: ({ pid }: ProcessIdentity) => (pid === self.pid ? "alive" : "dead"),
-    } as const;
-    const ports = { fileSystem, clock, random, processes };
+  protected async boot(): Promise<void> {
+    const { settings, network } = this.world;
+    const ports = this.ports();
     const log = await RaftWal.open(LOG_DIRECTORY, ports, settings.wal);
     const transport = new SimTransport(network, this.id, this.process);
     this.#log = log;
-    this.#transport = transport;
-    const defer = (run: () => void): void => {
-      this.process.after(this.#random.nextInt(MAX_LAG_US), run);
-    };
+    this.transport = transport;
     const host = await RaftHost.start(
       {
         nodeId: this.id,
         log: this.isEarlierRelease ? logWithoutHistory(log) : log,
         transport: this.isEarlierRelease ? transportWithoutHistory(transport) : transport,
-        ports: { clock, random, defer },
-        snapshots: { fileSystem, directory: "/data/snapshots" },
+        ports,
+        snapshots: { fileSystem: ports.fileSystem, directory: "/data/snapshots" },
       },
       { ...settings.host, observer: this.#observer() },
     );
-    const chain = new Chain((command, before) => this.#world.onApply(this, command, before));
+    const chain = new Chain((command, before) => this.#foundings.onApply(this, command, before));
     this.group = await host.openGroup({
       group: GROUP,
       stateMachine: chain,
@@ -151,13 +111,13 @@ export class FoundingNode {
   #observer(): HostObserver {
     return {
       onGroupEvent: (_group, event) => {
-        if (event.type === "became" && event.role === "leader") this.#world.onElected(this);
+        if (event.type === "became" && event.role === "leader") this.#foundings.onElected(this);
       },
       onDropped: (from, _reason, detail) => {
-        if (detail.includes("RAFT_HOST_OTHER_HISTORY")) this.#world.onAlarm(this, from);
+        if (detail.includes("RAFT_HOST_OTHER_HISTORY")) this.#foundings.onAlarm(this, from);
       },
       onFrameReceived: (_from, bytes) => {
-        this.#world.frameBytes += bytes;
+        this.#foundings.frameBytes += bytes;
       },
       onSnapshotFailed: () => undefined,
       onGroupFailed: (_group, error) => this.#onFailed(error),
@@ -165,8 +125,12 @@ export class FoundingNode {
     };
   }
 
+  protected onBootFailed(error: unknown): void {
+    this.#onFailed(error);
+  }
+
   #onFailed(error: unknown): void {
     this.failure = isRaftHostError(error) ? error.code : "another error";
-    this.#world.onFailed(this, reasonOf(error));
+    this.#foundings.onFailed(this, reasonOf(error));
   }
 }
