@@ -88,9 +88,9 @@ function toRange(text: string): readonly [first: number, last: number] {
   ];
 }
 
-function toWhole(what: string, text: string, least: number, most: number): number {
-  if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= most) return Number(text);
-  throw new Error(`${what} must be an integer from ${least} to ${most}, not "${text}"`);
+function toWhole(what: string, text: string, min: number, max: number): number {
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw new Error(`${what} must be an integer from ${min} to ${max}, not "${text}"`);
 }
 
 function toList(text: string | undefined): string[] | undefined {

@@ -31,7 +31,7 @@ function oneOrAll({ cluster, dice, node }: Strike): SimNode[] {
   return dice.chance(0.3) ? cluster.nodes : [node];
 }
 
-function allMachines({ nodes, clients }: SimCluster): Machine[] {
+export function allMachines({ nodes, clients }: SimCluster): Machine[] {
   return [...nodes, ...clients.map(({ process }) => process)].map(({ machine }) => machine);
 }
 

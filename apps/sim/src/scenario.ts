@@ -63,7 +63,7 @@ const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
 const FREQUENT_IMAGES = { imageTailRecords: 1, imageCheckMs: 200 };
 const DISK_INDEX_EVERY = 5;
 const LONG_EVERY = 20;
-const LONGEST_CALM_MS = 3_600_000;
+const MAX_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
 const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
@@ -295,13 +295,13 @@ function scheduleOf(
   dice: Dice,
   isLong: boolean,
   names: readonly FaultName[],
-  longestMs: readonly number[],
+  maxDurationsMs: readonly number[],
 ): PlannedFault[] {
-  const longMs = dice.pick(longestMs);
+  const longMs = dice.pick(maxDurationsMs);
   let atMs = 0;
   return Array.from({ length: 2 + dice.nextInt(5) }, (_, index) => {
     atMs += dice.nextInt(dice.pick([50, 1_000, 1_000, 3_000, longMs]));
-    if (isLong) atMs += dice.nextInt(LONGEST_CALM_MS);
+    if (isLong) atMs += dice.nextInt(MAX_CALM_MS);
     const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000, longMs]));
     return { number: index + 1, name: dice.pick(names), atMs, forMs, seed: dice.fork().seed };
   });

@@ -1,5 +1,5 @@
 /**
- * Closed-loop load on three hosts in one process: proposals of a fixed size, a fixed number under way.
+ * Closed-loop load on three hosts in one process: proposals of a fixed size, a fixed number in flight.
  *
  *   npx tsup bench/host-load.ts --out-dir <dir> --format esm
  *   node <dir>/host-load.js [memory|disk] [concurrency] [seconds] [bytes]
@@ -91,7 +91,7 @@ async function main(): Promise<void> {
   const at = (share: number): string =>
     (latencies[Math.floor(latencies.length * share)] ?? 0).toFixed(2);
   console.log(
-    `${kind}, ${concurrency} under way, ${size} B: ${Math.round(done / elapsed)}/s,` +
+    `${kind}, ${concurrency} in flight, ${size} B: ${Math.round(done / elapsed)}/s,` +
       ` p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, cores ${((user + system) / 1e6 / elapsed).toFixed(2)},` +
       ` proposals per write ${(done / Math.max(1, syncs / 3)).toFixed(1)}`,
   );

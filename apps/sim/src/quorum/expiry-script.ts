@@ -1,10 +1,9 @@
 /** Values of both kinds of keyspace expire around the reboot of a node that is cut off. */
 import type { SimClient } from "../cluster/sim-client.js";
 import type { SimNode } from "../cluster/sim-node.js";
-import { KEYSPACE } from "./guarantees.js";
+import { HOUR_MS, KEYSPACE } from "./guarantees.js";
 import type { Stage } from "./stage.js";
 
-const HOUR_MS = 3_600_000;
 const TTL_MS = 4_000;
 /** Raft keyspaces are read from one replica too. */
 const READS = {

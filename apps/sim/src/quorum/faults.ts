@@ -1,8 +1,8 @@
 /** Combinations that quorum keyspaces must survive, and that independent faults rarely produce. */
 import { META_GROUP } from "../cluster/replica-checker.js";
-import { cut, type Strike } from "../faults.js";
+import { allMachines, cut, type Strike } from "../faults.js";
+import { HOUR_MS } from "./guarantees.js";
 
-const HOUR_MS = 3_600_000;
 const ABSENCE_MS = 21 * 24 * HOUR_MS;
 
 export function isolate(strike: Strike): Promise<void> {
@@ -44,10 +44,7 @@ export const QUORUM_FAULTS = {
 
   async "clocks hours apart"({ cluster, dice, tell }: Strike) {
     tell("all machines");
-    for (const { machine } of [
-      ...cluster.nodes,
-      ...cluster.clients.map(({ process }) => process),
-    ]) {
+    for (const machine of allMachines(cluster)) {
       cluster.time.setWallClock(machine, (dice.nextInt(25) - 12) * HOUR_MS);
     }
   },

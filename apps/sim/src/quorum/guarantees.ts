@@ -3,6 +3,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 import { type Level, levelsOverlap, type Write } from "./causal-history.js";
 
 export const KEYSPACE = "carts";
+export const HOUR_MS = 3_600_000;
 export const LEVELS: readonly Level[] = ["one", "one", "quorum", "quorum", "quorum", "all"];
 
 export type Acknowledgement = Pick<Write, "level" | "ackMs">;

@@ -1,10 +1,9 @@
 /** The steps that a quorum run adds before and after the faults. */
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
-import { QUORUM_FAULTS } from "./faults.js";
-import { KEYSPACE } from "./guarantees.js";
+import { isolate } from "./faults.js";
+import { HOUR_MS, KEYSPACE } from "./guarantees.js";
 
-const HOUR_MS = 3_600_000;
 const REPAIR_WITHIN_MS = 60_000;
 
 export async function runClient(client: SimClient, task: () => Promise<unknown>): Promise<void> {
@@ -68,5 +67,5 @@ export async function checkLoneNode(cluster: SimCluster): Promise<void> {
     });
   };
   const tell = (): void => cluster.count("quorum: lone nodes checked");
-  await QUORUM_FAULTS.isolation({ cluster, dice: world.dice, node, last, tell });
+  await isolate({ cluster, dice: world.dice, node, last, tell });
 }

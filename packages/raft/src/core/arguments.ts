@@ -77,9 +77,9 @@ export function requireMethods(
   throw wrongType(name, `an object with the method ${missing}()${such}`, value);
 }
 
-export function requireInteger(name: string, value: unknown, least: number): void {
-  if (Number.isSafeInteger(value) && (value as number) >= least) return;
-  throw new RangeError(`${name} must be an integer of at least ${least}, not ${describe(value)}`);
+export function requireInteger(name: string, value: unknown, min: number): void {
+  if (Number.isSafeInteger(value) && (value as number) >= min) return;
+  throw new RangeError(`${name} must be an integer of at least ${min}, not ${describe(value)}`);
 }
 
 export function requireOneOf(name: string, value: unknown, choices: readonly string[]): void {
@@ -96,6 +96,12 @@ export function checkObserver(name: string, observer: unknown, methods: object):
     if (names.includes(key)) requireType(`${name}.${key}`, value, "function");
     else if (/^on[A-Z]/.test(key)) warnOnce(unknownOption(name, key, methods));
   }
+}
+
+/** Leaves out the options that are undefined, so that they get their defaults. */
+export function withoutUndefined<Options extends object>(options: Options): Options {
+  const entries = Object.entries(options).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as Options;
 }
 
 /** Other places that take options, by the way in which a caller writes them. */

@@ -54,9 +54,9 @@ export function toNodeId(value: number): NodeId {
   return value;
 }
 
-function invalid(what: string, least: number, value: unknown): RangeError {
+function invalid(what: string, min: number, value: unknown): RangeError {
   return new RangeError(
-    `invalid ${what}: pass an integer of at least ${least}, not ${describe(value)}`,
+    `invalid ${what}: pass an integer of at least ${min}, not ${describe(value)}`,
   );
 }
 

@@ -134,7 +134,7 @@ export function checkQuorum(node: NodeState): void {
   }
 }
 
-/** The transport could not deliver to `id`: what was under way is probably lost. */
+/** The transport could not deliver to `id`: what was in flight is probably lost. */
 export function handleUnreachable(node: NodeState, id: NodeId): void {
   const progress = node.progressOf(id);
   if (progress?.state === "replicate") progress.becomeProbe();

@@ -8,6 +8,7 @@ import {
   requireMethods,
   requireOneOf,
   requireType,
+  withoutUndefined,
 } from "./arguments.js";
 import { type LogIndex, type NodeId, type Term, toLogIndex, toNodeId } from "./ids.js";
 import type { LogStorage } from "./storage.js";
@@ -182,8 +183,7 @@ export const DEFAULTS: Required<RaftCoreOptions> = {
  */
 export function resolveOptions(id: number, options: RaftCoreOptions): ResolvedOptions {
   checkOptions("RaftCore", options, DEFAULTS);
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const merged = { ...DEFAULTS, ...(Object.fromEntries(given) as RaftCoreOptions) };
+  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
   requireInteger("heartbeatTicks", merged.heartbeatTicks, 1);
   requireInteger("electionTicks", merged.electionTicks, merged.heartbeatTicks + 1);
   requireInteger("maxInflightMessages", merged.maxInflightMessages, 1);
@@ -238,11 +238,11 @@ export function checkDeps(deps: RaftCoreDeps): void {
 }
 
 /** Bytes may be Infinity: no limit. */
-function requireLimit(name: string, value: number, least: number): void {
+function requireLimit(name: string, value: number, min: number): void {
   if (value === Number.POSITIVE_INFINITY) return;
-  if (!Number.isSafeInteger(value) || value < least) {
+  if (!Number.isSafeInteger(value) || value < min) {
     throw new RangeError(
-      `${name} must be Infinity or an integer of at least ${least}, not ${describe(value)}`,
+      `${name} must be Infinity or an integer of at least ${min}, not ${describe(value)}`,
     );
   }
 }

@@ -33,7 +33,7 @@ describe("progress", () => {
     expect(failed.next).toBe(2);
   });
 
-  test("a snapshot under way pauses", () => {
+  test("a snapshot in flight pauses", () => {
     const one = progress({ match: 1, next: 5 });
     one.becomeSnapshot(toLogIndex(10));
     expect(one).toMatchObject({ state: "snapshot", pendingSnapshot: 10, next: 11, isPaused: true });
@@ -67,7 +67,7 @@ describe("progress", () => {
     if (row.decreased && row.state === "probe") expect(one.isPaused).toBe(false);
   });
 
-  test("a follower is told of a commit once, and again when what was under way is lost", () => {
+  test("a follower is told of a commit once, and again when what was in flight is lost", () => {
     const one = progress({ match: 3, next: 6, state: "replicate" });
     expect(one.canBumpCommit(toLogIndex(4))).toBe(true);
     one.sentCommitIndex(toLogIndex(4));

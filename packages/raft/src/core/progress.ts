@@ -32,9 +32,9 @@ export class Progress {
   match: LogIndex = INDEX_ZERO;
   /** Index of the next entry to send. */
   next: LogIndex;
-  /** Index of the snapshot under way; 0 outside state `snapshot`. */
+  /** Index of the snapshot in flight; 0 outside state `snapshot`. */
   pendingSnapshot: LogIndex = INDEX_ZERO;
-  /** Highest commit index that a message under way tells the member. */
+  /** Highest commit index that a message in flight tells the member. */
   sentCommit: LogIndex = INDEX_ZERO;
   /** A message came from the member since the last check of the quorum. */
   recentActive: boolean;
@@ -113,7 +113,7 @@ export class Progress {
       this.#boundSentCommit();
       return true;
     }
-    // Outside the window there is one append under way, so its refusal must be about next - 1.
+    // Outside the window there is one append in flight, so its refusal must be about next - 1.
     if (this.next - 1 !== rejected) return false;
     const below = earlierIndex(rejected, shiftIndex(hint, 1));
     this.next = laterIndex(below, shiftIndex(this.match, 1));

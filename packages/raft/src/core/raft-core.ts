@@ -401,7 +401,7 @@ function adviceFor(code: RaftErrorCode, leader: NodeId | undefined): string {
 
 /** An append task, and all before it, is durable. */
 export function handleAppendDone(node: NodeState, report: AppendDone): void {
-  // In a later term those entries may have been replaced, in writes that are still under way.
+  // In a later term those entries may have been replaced, in writes that are still in flight.
   if (report.last !== undefined && report.term === node.term) {
     node.log.unstable.stableTo(report.last);
   }

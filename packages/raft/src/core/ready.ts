@@ -140,7 +140,7 @@ export class ReadyBuilder {
    * The report that ends an append names the end of the log, not of its own entries, and comes
    * with every append while anything is unstable. Reports of an earlier term are ignored, since a
    * later leader may have replaced those entries with others, and those with the first ones again,
-   * in writes still under way. The next report, in the new term, then covers for them.
+   * in writes still in flight. The next report, in the new term, then covers for them.
    */
   #responses(waiting: readonly PeerMessage[], snapshot: Snapshot | undefined): readonly Message[] {
     const node = this.#node;

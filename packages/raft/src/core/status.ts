@@ -15,7 +15,7 @@ export interface MemberStatus {
   readonly isLearner: boolean;
   readonly isPaused: boolean;
   readonly recentActive: boolean;
-  /** 0 unless a snapshot is under way. */
+  /** 0 unless a snapshot is in flight. */
   readonly pendingSnapshot: LogIndex;
   readonly inflightCount: number;
   readonly inflightBytes: number;

@@ -109,7 +109,7 @@ describe("the unstable log", () => {
       offset: 3,
       next: 3,
     },
-  ])("appending $what, under way entries that go are handed out anew", (row) => {
+  ])("appending $what, in flight entries that go are handed out anew", (row) => {
     const unstable = log(1, 1);
     unstable.acceptInProgress();
     unstable.truncateAndAppend(entries(row.first, ...row.news));

@@ -97,7 +97,7 @@ export class UnstableLog {
   }
 
   /**
-   * The entries up to `position` are in stable storage and no write under way will overwrite
+   * The entries up to `position` are in stable storage and no write in flight will overwrite
    * them. Ignored when they are no longer here or were replaced in the meantime.
    */
   stableTo(position: LogPosition): void {
@@ -141,7 +141,7 @@ export class UnstableLog {
       return;
     }
     this.#entries = [...this.#entries.slice(0, from - this.#offset), ...entries];
-    // What replaces entries under way has itself not been handed out.
+    // What replaces entries in flight has itself not been handed out.
     this.#inProgress = earlierIndex(this.#inProgress, from);
   }
 }

@@ -12,17 +12,17 @@ import type { HostEngine } from "./host-engine.js";
 const STALL_MEMORY_MS = 30_000;
 const SPACE_CHECK_MS = 1000;
 /**
- * Below this much free space (or `LEAST_FREE_SHARE` of `minFreeBytes`, if that is less), even
+ * Below this much free space (or `MIN_FREE_SHARE` of `minFreeBytes`, if that is less), even
  * commands that free space are refused: a state machine on disk has to write them too, and reads
  * would wait for it.
  */
-const LEAST_FREE_BYTES = 4 * 1024 * 1024;
-const LEAST_FREE_SHARE = 1 / 64;
+const MIN_FREE_BYTES = 4 * 1024 * 1024;
+const MIN_FREE_SHARE = 1 / 64;
 /** A candidate and then each voter write a vote, and both may have to wait for another write. */
 const WRITES_PER_VOTE = 4;
 /** Bounds on the election timeouts for which an unfit host waits for others to campaign. */
-const LEAST_TIMEOUTS = 2;
-const MOST_TIMEOUTS = 20;
+const MIN_TIMEOUTS = 2;
+const MAX_TIMEOUTS = 20;
 
 interface StalledWrite {
   readonly ms: number;
@@ -81,7 +81,7 @@ export class DiskHealth {
     if (this.#isStopped) return;
     if (!Number.isNaN(free)) {
       const wasLow = this.#isSpaceLow;
-      this.#isSpaceOut = free < Math.min(LEAST_FREE_BYTES, options.minFreeBytes * LEAST_FREE_SHARE);
+      this.#isSpaceOut = free < Math.min(MIN_FREE_BYTES, options.minFreeBytes * MIN_FREE_SHARE);
       this.#isSpaceLow = free < options.minFreeBytes;
       if (this.#isSpaceLow !== wasLow) this.onSpace(this.#isSpaceLow);
     }
@@ -116,7 +116,7 @@ export class DiskHealth {
    */
   onIndexFull(): void {
     const { writer, observer, options, groups } = this.#host;
-    // Members with a snapshot under way keep the entries that they need, for a while.
+    // Members with a snapshot in progress keep the entries that they need, for a while.
     const sparesMembers = (writer.indexFullMs ?? 0) * 2 < options.diskStallMs;
     if (!this.#isIndexFullReported) observer.onIndexFull?.(true);
     this.#isIndexFullReported = true;
@@ -163,7 +163,7 @@ export class DiskHealth {
     const { electionTicks, tickMs } = this.#host.options;
     // Where all disks are slow, a campaign must get time for its votes, or campaigns never end.
     const timeouts = Math.ceil((WRITES_PER_VOTE * slowMs) / (electionTicks * tickMs));
-    return electionTicks * Math.min(Math.max(timeouts, LEAST_TIMEOUTS), MOST_TIMEOUTS);
+    return electionTicks * Math.min(Math.max(timeouts, MIN_TIMEOUTS), MAX_TIMEOUTS);
   }
 
   /**

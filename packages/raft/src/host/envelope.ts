@@ -11,7 +11,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import { RaftHostError } from "./errors.js";
+import { applyFailed } from "./errors.js";
 
 const COMMAND = 1;
 const OPEN_SESSION = 2;
@@ -98,7 +98,7 @@ export function unwrap(data: Uint8Array): Envelope {
     return unwrapSession(data);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    throw unreadable(error.message);
+    throw applyFailed(`cannot decode a committed entry: ${error.message}`);
   }
 }
 
@@ -118,11 +118,6 @@ function unwrapSession(data: Uint8Array): Envelope {
     case CLOSE_SESSION:
       return { kind: "close-session", client: reader.varint() };
     default:
-      throw unreadable(`kind ${kind} is not supported by this release`);
+      throw new MalformedBytes(`kind ${kind} is not supported by this release`);
   }
-}
-
-function unreadable(what: string): RaftHostError {
-  const message = `cannot decode a committed entry: ${what}`;
-  return new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
 }

@@ -116,10 +116,19 @@ export async function onMachine<Result>(work: () => Promise<Result>): Promise<Re
     return await work();
   } catch (error) {
     if (isTyped(error)) throw error;
-    const message = `state machine failed: ${reasonOf(error)}`;
-    const init = { code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message } as const;
-    throw new RaftHostError(init, { cause: error });
+    throw applyFailed(`state machine failed: ${reasonOf(error)}`, { cause: error });
   }
+}
+
+export function applyFailed(message: string, options?: ErrorOptions): RaftHostError {
+  return new RaftHostError(
+    { code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message },
+    options,
+  );
+}
+
+export function snapshotDamaged(message: string, options?: ErrorOptions): RaftHostError {
+  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message }, options);
 }
 
 function isTyped(error: unknown): boolean {

@@ -88,7 +88,7 @@ test("what a group that is gone wanted written is not tried again when there was
   }
   writer.flush();
   writer.drop(1);
-  await writer.settleUnderWay();
+  await writer.settleInFlight();
   await writer.settle();
   writer.retry();
   await writer.settle();

@@ -1,5 +1,5 @@
 /**
- * Batches the writes of all groups, in order. One write and sync is under way at a time, and the
+ * Batches the writes of all groups, in order. One write and sync is in progress at a time, and the
  * next takes whatever has gathered meanwhile.
  *
  * Jobs that find no space stay queued and are tried again. A full index holds back only the jobs
@@ -68,7 +68,7 @@ export class LogWriter {
   readonly #deps: LogWriterDeps;
   #jobs: WriteJob[] = [];
   /** How many of the leading `#jobs` the log is writing. */
-  #underWay = 0;
+  #inFlight = 0;
   #writing: Promise<void> | undefined;
   /** Resolves when the current write has ended. */
   #answer: Promise<void> = Promise.resolve();
@@ -84,9 +84,9 @@ export class LogWriter {
     this.#deps = deps;
   }
 
-  /** How long the write under way has taken so far; 0 when there is none. */
+  /** How long the write in progress has taken so far; 0 when there is none. */
   get pendingMs(): number {
-    return this.#underWay === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;
+    return this.#inFlight === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;
   }
 
   /** Whether the log refuses writes for lack of space. */
@@ -108,7 +108,7 @@ export class LogWriter {
     }
   }
 
-  /** Writes what waits, now or as soon as the write under way is done. */
+  /** Writes what waits, now or as soon as the write in progress is done. */
   flush(): void {
     if (this.#hasFailed || this.#shortage === "waiting") return;
     if (this.#writing !== undefined || this.#jobs.length === 0) return;
@@ -129,19 +129,19 @@ export class LogWriter {
 
   /** Drops a group's jobs. Those being written are finished, but not retried. */
   drop(group: number): void {
-    if (this.#underWay > 0) this.#dropped.add(group);
+    if (this.#inFlight > 0) this.#dropped.add(group);
     this.#held.drop(group);
     this.#jobs = this.#jobs.filter(
-      ({ update }, at) => at < this.#underWay || update.group !== group,
+      ({ update }, at) => at < this.#inFlight || update.group !== group,
     );
   }
 
   /** Resolves when the current write has ended, whatever is queued behind it. */
-  settleUnderWay(): Promise<void> {
+  settleInFlight(): Promise<void> {
     return this.#answer;
   }
 
-  /** Resolves when nothing is under way; what found no space may still wait. */
+  /** Resolves when nothing is in progress; what found no space may still wait. */
   async settle(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
   }
@@ -159,7 +159,7 @@ export class LogWriter {
     const { log, livedMs, onProgress, onSpace, onAnswer } = this.#deps;
     const jobs = this.#jobs.slice(0, count);
     const updates = jobs.map(({ update }) => update);
-    this.#underWay = count;
+    this.#inFlight = count;
     this.#writingSince = livedMs();
     const sync = jobs.some(({ mustSync }) => mustSync);
     try {
@@ -169,10 +169,10 @@ export class LogWriter {
       onAnswer(this.pendingMs);
     } catch (error) {
       onAnswer(this.pendingMs);
-      this.#underWay = 0;
+      this.#inFlight = 0;
       return this.#afterFailure(error, jobs);
     }
-    this.#underWay = 0;
+    this.#inFlight = 0;
     this.#dropped.clear();
     this.#meter(updates, sync);
     if (this.#shortage !== "none") onSpace(false);
@@ -187,7 +187,7 @@ export class LogWriter {
 
   /** Held jobs are older than the queued ones, so they go first. */
   #release(): void {
-    this.#jobs.splice(this.#underWay, 0, ...this.#held.release());
+    this.#jobs.splice(this.#inFlight, 0, ...this.#held.release());
   }
 
   #reportIndexRoom(): void {

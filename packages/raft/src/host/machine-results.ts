@@ -1,7 +1,7 @@
 /** Checks what a state machine returns, since a wrong type would be stored as wrong bytes. */
 
 import { describe, isBytes, notBytes, requireInteger } from "../core/arguments.js";
-import { RaftHostError } from "./errors.js";
+import { applyFailed } from "./errors.js";
 import type { ApplyResults } from "./state-machine.js";
 
 /**
@@ -30,8 +30,4 @@ export function checkIndex(method: "open" | "sync", index: number): number {
   const name = `the result of stateMachine.${method}(), the index of its last command or 0,`;
   requireInteger(name, index, 0);
   return index;
-}
-
-function applyFailed(message: string): RaftHostError {
-  return new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
 }

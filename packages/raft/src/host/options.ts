@@ -1,6 +1,6 @@
 /** Settings of a host and of its groups, their defaults and their limits. */
 
-import { type Names, requireInteger, requireType } from "../core/arguments.js";
+import { type Names, requireInteger, requireType, withoutUndefined } from "../core/arguments.js";
 import {
   DEFAULTS as CORE_DEFAULTS,
   type RaftCoreOptions,
@@ -32,9 +32,9 @@ export interface RaftHostOptions {
   readonly maxFrameBytes?: number;
   /** Bytes of proposals that may wait for a turn, in all. @default 67_108_864 (64 MiB) */
   readonly maxQueuedProposalBytes?: number;
-  /** Proposals of one group under way, whatever their size. @default 65_536 */
+  /** Proposals of one group in flight, whatever their size. @default 65_536 */
   readonly maxPendingProposals?: number;
-  /** Reads of one group under way. @default 65_536 */
+  /** Reads of one group in flight. @default 65_536 */
   readonly maxPendingReads?: number;
   /**
    * Bytes that one write to the log gathers, unless a single entry is larger. No more than the
@@ -142,7 +142,7 @@ const ENTRY_ROOM_BYTES = 2 * KIB;
  */
 export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number) {
   const room = maxBatchBytes - ENTRY_ROOM_BYTES;
-  const { compaction, ...limits } = given(options);
+  const { compaction, ...limits } = withoutUndefined(options);
   const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
   const { commitNoticeDelayMs = 0, readProbeDelayMs = 0 } = limits;
   requireInteger("commitNoticeEntries", limits.commitNoticeEntries ?? 1, 1);
@@ -227,7 +227,7 @@ const MAX_CLOCK_DRIFT = 0.5;
 
 /** @throws RangeError naming the option that is out of range */
 export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOptions {
-  const merged = { ...DEFAULTS, ...given(options) };
+  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
   const { diskStallMs = merged.electionTicks * merged.tickMs } = options;
   const resolved = { ...merged, diskStallMs, observer: guardObserver(merged.observer) };
   for (const [name, value] of Object.entries(resolved)) {
@@ -248,7 +248,7 @@ export function resolveHostOptions(options: RaftHostOptions): ResolvedHostOption
 
 /** @throws RangeError naming the option that is out of range */
 function resolveCompaction(options: CompactionOptions = {}): Required<CompactionOptions> {
-  const merged = { ...COMPACTION_DEFAULTS, ...given(options) };
+  const merged = { ...COMPACTION_DEFAULTS, ...withoutUndefined(options) };
   requireInteger("everyBytes", merged.everyBytes, 1);
   requireInteger("everyEntries", merged.everyEntries, 1);
   if (merged.checkpointEntries !== Infinity) {
@@ -256,13 +256,6 @@ function resolveCompaction(options: CompactionOptions = {}): Required<Compaction
   }
   requireInteger("keepEntries", merged.keepEntries, 0);
   return merged;
-}
-
-/** Leaves out the options that are undefined, so that they get their defaults. */
-function given<Options extends object>(options: Options): Options {
-  return Object.fromEntries(
-    Object.entries(options).filter(([, value]) => value !== undefined),
-  ) as Options;
 }
 
 /** Version, length and code of a section, and the numbers of a message, at their largest. */

@@ -46,7 +46,7 @@ export interface HostStatus {
   readonly sleepingGroups: number;
   /** Bytes of received frames that wait for a turn. */
   readonly inboxBytes: number;
-  /** How long the write to the log under way has taken so far; 0 when there is none. */
+  /** How long the write to the log in progress has taken so far; 0 when there is none. */
   readonly pendingWriteMs: number;
   /**
    * Whether this host wants to lead: its disk is fast enough, has space, and it has not resigned.
@@ -155,7 +155,7 @@ export class RaftHost {
   async closeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
       const checkpoint = await hosted.close(true);
-      await this.#engine.writer.settleUnderWay();
+      await this.#engine.writer.settleInFlight();
       if (checkpoint === undefined) return;
       // Without the checkpoint, the next start only takes longer.
       await this.#engine.log.append([checkpoint], { sync: true }).catch((error: unknown) => {
@@ -178,7 +178,7 @@ export class RaftHost {
   async removeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
       await hosted.close();
-      await this.#engine.writer.settleUnderWay();
+      await this.#engine.writer.settleInFlight();
       const { log, files } = this.#engine;
       await onLog(log.append(removalOf(id, log.storage(id)), { sync: true }));
       await onFiles(files.clean(id, undefined));

@@ -2,11 +2,11 @@
  * Receives snapshots from other hosts. A snapshot is checked and durable before the core hears of
  * it. An interrupted transfer is kept, so that the sender can resume it.
  *
- * Bounds: one snapshot per sender and group; `MAX_TRANSFERS` under way, and as many interrupted.
+ * Bounds: one snapshot per sender and group; `MAX_TRANSFERS` in progress, and as many interrupted.
  */
 
 import type { NodeId } from "../core/ids.js";
-import { RaftHostError, type RaftHostErrorCode } from "./errors.js";
+import { RaftHostError, type RaftHostErrorCode, snapshotDamaged } from "./errors.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostEngine } from "./host-engine.js";
 import type { PartialFile } from "./snapshot/snapshot-files.js";
@@ -22,14 +22,14 @@ interface Transfer {
   readonly group: number;
   readonly name: string;
   readonly file: PartialFile;
-  isUnderWay: boolean;
+  isInFlight: boolean;
 }
 
 export class SnapshotReceiver {
   readonly #host: HostEngine;
   /** Transfers by group and sender, oldest first. */
   readonly #transfers = new Map<string, Transfer>();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #isClosed = false;
 
   constructor(host: HostEngine) {
@@ -60,19 +60,19 @@ export class SnapshotReceiver {
       const message = `group ${group.id} on this host comes from another founding`;
       throw refusal("RAFT_HOST_OTHER_HISTORY", message);
     }
-    if (this.#isClosed || this.#underWay.size >= MAX_TRANSFERS) {
-      const message = `${this.#underWay.size} snapshots are already being received`;
+    if (this.#isClosed || this.#inFlight.size >= MAX_TRANSFERS) {
+      const message = `${this.#inFlight.size} snapshots are already being received`;
       throw refusal("RAFT_HOST_OVERLOADED", message);
     }
     const received = this.#receive(group, from, decoded, chunks);
-    this.#underWay.add(received);
+    this.#inFlight.add(received);
     try {
       await received;
     } catch (error) {
       this.#host.observer.onSnapshotFailed?.(group.id, error);
       throw error;
     } finally {
-      this.#underWay.delete(received);
+      this.#inFlight.delete(received);
     }
   }
 
@@ -81,7 +81,7 @@ export class SnapshotReceiver {
     const group = this.#host.groups.get(id);
     if (group === undefined) return;
     const transfer = this.#transfers.get(keyOf(id, from));
-    const isHere = transfer !== undefined && transfer.name === name && !transfer.isUnderWay;
+    const isHere = transfer !== undefined && transfer.name === name && !transfer.isInFlight;
     const offset = isHere ? transfer.file.bytes : 0;
     group.send({ type: "resume-response", from: to, to: from, name, offset });
   }
@@ -89,14 +89,14 @@ export class SnapshotReceiver {
   /** Discards the interrupted transfers of a group that ends on this host. */
   async forget(group: number): Promise<void> {
     for (const [key, transfer] of this.#transfers) {
-      if (transfer.group === group && !transfer.isUnderWay) await this.#discard(key, transfer);
+      if (transfer.group === group && !transfer.isInFlight) await this.#discard(key, transfer);
     }
   }
 
-  /** Resolves when no transfer is under way. Close the transport first, which aborts them. */
+  /** Resolves when no transfer is in progress. Close the transport first, which aborts them. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#inFlight);
     for (const [key, transfer] of this.#transfers) await this.#discard(key, transfer);
   }
 
@@ -108,14 +108,14 @@ export class SnapshotReceiver {
   ): Promise<void> {
     const key = keyOf(group.id, from);
     const transfer = await this.#fileFor(key, header);
-    transfer.isUnderWay = true;
+    transfer.isInFlight = true;
     try {
       for await (const piece of chunks) {
         await this.#orDiscard(key, transfer, transfer.file.append(piece));
       }
     } catch (error) {
       // The received part stays, so that the sender can resume.
-      transfer.isUnderWay = false;
+      transfer.isInFlight = false;
       throw error;
     }
     const file = await this.#orDiscard(key, transfer, transfer.file.finish());
@@ -127,7 +127,7 @@ export class SnapshotReceiver {
   async #fileFor(key: string, header: StreamHeader): Promise<Transfer> {
     const { group, name, offset, message } = header;
     const before = this.#transfers.get(key);
-    if (before?.isUnderWay === true) {
+    if (before?.isInFlight === true) {
       throw refusal(
         "RAFT_HOST_OVERLOADED",
         "a snapshot of this group is already being received from that node",
@@ -136,21 +136,18 @@ export class SnapshotReceiver {
     const isNext = before !== undefined && before.name === name && before.file.bytes === offset;
     if (isNext) return before;
     if (offset > 0) {
-      throw refusal(
-        "RAFT_HOST_SNAPSHOT_DAMAGED",
-        `no partial snapshot to resume at byte ${offset}`,
-      );
+      throw snapshotDamaged(`no partial snapshot to resume at byte ${offset}`);
     }
     if (before !== undefined) await this.#discard(key, before);
     await this.#makeRoom();
     const file = await this.#host.files.begin(group, message.snapshot.meta.index);
-    const transfer = { group, name, file, isUnderWay: true };
+    const transfer = { group, name, file, isInFlight: true };
     this.#transfers.set(key, transfer);
     return transfer;
   }
 
   async #makeRoom(): Promise<void> {
-    const idle = [...this.#transfers].filter(([, { isUnderWay }]) => !isUnderWay);
+    const idle = [...this.#transfers].filter(([, { isInFlight }]) => !isInFlight);
     const [oldest] = idle;
     if (idle.length >= MAX_TRANSFERS && oldest !== undefined) await this.#discard(...oldest);
   }

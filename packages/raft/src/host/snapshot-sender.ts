@@ -35,7 +35,7 @@ interface Source {
 export class SnapshotSender {
   readonly #host: HostEngine;
   readonly #pace: Pace;
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   /** The files of running and of interrupted transfers. */
   readonly #sources = new Set<Source>();
   /** The files of interrupted transfers, by group and member, oldest first. */
@@ -59,13 +59,13 @@ export class SnapshotSender {
       group.reportSnapshot(message.to, true);
       return;
     }
-    if (this.#isClosed || this.#underWay.size >= MAX_TRANSFERS) {
+    if (this.#isClosed || this.#inFlight.size >= MAX_TRANSFERS) {
       group.reportSnapshot(message.to, false);
       return;
     }
     const transfer = this.#transfer(group, message);
-    this.#underWay.add(transfer);
-    void transfer.finally(() => this.#underWay.delete(transfer));
+    this.#inFlight.add(transfer);
+    void transfer.finally(() => this.#inFlight.delete(transfer));
   }
 
   /** Index of the group's oldest snapshot that is being sent, or whose transfer was interrupted. */
@@ -90,10 +90,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Resolves when no transfer is under way. Close the transport first, which aborts them. */
+  /** Resolves when no transfer is in progress. Close the transport first, which aborts them. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#inFlight);
     for (const source of this.#interrupted.values()) await this.#release(source);
     this.#interrupted.clear();
   }

@@ -3,7 +3,7 @@
  * group in order, the same on every member, and must come to the same state from them: no clock, no
  * randomness, no iteration in an order that may differ.
  *
- * The host never calls into a state machine while an earlier call is under way, except that `close`
+ * The host never calls into a state machine while an earlier call is in flight, except that `close`
  * does not wait for a slow snapshot. A call that throws, or whose promise rejects, stops its group
  * on this host: what it holds is then uncertain.
  */

@@ -15,7 +15,7 @@ const CALL_TIMEOUT_MS = 300;
 /** The time within which a group is removed from a host, if it is removed at all. */
 const LEAVE_MS = 1000;
 /** The smallest group that survives the loss of a node. */
-const LEAST_TO_LOSE_ONE = 3;
+const MIN_VOTERS_TO_LOSE_ONE = 3;
 
 interface Replacement {
   readonly dead: NodeId;
@@ -25,7 +25,7 @@ interface Replacement {
 export class Administrator {
   readonly #world: SimWorld;
   #replacement: Replacement | undefined;
-  /** Groups in which a change is under way. */
+  /** Groups in which a change is in progress. */
   readonly #busy = new Map<number, symbol>();
   /** The `group/node` pairs that must not be added, because the group is being removed there. */
   readonly #leaving = new Set<string>();
@@ -112,7 +112,7 @@ export class Administrator {
     const { settings, nodes } = this.#world;
     const isRotten = [...nodes.values()].some((one) => one.isRotten);
     const isWhole = this.#replacement === undefined && !isRotten && !node.isDead;
-    return isWhole && settings.founders >= LEAST_TO_LOSE_ONE;
+    return isWhole && settings.founders >= MIN_VOTERS_TO_LOSE_ONE;
   }
 
   /** Takes the next step of the replacement in each group. */

@@ -172,7 +172,7 @@ function diceOf(random: SeededRandom, { founders, spares, groups }: SimSettings)
   const group = (): number => random.between(1, groups);
   // Leaders are hit more often than other nodes.
   const on = (): FaultTarget => (random.isChance(40) ? -group() : node());
-  return { node, group, on, ms: (least: number, most: number) => random.between(least, most) };
+  return { node, group, on, ms: (min: number, max: number) => random.between(min, max) };
 }
 
 function drawDiskError(random: SeededRandom, on: () => FaultTarget): Fault {

@@ -6,6 +6,7 @@ import type {
   OnDiskStateMachine,
   TakenSnapshot,
 } from "../host/state-machine.js";
+import { gather } from "../testing/gather.js";
 import type { SimSettings } from "./settings.js";
 import type { MachinePlace, SimulatedMachine } from "./simulated-machine.js";
 
@@ -130,10 +131,4 @@ class StoredRegisters extends Registers implements OnDiskStateMachine {
     this.index = snapshot.index;
     await this.sync();
   }
-}
-
-async function gather(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(Uint8Array.from(chunk));
-  return Buffer.concat(parts);
 }

@@ -91,9 +91,9 @@ export class ServiceChecker {
     this.#checker.report("no-failure", reasonOf(error));
   }
 
-  #observe(length: number, least: number): void {
-    if (length < least) {
-      this.#checker.report("linearizable-reads", `a call saw ${length} operations, not ${least}`);
+  #observe(length: number, min: number): void {
+    if (length < min) {
+      this.#checker.report("linearizable-reads", `a call saw ${length} operations, not ${min}`);
     }
     this.#seen = Math.max(this.#seen, length);
   }

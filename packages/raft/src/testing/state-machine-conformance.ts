@@ -13,6 +13,7 @@ import type {
   SnapshotChunks,
   StateMachine,
 } from "../host/state-machine.js";
+import { gather } from "./gather.js";
 
 /** A kind of state machine to examine. */
 export interface StateMachineSubject<Machine extends StateMachine> {
@@ -255,12 +256,6 @@ async function readAsHost(machine: StateMachine): Promise<SnapshotChunks> {
     if (first.done !== true) yield first.value;
     yield* rest;
   })();
-}
-
-async function gather(chunks: SnapshotChunks): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(Uint8Array.from(chunk));
-  return Buffer.concat(parts);
 }
 
 /** Bytes in pieces of `pieceBytes`, as a file or a network may cut them. */

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import type { RegisterTest } from "@titan/platform/testing";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { PeerState, Transport, TransportHandler } from "../transport/transport.js";
+import { gather } from "./gather.js";
 
 /** A network to examine, without nodes. */
 export interface TransportSubject {
@@ -70,12 +71,6 @@ async function assertCode(subject: TransportSubject, work: Promise<unknown>, cod
     `expected ${code}, got ${String(failure)}`,
   );
   assert.equal(failure.code, code);
-}
-
-async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const found: Uint8Array[] = [];
-  for await (const chunk of chunks) found.push(chunk);
-  return Buffer.concat(found);
 }
 
 const cases: Record<string, (pair: Pair) => Promise<void>> = {
@@ -174,7 +169,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     let heading = "";
     atB.streamWork = async (from, header, chunks) => {
       heading = `${from}:${Buffer.from(header).toString("latin1")}`;
-      found = await collect(chunks);
+      found = await gather(chunks);
     };
     const stream = await settle(subject, a.openStream(B, bytes("head")));
     const sent = Buffer.from(Array.from({ length: 300_000 }, (_, at) => (at * 7) % 251));
@@ -201,7 +196,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
   "an aborted stream throws at the receiver": async ({ subject, a, atB }) => {
     let failure: unknown;
     atB.streamWork = async (_from, _header, chunks) => {
-      await collect(chunks).catch((error: unknown) => {
+      await gather(chunks).catch((error: unknown) => {
         failure = error;
       });
     };
@@ -222,7 +217,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     let received = 0;
     atB.streamWork = async (_from, _header, chunks) => {
       await gate;
-      received = (await collect(chunks)).length;
+      received = (await gather(chunks)).length;
     };
     const stream = await settle(subject, a.openStream(B, bytes("head")));
     const total = 64;

@@ -32,7 +32,7 @@ export interface MemoryNetworkOptions {
   readonly clock?: Pick<Clock, "schedule">;
   /** The time from sending to arrival; needs `clock`. @default 0 */
   readonly latencyMs?: number;
-  /** Bytes under way between two nodes; more are refused. @default 67_108_864 (64 MiB) */
+  /** Bytes in flight between two nodes; more are refused. @default 67_108_864 (64 MiB) */
   readonly maxQueuedBytes?: number;
   /** Largest frame. @default 33_554_432 (32 MiB) */
   readonly maxFrameBytes?: number;
@@ -241,7 +241,7 @@ export class MemoryTransport implements Transport {
   }
 }
 
-/** A stream within the process, with one chunk under way at a time. */
+/** A stream within the process, with one chunk in flight at a time. */
 export class MemoryStream implements OutgoingStream {
   readonly chunks = new ByteChannel();
   /** The ids of sender and receiver. */

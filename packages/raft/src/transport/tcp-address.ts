@@ -11,14 +11,14 @@ const MAX_PORT = 65_535;
 const SHAPE = /^(?:\[([0-9a-fA-F:.%\w]+)\]|([^:[\]\s]+)):(\d{1,5})$/;
 
 /**
- * @param leastPort 0 for an address to listen at, where it means any free port
+ * @param minPort 0 for an address to listen at, where it means any free port
  * @throws RangeError if it is not an address
  */
-export function toHostPort(address: string, leastPort: 0 | 1 = 1, name = "the address"): HostPort {
+export function toHostPort(address: string, minPort: 0 | 1 = 1, name = "the address"): HostPort {
   const [, v6, hostName, digits] = SHAPE.exec(address) ?? [];
   const host = v6 ?? hostName;
   const port = Number(digits);
-  if (host === undefined || port < leastPort || port > MAX_PORT) {
+  if (host === undefined || port < minPort || port > MAX_PORT) {
     throw new RangeError(`${name} must be "host:port" or "[IPv6]:port", not ${describe(address)}`);
   }
   return { host, port };

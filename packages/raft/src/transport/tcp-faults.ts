@@ -21,7 +21,7 @@ const NO_FAULTS = {
   unauthorized: 0,
   /** The other end did not finish the handshake in time. */
   "handshake-timeout": 0,
-  /** Too many handshakes were under way, so the oldest was dropped. */
+  /** Too many handshakes were in progress, so the oldest was dropped. */
   "handshake-flood": 0,
   /** A record above its limit, or of impossible length. */
   "too-large": 0,

@@ -85,7 +85,7 @@ export interface Transport {
    */
   openStream(to: NodeId, header: Uint8Array): Promise<OutgoingStream>;
   /**
-   * Adds a peer, or moves it to another address; frames under way to the old one may be lost.
+   * Adds a peer, or moves it to another address; frames in flight to the old one may be lost.
    * This node's own ID is ignored, so the same call can be made on every host.
    * @throws RangeError for an address that cannot be read
    */

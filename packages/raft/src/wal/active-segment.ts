@@ -88,7 +88,7 @@ export class ActiveSegment {
     return this.#syncedOffset === this.#offset;
   }
 
-  /** How long the write or sync under way has taken so far; 0 when there is none. */
+  /** How long the write or sync in progress has taken so far; 0 when there is none. */
   get pendingMs(): number {
     return this.#watch.pendingMs;
   }

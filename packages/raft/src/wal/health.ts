@@ -24,7 +24,7 @@ export class WalHealth {
     return new RaftWalError({ code: "RAFT_WAL_POISONED", message }, { cause: failure });
   }
 
-  /** Poisons the log. @returns the typed failure; whatever was under way has an unknown outcome */
+  /** Poisons the log. @returns the typed failure; whatever was in flight has an unknown outcome */
   poison(action: "write" | "sync", file: string, cause: unknown): RaftWalError {
     const failure = new RaftWalError(
       {

@@ -6,6 +6,7 @@ import {
   describe,
   type Names,
   requireType,
+  withoutUndefined,
 } from "../core/arguments.js";
 import type { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
@@ -109,8 +110,7 @@ const OBSERVER_METHODS: Names<WalObserver> = {
 /** @throws RangeError naming the option that is out of range */
 export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
   checkOptions("the log", options, WAL_OPTIONS);
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const merged = { ...DEFAULTS, ...(Object.fromEntries(given) as RaftWalOptions) };
+  const merged = { ...DEFAULTS, ...withoutUndefined(options) };
   checkObserver("the log's observer", merged.observer, OBSERVER_METHODS);
   requireType("autoCollect", merged.autoCollect, "boolean");
   requireType("rewriteLiveShare", merged.rewriteLiveShare, "number");

@@ -43,7 +43,7 @@ export interface WalStats {
   readonly cachedBytes: number;
   /** The bytes of batches that wait for the disk. */
   readonly queuedBytes: number;
-  /** How long the write or sync under way has taken so far; 0 when there is none. */
+  /** How long the write or sync in progress has taken so far; 0 when there is none. */
   readonly pendingWriteMs: number;
   readonly isPoisoned: boolean;
 }
@@ -173,7 +173,7 @@ export class RaftWal {
   /**
    * As {@link RaftWal.append}, blocking: at low load less than half the latency, at the price of an
    * event loop that waits for the disk.
-   * @returns undefined when it could not be done without a wait, because batches are under way or a
+   * @returns undefined when it could not be done without a wait, because batches are in flight or a
    *   segment is full and the next not ready; nothing has happened then
    */
   tryAppendSync(
@@ -221,7 +221,7 @@ export class RaftWal {
     };
   }
 
-  /** Waits for batches under way, syncs, and lets go of the directory. Idempotent. */
+  /** Waits for batches in progress, syncs, and lets go of the directory. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

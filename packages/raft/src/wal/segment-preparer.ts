@@ -26,7 +26,7 @@ export class SegmentPreparer {
   readonly #logId: LogId;
   #nextNumber: number;
   #ready: PreparedSegment | undefined;
-  #underWay: Promise<PreparedSegment> | undefined;
+  #inFlight: Promise<PreparedSegment> | undefined;
 
   constructor(context: WalContext, logId: LogId, nextNumber: number) {
     this.#context = context;
@@ -34,9 +34,9 @@ export class SegmentPreparer {
     this.#nextNumber = nextNumber;
   }
 
-  /** Begins to make a segment unless one is ready or under way. Failures show in `take`. */
+  /** Begins to make a segment unless one is ready or in progress. Failures show in `take`. */
   begin(): void {
-    if (this.#ready !== undefined || this.#underWay !== undefined) return;
+    if (this.#ready !== undefined || this.#inFlight !== undefined) return;
     this.#start().catch(() => undefined);
   }
 
@@ -52,32 +52,32 @@ export class SegmentPreparer {
    * @throws RaftWalError `RAFT_WAL_DISK_FULL`; anything else poisons the log
    */
   async take(): Promise<PreparedSegment> {
-    if (this.#ready === undefined) await (this.#underWay ?? this.#start());
+    if (this.#ready === undefined) await (this.#inFlight ?? this.#start());
     const ready = this.takeReady();
     if (ready === undefined) throw new Error("assertion: a prepared segment is missing");
     return ready;
   }
 
   async close(): Promise<void> {
-    await this.#underWay?.catch(() => undefined);
+    await this.#inFlight?.catch(() => undefined);
     await this.takeReady()?.handle.close();
   }
 
   #start(): Promise<PreparedSegment> {
     const number = this.#nextNumber;
-    this.#underWay = this.#prepare(number).then(
+    this.#inFlight = this.#prepare(number).then(
       (prepared) => {
         this.#nextNumber = number + 1;
         this.#ready = prepared;
-        this.#underWay = undefined;
+        this.#inFlight = undefined;
         return prepared;
       },
       (error: unknown) => {
-        this.#underWay = undefined;
+        this.#inFlight = undefined;
         throw error;
       },
     );
-    return this.#underWay;
+    return this.#inFlight;
   }
 
   async #prepare(number: number): Promise<PreparedSegment> {

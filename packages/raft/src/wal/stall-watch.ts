@@ -18,7 +18,7 @@ export class StallWatch {
     this.#observer = observer;
   }
 
-  /** How long the write or sync under way has taken so far; 0 when there is none. */
+  /** How long the write or sync in progress has taken so far; 0 when there is none. */
   get pendingMs(): number {
     return this.#since === undefined ? 0 : this.#clock.monotonicMs() - this.#since;
   }

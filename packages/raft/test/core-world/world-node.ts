@@ -179,7 +179,7 @@ export class WorldNode {
     this.core.step(task.response);
   }
 
-  /** Power is cut; `durable` of the writes under way had reached the disk. */
+  /** Power is cut; `durable` of the writes in progress had reached the disk. */
   crash(durable: number): void {
     for (const task of this.#writes.slice(0, durable)) this.#store(task);
     this.#writes = [];

@@ -186,9 +186,9 @@ export const HOSTS: readonly Mutant[] = [
     pitfall: 14,
     rig: "sick-disk",
     file: "host/log-writer.ts",
-    before: "    return this.#underWay === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;",
+    before: "    return this.#inFlight === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;",
     after: "    return 0;",
-    bug: "Nobody looks how long the write under way has taken.",
+    bug: "Nobody looks how long the write in progress has taken.",
   },
   {
     id: "call-does-not-wake",

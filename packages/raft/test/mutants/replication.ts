@@ -10,7 +10,7 @@ export const REPLICATION: readonly Mutant[] = [
     file: "core/unstable-log.ts",
     before: "    this.#inProgress = earlierIndex(this.#inProgress, from);",
     after: "",
-    bug: "Entries that replace others under way are never handed out to be written.",
+    bug: "Entries that replace others in flight are never handed out to be written.",
   },
   {
     id: "report-matched-by-index-alone",

@@ -1,7 +1,7 @@
 /** Records what concurrent clients of one process do, in the order in which it happens. */
 import type { Action, Answer, Operation } from "../linearizability/operation.js";
 
-/** A call under way. Exactly one of the three is to be called, once. */
+/** A call in progress. Exactly one of the three is to be called, once. */
 export interface RecordedCall {
   /** The operation took effect, with this answer. */
   answered(answer?: Answer): void;
@@ -47,7 +47,7 @@ export class History {
     return { ...this.#counts };
   }
 
-  /** All operations so far; those under way count as unknown. A get without an answer is left out. */
+  /** All operations so far; those in flight count as unknown. A get without an answer is left out. */
   operations(): readonly Operation[] {
     const open = [...this.#open.values()].map(unknownOf);
     return [...this.#operations, ...open.filter((operation) => operation !== undefined)];

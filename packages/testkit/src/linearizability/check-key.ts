@@ -4,7 +4,7 @@
  *
  * The search is that of Wing and Gong ("Testing and verifying concurrent objects", 1993) in the just-in-time
  * form, with memory of configurations, of Lowe ("Testing for linearizability", 2017): it goes through invocations and answers
- * in order and keeps the set of configurations, each a state and which of the operations under way have
+ * in order and keeps the set of configurations, each a state and which of the operations in flight have
  * taken effect. At an answer only those survive that can have that operation take effect by then. So work grows
  * with the number of operations times what was concurrent, not exponentially with the history.
  *
@@ -188,7 +188,7 @@ class Search {
     };
   }
 
-  /** Writes under way that nobody would have seen if they had taken effect right before `next`. */
+  /** Writes in flight that nobody would have seen if they had taken effect right before `next`. */
   #hiddenBy({ operation, isBlind }: Pending, state: Value): bigint {
     if (isBlind) return this.#pending.blindBits;
     const isRemoval = operation.action.kind === "delete" && state !== undefined;

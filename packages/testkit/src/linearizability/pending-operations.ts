@@ -1,4 +1,4 @@
-/** The operations under way at a moment of a history, and which of them could matter now. */
+/** The operations in flight at a moment of a history, and which of them could matter now. */
 
 import type { Configuration } from "./configurations.js";
 import type { Operation, Value } from "./operation.js";
@@ -6,7 +6,7 @@ import { blindWriteOf, describeAction, isObserver } from "./register.js";
 import type { Sightings } from "./sightings.js";
 import { WantedStates } from "./wanted-states.js";
 
-/** An operation under way. */
+/** An operation in flight. */
 export interface Pending {
   readonly operation: Operation;
   /** Its bit, among those that were answered or among those that never were. */

@@ -31,7 +31,7 @@ export function shrink(
 ): Counterexample {
   const isRelevant = (operation: Operation): boolean =>
     operation.invokedAt >= since.time && operation.invokedAt < failed.returnedAt;
-  // What was under way when it failed counts for what it may have done, not for what it saw later.
+  // What was in flight when it failed counts for what it may have done, not for what it saw later.
   const window = [...since.carried, ...all.filter(isRelevant)].filter(
     (operation) => operation.returnedAt <= failed.returnedAt || !isObserver(operation),
   );

@@ -4,9 +4,9 @@ const STEPS = 0x4000_0000;
 
 /** Random choices from a seed. Only exact arithmetic is used, so all versions of Node agree. */
 export class Dice extends SeededRandom {
-  /** A number in `[least, most)`. */
-  between(least: number, most: number): number {
-    return least + ((most - least) * this.nextInt(STEPS)) / STEPS;
+  /** A number in `[min, max)`. */
+  between(min: number, max: number): number {
+    return min + ((max - min) * this.nextInt(STEPS)) / STEPS;
   }
 
   chance(probability: number): boolean {

@@ -31,8 +31,8 @@ export class Disk {
   /** The file system for a new process. The page cache stays as the last one left it. */
   mount(after: (delayMs: number, run: () => void) => void): MemoryFileSystem {
     const defer = ({ kind }: Operation): Promise<void> => {
-      const mostMs = kind === "sync" || kind === "sync-directory" ? this.syncMs : 0.2;
-      return new Promise((resolve) => after(this.#dice.between(0.02, mostMs), resolve));
+      const maxMs = kind === "sync" || kind === "sync-directory" ? this.syncMs : 0.2;
+      return new Promise((resolve) => after(this.#dice.between(0.02, maxMs), resolve));
     };
     const { capacityBytes } = this.#files;
     this.#mounted = this.#files.snapshot();

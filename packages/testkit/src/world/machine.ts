@@ -10,7 +10,7 @@ const EPOCH_MS = 1_893_456_000_000;
 /** Far more than any workload needs. A process that has so many is leaking them. */
 const MAX_TIMERS = 2_000;
 /** Node's timers wait at least this long. */
-const LEAST_DELAY_MS = 1;
+const MIN_DELAY_MS = 1;
 const ROUNDING_MS = 0.001;
 
 export class Machine {
@@ -170,7 +170,7 @@ export class Process {
   /** A timer by the machine's monotonic clock. @returns a function that cancels it */
   schedule(delayMs: number, callback: () => void): () => void {
     const { machine } = this;
-    const dueMs = machine.monotonicMs() + (delayMs > LEAST_DELAY_MS ? delayMs : LEAST_DELAY_MS);
+    const dueMs = machine.monotonicMs() + (delayMs > MIN_DELAY_MS ? delayMs : MIN_DELAY_MS);
     let isPending = true;
     const cancel = (): void => {
       if (isPending) this.timers -= 1;

@@ -35,7 +35,7 @@ export class Compaction {
   /** Which entries before its snapshot the next compaction keeps. */
   #retention: "default" | "needed-by-members" | "none" = "default";
   #isStopped = false;
-  /** Whether the snapshot under way is only a checkpoint. */
+  /** Whether the snapshot in progress is only a checkpoint. */
   #isCheckpoint = false;
   /** The applied index at the last attempt. */
   #triedAt = 0;
@@ -94,7 +94,7 @@ export class Compaction {
 
   /**
    * Compacts without regard to `keepEntries`, because the log's index is full.
-   * @param sparesMembers keep the entries that members need after a snapshot under way
+   * @param sparesMembers keep the entries that members need after a snapshot in progress
    * @returns whether a compaction has started
    */
   shorten(sparesMembers: boolean): boolean {

@@ -11,8 +11,8 @@ import { RaftHostError } from "../errors.js";
 import type { KeptAnswer, Session, SessionTable } from "./session-table.js";
 
 const VERSION = 1;
-const LEAST_SESSION_BYTES = 3;
-const LEAST_ANSWER_BYTES = 2;
+const MIN_SESSION_BYTES = 3;
+const MIN_ANSWER_BYTES = 2;
 
 export function encodeSessions(table: SessionTable): Uint8Array {
   const writer = new ByteWriter();
@@ -46,7 +46,7 @@ function readSessions(reader: ByteReader): [number, Session][] {
   const version = reader.u8();
   if (version !== VERSION) throw new MalformedBytes(`version ${version}`);
   const sessions: [number, Session][] = [];
-  const count = reader.count(LEAST_SESSION_BYTES);
+  const count = reader.count(MIN_SESSION_BYTES);
   for (let taken = 0; taken < count; taken += 1) {
     const client = reader.varint();
     const answeredThrough = reader.varint();
@@ -58,7 +58,7 @@ function readSessions(reader: ByteReader): [number, Session][] {
 
 function readAnswers(reader: ByteReader): Map<number, KeptAnswer> {
   const answers = new Map<number, KeptAnswer>();
-  const count = reader.count(LEAST_ANSWER_BYTES);
+  const count = reader.count(MIN_ANSWER_BYTES);
   for (let taken = 0; taken < count; taken += 1) {
     const request = reader.varint();
     const length = reader.varint();

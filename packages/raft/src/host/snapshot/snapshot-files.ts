@@ -10,7 +10,7 @@
 import { syncNames } from "@titan/platform";
 import { makeDurableDirectory } from "../../wal/open-directory.js";
 import type { FileHandle, FileSystem, Random } from "../../wal/ports.js";
-import { RaftHostError } from "../errors.js";
+import { snapshotDamaged } from "../errors.js";
 import { ChunkDecoder } from "./snapshot-format.js";
 
 const READ_BYTES = 256 * 1024;
@@ -172,8 +172,7 @@ export class SnapshotFiles {
     try {
       return await this.#fileSystem.open(this.#path(name), "read");
     } catch (error) {
-      const message = `cannot open snapshot ${name}`;
-      throw new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message }, { cause: error });
+      throw snapshotDamaged(`cannot open snapshot ${name}`, { cause: error });
     }
   }
 }

@@ -12,7 +12,7 @@ import { NO_BYTES } from "../../core/entry.js";
 import type { Addressed, SnapshotRequest } from "../../core/message.js";
 import type { History } from "../../core/storage.js";
 import { readU64, writeU64 } from "../../wal/byte-layout.js";
-import { RaftHostError } from "../errors.js";
+import { snapshotDamaged } from "../errors.js";
 import type { SnapshotChunks } from "../state-machine.js";
 import { decodeFrame, encodeFrame } from "../wire/frame-codec.js";
 
@@ -123,9 +123,8 @@ export class ChunkDecoder {
   }
 }
 
-function damaged(what: string): RaftHostError {
-  const message = `damaged snapshot: ${what}`;
-  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
+function damaged(what: string): Error {
+  return snapshotDamaged(`damaged snapshot: ${what}`);
 }
 
 const LENGTH_BYTES = 4;
@@ -157,7 +156,11 @@ export async function splitState(
   const fill = async (bytes: number): Promise<void> => {
     while (head.length < bytes) {
       const next = await chunks.next();
-      if (next.done === true) throw tooShort(head.length);
+      if (next.done === true) {
+        throw snapshotDamaged(
+          `snapshot truncated after ${head.length} bytes, within its session table`,
+        );
+      }
       head = Buffer.concat([head, next.value]);
     }
   };
@@ -178,11 +181,6 @@ async function* rest(
     if (next.done === true) return;
     yield next.value;
   }
-}
-
-function tooShort(bytes: number): RaftHostError {
-  const message = `snapshot truncated after ${bytes} bytes, within its session table`;
-  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
 }
 
 /**
@@ -224,7 +222,6 @@ export function decodeHeader(header: Uint8Array, ends: Addressed): StreamHeader 
   return { group, message: first.message, name, offset, ...(history && { history }) };
 }
 
-function noHeader(what: string): RaftHostError {
-  const message = `invalid snapshot header: ${what}`;
-  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
+function noHeader(what: string): Error {
+  return snapshotDamaged(`invalid snapshot header: ${what}`);
 }

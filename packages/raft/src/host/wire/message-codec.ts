@@ -54,15 +54,38 @@ export const MESSAGE_CODES = {
 /** The code of the section that states the history of the messages after it. */
 export const HISTORY_CODE = 22;
 
+type FieldsByType = {
+  readonly [Message in Exclude<
+    WireMessage,
+    PeerMessage
+  > as Message["type"]]: readonly (keyof Message)[];
+};
+
+/** The fields of the messages that hosts add to the protocol. All but `name` are varints. */
+const HOST_FIELDS: FieldsByType = {
+  "sleep-request": ["term", "index"],
+  "sleep-response": ["term", "index"],
+  "resume-request": ["offset", "name"],
+  "resume-response": ["offset", "name"],
+  "lease-request": ["term", "round", "promiseMs"],
+  "lease-response": ["term", "round", "promiseMs"],
+  "notice-request": [],
+  "history-request": ["round"],
+  "history-response": ["round"],
+  "history-claim": ["voters"],
+};
+const HOST_TYPES = new Map<number, keyof FieldsByType>(
+  (Object.keys(HOST_FIELDS) as (keyof FieldsByType)[]).map((type) => [MESSAGE_CODES[type], type]),
+);
+
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "config-change", "single-config-change"];
 /** Type, term and length take a byte each at least. */
-const LEAST_ENTRY_BYTES = 3;
-const LEAST_PROPOSAL_BYTES = 2;
+const MIN_ENTRY_BYTES = 3;
+const MIN_PROPOSAL_BYTES = 2;
 
 const HAS_COMMITTED = 2;
 
 export function writeMessageBody(writer: ByteWriter, message: WireMessage): void {
-  if ("term" in message) writer.varint(message.term);
   if (isPeerMessage(message)) writePeerBody(writer, message);
   else writeHostBody(writer, message);
 }
@@ -73,6 +96,7 @@ function isPeerMessage(message: WireMessage): message is PeerMessage {
 }
 
 function writePeerBody(writer: ByteWriter, message: PeerMessage): void {
+  if ("term" in message) writer.varint(message.term);
   switch (message.type) {
     case "vote-request":
     case "pre-vote-request":
@@ -122,30 +146,10 @@ function writePeerBody(writer: ByteWriter, message: PeerMessage): void {
 
 /** Writes the messages that hosts add to the protocol. */
 function writeHostBody(writer: ByteWriter, message: Exclude<WireMessage, PeerMessage>): void {
-  switch (message.type) {
-    case "notice-request":
-      return;
-    case "history-request":
-    case "history-response":
-      writer.varint(message.round);
-      return;
-    case "history-claim":
-      writer.varint(message.voters);
-      return;
-    case "sleep-request":
-    case "sleep-response":
-      writer.varint(message.index);
-      return;
-    case "resume-request":
-    case "resume-response":
-      writer.varint(message.offset);
-      writer.text(message.name);
-      return;
-    case "lease-request":
-    case "lease-response":
-      writer.varint(message.round);
-      writer.varint(message.promiseMs);
-      return;
+  for (const field of HOST_FIELDS[message.type]) {
+    const value = message[field as keyof typeof message];
+    if (typeof value === "string") writer.text(value);
+    else writer.varint(value);
   }
 }
 
@@ -190,7 +194,7 @@ export function readMessageBody(
       return { type: "transfer-request", from, to, term, transferee: readNodeId(reader) };
     }
     case 11: {
-      const length = reader.count(LEAST_PROPOSAL_BYTES);
+      const length = reader.count(MIN_PROPOSAL_BYTES);
       const entries = Array.from({ length }, () => readProposal(reader));
       return { type: "propose-request", from, to, entries };
     }
@@ -216,37 +220,14 @@ function readHostBody(
   reader: ByteReader,
   { from, to }: Addressed,
 ): WireMessage | undefined {
-  switch (code) {
-    case 15:
-    case 16: {
-      const type = code === 15 ? "sleep-request" : "sleep-response";
-      const term = readTerm(reader);
-      return { type, from, to, term, index: readIndex(reader) };
-    }
-    case 17:
-    case 18: {
-      const type = code === 17 ? "resume-request" : "resume-response";
-      const offset = reader.varint();
-      return { type, from, to, offset, name: Buffer.from(reader.sizedBytes()).toString("utf8") };
-    }
-    case 19:
-    case 20: {
-      const type = code === 19 ? "lease-request" : "lease-response";
-      const term = readTerm(reader);
-      const round = reader.varint();
-      return { type, from, to, term, round, promiseMs: reader.varint() };
-    }
-    case 21:
-      return { type: "notice-request", from, to };
-    case 23:
-      return { type: "history-request", from, to, round: reader.varint() };
-    case 24:
-      return { type: "history-response", from, to, round: reader.varint() };
-    case 25:
-      return { type: "history-claim", from, to, voters: reader.varint() };
-    default:
-      return undefined;
+  const type = HOST_TYPES.get(code);
+  if (type === undefined) return undefined;
+  const message: Record<string, unknown> = { type, from, to };
+  for (const field of HOST_FIELDS[type]) {
+    message[field] =
+      field === "name" ? Buffer.from(reader.sizedBytes()).toString() : reader.varint();
   }
+  return message as unknown as WireMessage;
 }
 
 export function writeHistory(writer: ByteWriter, history: History): void {
@@ -358,7 +339,7 @@ function readAppend(reader: ByteReader, ends: Addressed): AppendRequest {
   const term = readTerm(reader);
   const previous = readPosition(reader);
   const commit = readIndex(reader);
-  const count = reader.count(LEAST_ENTRY_BYTES);
+  const count = reader.count(MIN_ENTRY_BYTES);
   const entries: Entry[] = [];
   let entryTerm: number = previous.term;
   for (let offset = 1; offset <= count; offset += 1) {

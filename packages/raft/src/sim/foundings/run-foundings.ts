@@ -139,7 +139,7 @@ async function empty(world: FoundingWorld, nodes: readonly FoundingNode[]): Prom
     node.crash(false);
     node.disk = node.emptyDisk();
   }
-  // Frames that are under way go to processes that have ended, or arrive now.
+  // Frames that are in flight go to processes that have ended, or arrive now.
   await world.run(100);
 }
 

@@ -2,21 +2,16 @@
  * The file `raft-wal.id`: which log this directory holds. It is made after the first segment and
  * never changes, so a directory that has it but no segments has lost its log, which is not the same
  * as being new: a member that forgets its votes must not vote again.
- *
- *     0  8  magic "TITANRID"
- *     8  8  identity, as in the header of each segment
- *    16  4  CRC-32 of bytes 0 to 15
+ * The ID is the identity in the header of each segment.
  */
 
 import { readSmallFile, replaceFile } from "@titan/platform";
-import { checksum } from "../byte-layout.js";
-import { RaftWalError } from "../errors.js";
+import { decodeIdFile, encodeIdFile } from "../id-file.js";
 import type { FileSystem } from "../ports.js";
 import type { LogId } from "../segment-header.js";
 
 export const IDENTITY_NAME = "raft-wal.id";
-const MAGIC = Buffer.from("TITANRID", "latin1");
-const BYTES = 20;
+const MAGIC = "TITANRID";
 
 /** @throws RaftWalError `RAFT_WAL_DAMAGED` */
 export async function readIdentity(
@@ -26,15 +21,9 @@ export async function readIdentity(
   const path = fileSystem.join(directory, IDENTITY_NAME);
   const bytes = await readSmallFile(fileSystem, path);
   if (bytes === undefined) return undefined;
-  const isIntact =
-    bytes.length === BYTES &&
-    bytes.subarray(0, 8).equals(MAGIC) &&
-    bytes.readUInt32LE(16) === checksum(bytes, 0, 16, 0);
-  if (!isIntact) {
-    const message = `${path} is damaged; if the segments are intact, remove it and it will be recreated`;
-    throw new RaftWalError({ code: "RAFT_WAL_DAMAGED", message });
-  }
-  return [bytes.readUInt32LE(8), bytes.readUInt32LE(12)];
+  const damage = `${path} is damaged; if the segments are intact, remove it and it will be recreated`;
+  const id = decodeIdFile(MAGIC, bytes, damage);
+  return [id.readUInt32LE(0), id.readUInt32LE(4)];
 }
 
 /** Writes the identity, durably. */
@@ -43,10 +32,9 @@ export async function writeIdentity(
   directory: string,
   logId: LogId,
 ): Promise<void> {
-  const bytes = Buffer.alloc(BYTES);
-  MAGIC.copy(bytes, 0);
-  bytes.writeUInt32LE(logId[0], 8);
-  bytes.writeUInt32LE(logId[1], 12);
-  bytes.writeUInt32LE(checksum(bytes, 0, 16, 0), 16);
+  const bytes = encodeIdFile(MAGIC, (id) => {
+    id.writeUInt32LE(logId[0], 0);
+    id.writeUInt32LE(logId[1], 4);
+  });
   await replaceFile(fileSystem, directory, IDENTITY_NAME, bytes);
 }
