@@ -94,14 +94,17 @@ test("the stand-ins do throw", () => {
   expect(() => withoutGlobals(() => new Promise(() => undefined))).toThrow("Promise was used");
 });
 
-test("no file of the core imports anything but its neighbours", () => {
+test("no file of the core imports anything but its neighbours and the varint coder", () => {
   const files = readdirSync(CORE).filter(
     (name) => name.endsWith(".ts") && !name.endsWith(".test.ts"),
   );
   expect(files.length).toBeGreaterThan(20);
+  const varint = readFileSync(join(CORE, "../../../platform/src/varint.ts"), "utf8");
+  expect(varint).not.toMatch(/\b(import|require|async|await)\b|\bfrom "/);
   for (const file of files) {
     const text = readFileSync(join(CORE, file), "utf8");
     for (const [, target = ""] of text.matchAll(/from "([^"]+)"/g)) {
+      if (target === "@titan/platform/varint") continue;
       expect(target, file).toMatch(/^\.\/[a-z-]+\.js$/);
     }
     expect(text, file).not.toMatch(/\bimport\(|\brequire\(|\basync\b|\bawait\b/);

@@ -207,7 +207,7 @@ function ownerOf(fileSystem: MemoryFileSystem): HandleOwner {
   ) => ({
     operation: { kind, path } as DiskOperation,
     succeed: () => effect(undefined),
-    fail(code: string): void {
+    fail: (code: string): void => {
       if (kind !== "write") return;
       const writtenBytes = fileSystem.choose(Math.ceil(length / SECTOR_BYTES) + 1) * SECTOR_BYTES;
       effect({ type: "error", code, writtenBytes });
