@@ -156,11 +156,11 @@ export class Attempts {
     if (delayMs > 0) await this.#wait(delayMs);
   }
 
-  /** Whether a read may also go to another node now. This adds load, so it takes a retry token. */
-  takeHedge(): boolean {
+  /** Another node that a read may also go to now. This adds load, so it takes a retry token. */
+  takeHedge(): string | undefined {
     const { pool, budget } = this.#context;
-    if (this.#nature.writes || pool.besides(this.#lastEndpoint) === undefined) return false;
-    return this.#scope.remainingMs() >= 1 && budget.take();
+    const target = this.#nature.writes ? undefined : pool.besides(this.#lastEndpoint);
+    return target && this.#scope.remainingMs() >= 1 && budget.take() ? target : undefined;
   }
 
   /**
@@ -240,7 +240,9 @@ export class Attempts {
   }
 
   /** Makes the attempts for a parallel try, which avoids the silent endpoints. */
-  beside(scope: CallScope): Attempts {
+  beside(scope: CallScope, target?: string): Attempts {
+    // Choosing a route would also move later calls away from a node that may be fine.
+    if (target !== undefined) return new Attempts(this.#context, scope, this.#nature, { target });
     const { besides = [] } = this.#destination;
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };

@@ -68,12 +68,14 @@ export class Sending<M extends Method> {
   async #hedge(why: "slow" | "requested"): Promise<void> {
     const { method, request, scope, attempts } = this;
     if (scope.hasCompanion) return;
+    let target: string | undefined;
     if (why === "requested") {
-      if (!attempts.takeHedge()) return;
+      target = attempts.takeHedge();
+      if (target === undefined) return;
     } else if (!(attempts.isQuorum ? attempts.leaveSlowReplica() : attempts.leaveSilent())) return;
     const companion = scope.openCompanion();
     try {
-      const beside = new Sending(method, request, companion, attempts.beside(companion));
+      const beside = new Sending(method, request, companion, attempts.beside(companion, target));
       scope.answer(await beside.send());
     } catch {
       // Only the call's own tries decide its error.
