@@ -90,7 +90,7 @@ export function within<T>(
 export class Deadline {
   readonly clock: Timers;
   readonly timeoutMs: number;
-  readonly callerSignal: AbortSignal | undefined;
+  readonly #signal: AbortSignal | undefined;
   protected endMs: number;
 
   /** @param startedMs monotonic, when the call began */
@@ -102,8 +102,12 @@ export class Deadline {
   ) {
     this.clock = clock;
     this.timeoutMs = timeoutMs;
-    this.callerSignal = signal;
+    this.#signal = signal;
     this.endMs = startedMs + timeoutMs;
+  }
+
+  get callerSignal(): AbortSignal | undefined {
+    return this.#signal;
   }
 
   /** Never negative. */

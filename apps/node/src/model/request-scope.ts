@@ -48,8 +48,13 @@ export class Deadline extends BaseDeadline {
 
   /** @param startedMs monotonic, when the request began */
   constructor(clock: Timers, limits: RequestScope, startedMs?: number) {
-    super(clock, limits.timeoutMs, limits.signal, startedMs);
+    super(clock, limits.timeoutMs, undefined, startedMs);
     this.#limits = limits;
+  }
+
+  /** It is read only when needed, because the scope of a peer call makes it on demand. */
+  override get callerSignal(): AbortSignal | undefined {
+    return this.#limits.signal;
   }
 
   get memory(): ReadMemory | undefined {
