@@ -8,12 +8,15 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { KvError } from "../src/model/kv/kv-error.js";
 import { toRevision } from "../src/model/kv/requests.js";
-import { decode, encode } from "../src/model/layout.js";
+import { decode, decodeStart, encode } from "../src/model/layout.js";
 import { decodeError, encodeError } from "../src/routing/peer/peer-record.js";
 import * as peer from "../src/routing/peer-bodies.js";
+import { WRITE_REQUEST } from "../src/routing/quorum/write-routing.js";
 import { decodeMemo, encodeMemo } from "../src/routing/transactions/votes.js";
 import * as codec from "../src/shard/commands/command-codec.js";
-import { VOTE } from "../src/shard/commands/part-fields.js";
+import { SESSION } from "../src/shard/commands/session-table.js";
+import { encodeHead, readShardHead } from "../src/shard/state/system-keys.js";
+import { VOTE } from "../src/shard/transaction-types.js";
 
 const GOLDEN = JSON.parse(
   readFileSync(new URL("golden/layouts.json", import.meta.url), "utf8"),
@@ -131,6 +134,15 @@ type Case = readonly [name: string, bytes: Uint8Array, read: (bytes: Uint8Array)
 const page = { maxKeys: 1, maxBytes: 2, keysOnly: true, freeOnly: true, stopsAtLock: true };
 const freshness = { type: "stale", maxStalenessMs: 3, atLeast: 4 } as const;
 const changes = [{ kind: "expire", keyspace, key, ...entry }] as const;
+const head = { index: 300, nowMs, expiring: 2 };
+const readHead = (bytes: Uint8Array) => readShardHead({ getSync: () => bytes });
+const quorumWrite = {
+  storeKey: key,
+  levels: { r: "all", w: 2, sloppy: true },
+  seen: new Map([["1.a", 200]]),
+  values: [{ value, writeId: id, writtenAtMs: nowMs, expiresAtMs: 9 }],
+} as const;
+const session = { idleTimeoutMs: 500, usedIndex: 300, usedAtMs: nowMs, acknowledgedBelow: 4 };
 const CASES: Case[] = [
   ...BODIES.map(
     (body): Case => [
@@ -164,6 +176,14 @@ const CASES: Case[] = [
   ["memo", encodeMemo([{ ...ticket, vote }], true), decodeMemo],
   ["memo", encodeMemo([{ ...ticket, vote }], false), decodeMemo],
   ["error", encodeError(new KvError(failure)), decodeError],
+  ["head", encodeHead(head), readHead],
+  ["head", encodeHead({ ...head, revisionOffset: 500 }), readHead],
+  [
+    "quorum write",
+    encode(WRITE_REQUEST, quorumWrite),
+    (bytes) => decodeStart(WRITE_REQUEST, bytes),
+  ],
+  ["session", encode(SESSION, session), (bytes) => decodeStart(SESSION, bytes)],
 ];
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -20,6 +20,13 @@ type Struct<Of> = {
   readonly [Name in keyof Of]: Of[Name] extends Layout<infer Value> ? Value : Of[Name];
 };
 
+/** The type of a layout's values. A field that may be undefined may also be left out. */
+export type ValueOf<Of> = Of extends Layout<infer Value> ? Relaxed<Value> : never;
+
+type Relaxed<Value> = {
+  [Name in keyof Value as undefined extends Value[Name] ? never : Name]: Value[Name];
+} & Partial<Value>;
+
 export const flag: Layout<boolean> = {
   write: (writer, value) => writer.flag(value),
   read: (reader) => reader.flag(),
@@ -54,6 +61,11 @@ export function decode<Value>(layout: Layout<Value>, bytes: Uint8Array): Value {
   const value = layout.read(reader);
   reader.expectEnd();
   return value;
+}
+
+/** As {@link decode}, but ignores the bytes that are left over. */
+export function decodeStart<Value>(layout: Layout<Value>, bytes: Uint8Array): Value {
+  return layout.read(new ByteReader(bytes));
 }
 
 export function malformed(message: string): never {
@@ -134,6 +146,25 @@ export function trailing<Value>(layout: Layout<Value>): Layout<Value | undefined
       if (value !== undefined && value !== false) layout.write(writer, value);
     },
     read: (reader) => (reader.remaining > 0 ? layout.read(reader) : undefined),
+  };
+}
+
+/** A version byte, then the value. @param what names the record in the error about another version */
+export function versioned<Value>(
+  version: number,
+  what: string,
+  layout: Layout<Value>,
+): Layout<Value> {
+  return {
+    write(writer, value) {
+      writer.u8(version);
+      layout.write(writer, value);
+    },
+    read(reader) {
+      const found = reader.u8();
+      if (found !== version) throw new Error(`${what} has unknown version ${found}`);
+      return layout.read(reader);
+    },
   };
 }
 

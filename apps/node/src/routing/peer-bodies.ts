@@ -27,7 +27,6 @@ import {
   RANGE_FIELDS,
   REVISION,
 } from "../shard/commands/fields.js";
-import { PART_FIELDS } from "../shard/commands/part-fields.js";
 import type {
   Freshness,
   PageSize,
@@ -36,6 +35,7 @@ import type {
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";
+import { PART_FIELDS } from "../shard/transaction-types.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;

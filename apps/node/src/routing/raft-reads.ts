@@ -2,15 +2,13 @@
 
 import { KvError } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
-import type { ScanRequest } from "../model/kv/requests.js";
 import { noMemory } from "../model/memory-budget.js";
-import type { RequestScope } from "../model/request-scope.js";
 import { endOf, type SharedEnd } from "../model/waiting.js";
-import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import type { Freshness } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import { GetBatcher } from "./get-batcher.js";
-import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
-import type { Located, ReadLevel } from "./replication.js";
+import { type FetchPage, mergeScan } from "./merged-scan.js";
+import type { ReadLevel, Replication } from "./replication.js";
 import { toShardRange } from "./scan-range.js";
 import type { ShardRequests } from "./shard-requests.js";
 import type { ShardTable } from "./shard-table.js";
@@ -26,90 +24,76 @@ interface RaftReadsDeps extends Pick<RoutingDeps, "view" | "clock"> {
   readonly requests: ShardRequests;
 }
 
-export class RaftReads {
-  readonly #table: ShardTable;
-  readonly #requests: ShardRequests;
-  readonly #limits: KvLimits;
-  readonly #gets: GetBatcher;
+export function raftReads(
+  { table, requests, view, clock }: RaftReadsDeps,
+  kvLimits: KvLimits,
+): Pick<Replication, "get" | "scan"> {
+  const gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
+  return {
+    async get(keyspace, key, level, limits) {
+      const shard = table.shardOf(key);
+      if (level.consistency === "stale") {
+        const freshness = freshnessOf(level, shard);
+        const call = { shard, keyspace, keys: [key], freshness };
+        const [entry] = await requests.read(call, limits);
+        if (entry === undefined) throw noMemory();
+        return { shard, ...entry };
+      }
+      const read = await gets.get(shard, keyspace, key, limits);
+      checkAtLeast(level, shard, read.shardRevision);
+      const { entry, nowMs, shardRevision } = read;
+      return { entry, nowMs, shardRevision, shard };
+    },
 
-  constructor({ table, requests, view, clock }: RaftReadsDeps, limits: KvLimits) {
-    this.#table = table;
-    this.#requests = requests;
-    this.#limits = limits;
-    this.#gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
-  }
-
-  async get(
-    keyspace: number,
-    key: Uint8Array,
-    level: ReadLevel,
-    limits: RequestScope,
-  ): Promise<Located<ReadEntry>> {
-    const shard = this.#table.shardOf(key);
-    if (level.consistency === "stale") {
-      const freshness = this.#freshness(level, shard);
-      const call = { shard, keyspace, keys: [key], freshness };
-      const [entry] = await this.#requests.read(call, limits);
-      if (entry === undefined) throw noMemory();
-      return { shard, ...entry };
-    }
-    const read = await this.#gets.get(shard, keyspace, key, limits);
-    this.#checkAtLeast(level, shard, read.shardRevision);
-    const { entry, nowMs, shardRevision } = read;
-    return { entry, nowMs, shardRevision, shard };
-  }
-
-  /** Each shard's part of a page comes from one state of that shard. */
-  scan(
-    request: ScanRequest,
-    level: ReadLevel,
-    limits: RequestScope,
-  ): AsyncGenerator<MergedPage, void, undefined> {
-    const { scanPageKeys, scanPageBytes, scanBytes = SCAN_BYTES } = this.#limits;
-    const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
-    const asked = this.#table.shardsOf(request);
-    const shards = asked.length;
-    const wanted = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
-    // Keys spread evenly over shards, so a little more than a share avoids most second calls.
-    const share = shards === 1 ? wanted : Math.ceil((wanted / shards) * 1.5) + MIN_PAGE_KEYS;
-    const shardBytes = Math.min(scanPageBytes, Math.min(SCAN_BYTES, scanBytes) / shards);
-    const whole = {
-      // One key more than is asked for shows whether any is left.
-      maxKeys: Math.min(share, wanted + 1),
-      maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(shardBytes)),
-      keysOnly: request.keysOnly,
-    };
-    const end = endOf(limits.signal);
-    const { signal } = end;
-    const fetchers = asked.map((shard): FetchPage => {
-      const freshness = this.#freshness(level, shard);
-      return async (range, { memory, isPeek = false }) => {
-        const page = isPeek ? FIRST_KEY : whole;
-        const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace, memory };
-        const fetched = await this.#requests.scan({ shard, range, page, freshness }, pageLimits);
-        this.#checkAtLeast(level, shard, fetched.shardRevision);
-        return fetched;
+    /** Each shard's part of a page comes from one state of that shard. */
+    scan(request, level, limits) {
+      const { scanPageKeys, scanPageBytes, scanBytes = SCAN_BYTES } = kvLimits;
+      const pageKeys =
+        request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
+      const asked = table.shardsOf(request);
+      const shards = asked.length;
+      const wanted = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
+      // Keys spread evenly over shards, so a little more than a share avoids most second calls.
+      const share = shards === 1 ? wanted : Math.ceil((wanted / shards) * 1.5) + MIN_PAGE_KEYS;
+      const shardBytes = Math.min(scanPageBytes, Math.min(SCAN_BYTES, scanBytes) / shards);
+      const whole = {
+        // One key more than is asked for shows whether any is left.
+        maxKeys: Math.min(share, wanted + 1),
+        maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(shardBytes)),
+        keysOnly: request.keysOnly,
       };
-    });
-    const size = { limit: request.limit, pageKeys, pageBytes: scanPageBytes };
-    return endedWith(mergeScan(toShardRange(request), fetchers, size, limits), end);
-  }
+      const end = endOf(limits.signal);
+      const { signal } = end;
+      const fetchers = asked.map((shard): FetchPage => {
+        const freshness = freshnessOf(level, shard);
+        return async (range, { memory, isPeek = false }) => {
+          const page = isPeek ? FIRST_KEY : whole;
+          const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace, memory };
+          const fetched = await requests.scan({ shard, range, page, freshness }, pageLimits);
+          checkAtLeast(level, shard, fetched.shardRevision);
+          return fetched;
+        };
+      });
+      const size = { limit: request.limit, pageKeys, pageBytes: scanPageBytes };
+      return endedWith(mergeScan(toShardRange(request), fetchers, size, limits), end);
+    },
+  };
+}
 
-  #freshness(level: ReadLevel, shard: number): Freshness {
-    if (level.consistency === "linearizable") return { type: "linearizable" };
-    const atLeast = level.atLeast.get(shard) ?? 0;
-    return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast };
-  }
+function freshnessOf(level: ReadLevel, shard: number): Freshness {
+  if (level.consistency === "linearizable") return { type: "linearizable" };
+  const atLeast = level.atLeast.get(shard) ?? 0;
+  return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast };
+}
 
-  /** A linearizable read includes every revision that has been acknowledged. */
-  #checkAtLeast({ atLeast }: ReadLevel, shard: number, revision: number): void {
-    const asked = atLeast.get(shard);
-    if (asked === undefined || asked <= revision) return;
-    throw new KvError({
-      code: "TOO_STALE",
-      message: `shard ${shard} is at revision ${revision}, but the read requires ${asked}`,
-    });
-  }
+/** A linearizable read includes every revision that has been acknowledged. */
+function checkAtLeast({ atLeast }: ReadLevel, shard: number, revision: number): void {
+  const asked = atLeast.get(shard);
+  if (asked === undefined || asked <= revision) return;
+  throw new KvError({
+    code: "TOO_STALE",
+    message: `shard ${shard} is at revision ${revision}, but the read requires ${asked}`,
+  });
 }
 
 /** Cancels the fetches when the consumer stops reading. */

@@ -8,7 +8,7 @@ import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
 import type { RoutingDeps } from "./attempts.js";
 import { afterDeleting, Coordinator, settle, settleParts } from "./coordinator.js";
-import { RaftReads } from "./raft-reads.js";
+import { raftReads } from "./raft-reads.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
 import { runTake } from "./take.js";
@@ -23,15 +23,13 @@ const NOTHING = new Uint8Array(0);
 
 export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
   const { table, requests, features, clock } = deps;
-  const reads = new RaftReads(deps, kvLimits);
   const reader = new HistoryReader(deps);
   const watches = { reader, feeds: new HistoryFeeds(reader), clock };
   const transactions = new Transactions(deps, kvLimits.responseBytes);
   return {
+    ...raftReads(deps, kvLimits),
     commit: (request, call) => transactions.commit(request, call),
     getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
-    get: (keyspace, key, level, limits) => reads.get(keyspace, key, level, limits),
-    scan: (request, level, limits) => reads.scan(request, level, limits),
     watch: (request, signal) => new ShardWatch(watches, request, table).events(signal),
     write: (body, call) => requests.write(table.shardOf(body.key), body, call.writeId, call.limits),
 

@@ -7,10 +7,9 @@ import { decode, encode } from "../model/layout.js";
 import { noMemory, type ReadMemory, takeMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
-import { VOTE } from "../shard/commands/part-fields.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
-import type { Part, Vote } from "../shard/transaction-types.js";
+import { type Part, VOTE, type Vote } from "../shard/transaction-types.js";
 import type { PeerCalls, PeerScope } from "./peer/peer-calls.js";
 import {
   type ChangesCall,

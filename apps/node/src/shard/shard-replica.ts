@@ -1,5 +1,6 @@
 /** A shard's replica on this node, for those who route to it. */
 
+import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
@@ -65,25 +66,31 @@ export type ShardHistory =
   /** Changes after `from` are not known any more; a watch can start from `oldest`. */
   | { readonly type: "compacted"; readonly oldest: number };
 
-/** Figures for status, balancing and metrics. */
-export interface ShardStatus {
-  readonly shard: number;
-  readonly role: "leader" | "follower" | "candidate" | "learner";
-  readonly leader: number | undefined;
-  readonly term: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly keys: number;
-  readonly liveBytes: number;
-  readonly deadBytes: number;
-  readonly dataFiles: number;
+const count = z.int().min(0);
+export const countsByNode = z
+  .array(z.tuple([count, count]))
+  .transform((entries): ReadonlyMap<number, number> => new Map(entries));
+
+/** Figures for status, balancing and metrics. Nodes report them to each other in JSON. */
+export const shardStatusSchema = z.object({
+  shard: count,
+  role: z.enum(["leader", "follower", "candidate", "learner"]),
+  leader: count.optional(),
+  term: count,
+  commitIndex: count,
+  appliedIndex: count,
+  keys: count,
+  liveBytes: count,
+  deadBytes: count,
+  dataFiles: count,
   /** Node numbers, by the configuration that this replica has applied. */
-  readonly voters: readonly number[];
-  readonly votersOutgoing: readonly number[];
-  readonly learners: readonly number[];
+  voters: z.array(count).readonly(),
+  votersOutgoing: z.array(count).readonly(),
+  learners: z.array(count).readonly(),
   /** How many entries each member is behind; only the leader knows. */
-  readonly lag: ReadonlyMap<number, number>;
-}
+  lag: countsByNode,
+});
+export type ShardStatus = Readonly<z.output<typeof shardStatusSchema>>;
 
 /**
  * All errors are `KvError`s with an outcome. `NOT_LEADER` has the leader's number, or "", in the

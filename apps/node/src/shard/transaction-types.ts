@@ -1,149 +1,191 @@
 /**
  * What a coordinator and the shards of a transaction exchange. All shards but the last prepare their
  * part. The last, the home, decides and applies its own part in one command. The others then finish.
+ * Each message is declared as its binary layout, from which its type derives.
  */
 
-import type { TxnStepResult } from "@titan/kv-common";
-import type { Entry, Revision, Txn } from "../model/kv/requests.js";
+import {
+  checked,
+  either,
+  flag,
+  list,
+  malformed,
+  oneOf,
+  optional,
+  signed,
+  sizedBytes,
+  struct,
+  trailing,
+  union,
+  type ValueOf,
+  varint,
+} from "../model/layout.js";
+import { DURATION, lastFlag, REVISION, STEP_RESULTS, TXN_FIELDS } from "./commands/fields.js";
 
-type Usage = Readonly<Record<"keys" | "bytes", number>>;
+const MAX_ID_BYTES = 32;
+const MAX_SHARD = 0xffff;
 
-/** Holds if the shard's keys in `[from, to)` are exactly `entries`. An empty `to` means no end. */
-export interface PartRange {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-  /** In ascending key order. A revision of 0 matches any. */
-  readonly entries: readonly { readonly key: Uint8Array; readonly revision: number }[];
-}
-
-/** The conditions and steps of a transaction that concern one shard. */
-export interface Part extends Pick<Txn, "keyspace" | "compares" | "then" | "otherwise"> {
-  readonly ranges: readonly PartRange[];
-  /** The limit on the values that the whole transaction reads. */
-  readonly responseBytes: number;
-  /** Quotas count the growth of `then` less this, which may be negative. Needs feature level 7. */
-  readonly credit?: Usage | undefined;
-}
+export const ID = checked(sizedBytes, (id) =>
+  id.length > MAX_ID_BYTES ? malformed(`an id of ${id.length} bytes`) : id,
+);
+const SHARD = checked(varint, (shard) =>
+  shard > MAX_SHARD ? malformed(`a shard of number ${shard}`) : shard,
+);
 
 export type Branch = "then" | "otherwise";
-
-export interface BranchResults {
-  /** What the results count towards `responseBytes`. Above that limit, `results` is empty. */
-  readonly bytes: number;
-  /** In a vote, a get of the part's own put has revision 0, which stands for that of the finish. */
-  readonly results: readonly TxnStepResult<Entry>[];
-}
-
-/** A part's evaluation on one state of its shard. */
-export interface Vote {
-  /** The first keys that fail a condition; empty if all conditions hold. */
-  readonly failedKeys: readonly Uint8Array[];
-  readonly ifTrue: BranchResults;
-  readonly ifFalse: BranchResults;
-  readonly revision: Revision;
-  readonly nowMs: number;
-}
-
-export interface Prepare extends Part {
-  readonly type: "prepare";
-  /** Unique to the attempt, so that a repeated command finds the part that it has prepared. */
-  readonly id: Uint8Array;
-  readonly home: number;
-  /** To avoid deadlocks, set only while the attempt holds and requests no lock on a higher shard. */
-  readonly mayWait: boolean;
-  /** Locks nothing if a condition fails. For a transaction with no `otherwise` on any shard. */
-  readonly skipIfFalse: boolean;
-  /** How long recovery should leave the part to its coordinator. */
-  readonly patienceMs: number;
-}
-
-export type PrepareResult = { readonly type: "prepare" } & (
-  | ({ readonly status: "voted"; readonly vote: Vote } & Omit<Participant, "shard">)
-  /** Nothing was locked, because of another transaction's lock or a backup's gate. */
-  | { readonly status: "locked" | "gated" }
-);
-
-export interface PartName {
-  readonly shard: number;
-  /** The revision at which the part was prepared; 0 if it was skipped. */
-  readonly ticket: number;
-}
-
-export interface Participant extends PartName {
-  /** The shard has finished all parts of this home up to this ticket, so the home forgets them. */
-  readonly finishedThrough: number;
-}
-
-/** Without participants, this is a whole transaction on one shard. */
-export interface Decide extends Part {
-  readonly type: "decide";
-  readonly id: Uint8Array;
-  readonly participants: readonly Participant[];
-  /** The other shards' votes: whether all their conditions hold, and the sums of their `bytes`. */
-  readonly others: {
-    readonly hold: boolean;
-    readonly bytesIfTrue: number;
-    readonly bytesIfFalse: number;
-  };
-  /** Returned in the result, so that a retry with the write id learns the other shards' results. */
-  readonly memo: Uint8Array;
-}
-
-export type DecideResult = { readonly type: "decide" } & (
-  | {
-      readonly status: "committed";
-      /** The attempt that committed. With a write id, it may be an earlier one. */
-      readonly id: Uint8Array;
-      readonly succeeded: boolean;
-      readonly failedKeys: readonly Uint8Array[];
-      readonly results: readonly TxnStepResult<Entry>[];
-      readonly revision: Revision;
-      readonly nowMs: number;
-      readonly memo: Uint8Array;
-    }
-  /** Recovery has aborted a part, so this attempt can never commit. Its write id is still unused. */
-  | { readonly status: "aborted" }
-);
-
 /** "forgotten" means that the part has been finished, with an outcome that is no longer known. */
 export type Verdict = Branch | "abort" | "forgotten";
+export const VERDICT = oneOf(["abort", "then", "otherwise", "forgotten"], "an unknown verdict");
+
+/**
+ * Quotas count the growth of `then` less this, which may be negative. Needs feature level 7.
+ * It ends a command, and takes no byte if there is none.
+ */
+const CREDIT = trailing(
+  checked(
+    optional(struct({ keys: signed, bytes: signed })),
+    (credit) => credit ?? malformed("a byte of 0 at the end"),
+  ),
+);
+
+/** Holds if the shard's keys in `[from, to)` are exactly `entries`. An empty `to` means no end. */
+const PART_RANGE = struct({
+  from: sizedBytes,
+  to: sizedBytes,
+  /** In ascending key order. A revision of 0 matches any. */
+  entries: list(struct({ key: sizedBytes, revision: varint }), 2),
+});
+export type PartRange = ValueOf<typeof PART_RANGE>;
+
+/**
+ * The conditions and steps of a transaction that concern one shard. `responseBytes` is the limit on
+ * the values that the whole transaction reads.
+ */
+export const PART_FIELDS = { ...TXN_FIELDS, ranges: list(PART_RANGE, 3) };
+export type Part = Pick<Prepare, keyof typeof PART_FIELDS | "credit">;
+
+const BRANCH_RESULTS = struct({
+  /** What the results count towards `responseBytes`. Above that limit, `results` is empty. */
+  bytes: varint,
+  /** In a vote, a get of the part's own put has revision 0, which stands for that of the finish. */
+  results: STEP_RESULTS,
+});
+export type BranchResults = ValueOf<typeof BRANCH_RESULTS>;
+
+/** A part's evaluation on one state of its shard. */
+export const VOTE = struct({
+  /** The first keys that fail a condition; empty if all conditions hold. */
+  failedKeys: list(sizedBytes, 1),
+  ifTrue: BRANCH_RESULTS,
+  ifFalse: BRANCH_RESULTS,
+  revision: REVISION,
+  nowMs: varint,
+});
+export type Vote = ValueOf<typeof VOTE>;
+
+export const PREPARE = struct({
+  type: "prepare",
+  /** Unique to the attempt, so that a repeated command finds the part that it has prepared. */
+  id: ID,
+  home: SHARD,
+  /** To avoid deadlocks, set only while the attempt holds and requests no lock on a higher shard. */
+  mayWait: flag,
+  /** Locks nothing if a condition fails. For a transaction with no `otherwise` on any shard. */
+  skipIfFalse: flag,
+  /** How long recovery should leave the part to its coordinator. */
+  patienceMs: DURATION,
+  ...PART_FIELDS,
+  credit: CREDIT,
+});
+export type Prepare = ValueOf<typeof PREPARE>;
+
+export const PREPARE_RESULT = union(
+  [
+    [0, { type: "prepare", status: "voted", ticket: varint, finishedThrough: varint, vote: VOTE }],
+    // Nothing was locked, because of another transaction's lock or a backup's gate.
+    [1, { type: "prepare", status: "locked" }],
+    [2, { type: "prepare", status: "gated" }],
+  ],
+  () => "an unknown status of a prepare",
+);
+export type PrepareResult = ValueOf<typeof PREPARE_RESULT>;
+
+const PARTICIPANT = struct({
+  shard: SHARD,
+  /** The revision at which the part was prepared; 0 if it was skipped. */
+  ticket: varint,
+  /** The shard has finished all parts of this home up to this ticket, so the home forgets them. */
+  finishedThrough: varint,
+});
+export type Participant = ValueOf<typeof PARTICIPANT>;
+export type PartName = Pick<Participant, "shard" | "ticket">;
+
+/** Without participants, this is a whole transaction on one shard. */
+export const DECIDE = struct({
+  type: "decide",
+  id: ID,
+  participants: list(PARTICIPANT, 3),
+  /** The other shards' votes: whether all their conditions hold, and the sums of their `bytes`. */
+  others: struct({ hold: flag, bytesIfTrue: varint, bytesIfFalse: varint }),
+  /** Returned in the result, so that a retry with the write id learns the other shards' results. */
+  memo: sizedBytes,
+  ...PART_FIELDS,
+  credit: CREDIT,
+});
+export type Decide = ValueOf<typeof DECIDE>;
+
+export const DECIDE_RESULT = either(
+  // Recovery has aborted a part, so this attempt can never commit. Its write id is still unused.
+  { type: "decide", status: "aborted" },
+  {
+    type: "decide",
+    status: "committed",
+    /** The attempt that committed. With a write id, it may be an earlier one. */
+    id: ID,
+    succeeded: flag,
+    failedKeys: list(sizedBytes, 1),
+    results: STEP_RESULTS,
+    revision: REVISION,
+    nowMs: varint,
+    memo: sizedBytes,
+  },
+);
+export type DecideResult = ValueOf<typeof DECIDE_RESULT>;
 
 /** Asks a home for the verdicts on parts, and aborts those that it has not committed. */
-export interface Resolve {
-  readonly type: "resolve";
-  readonly parts: readonly PartName[];
-}
+export const RESOLVE = struct({
+  type: "resolve",
+  parts: list(struct({ shard: SHARD, ticket: varint }), 2),
+});
 
 /** Applies or discards prepared parts and unlocks their keys. Unknown tickets are ignored. */
-export interface Finish {
-  readonly type: "finish";
-  readonly parts: readonly { readonly ticket: number; readonly verdict: Verdict }[];
+export const FINISH = struct({
+  type: "finish",
+  parts: list(struct({ ticket: varint, verdict: VERDICT }), 2),
   /** The shard remembers the revision for a later finish of the same part. Needs feature level 7. */
-  readonly isRecorded?: boolean | undefined;
-}
+  isRecorded: lastFlag(),
+});
+export type Finish = ValueOf<typeof FINISH>;
 
 /** A write id never keeps a finish from running. It only repeats the first result with a commit. */
-export interface FinishResult {
-  readonly type: "finish";
+export const FINISH_RESULT = struct({
+  type: "finish",
   /** The number of parts that this command committed, or 1 for a part with a recorded revision. */
-  readonly applied: number;
-  readonly revision: Revision;
-}
+  applied: varint,
+  revision: REVISION,
+});
+export type FinishResult = ValueOf<typeof FINISH_RESULT>;
 
 /** Refuses prepares for `closeMs`, or with 0 reopens the gate of this id. */
-export interface Gate {
-  readonly type: "gate";
-  readonly id: Uint8Array;
-  readonly closeMs: number;
-}
+export const GATE = struct({ type: "gate", id: ID, closeMs: DURATION });
 
-export interface GateResult {
-  readonly type: "gate";
+export const GATE_RESULT = struct({
+  type: "gate",
   /** The number of parts that are still prepared. */
-  readonly prepared: number;
+  prepared: varint,
   /** The revision at which a cross-shard transaction last wrote to this shard; 0 for never. */
-  readonly lastCommit: number;
-}
+  lastCommit: varint,
+});
 
 export interface PreparedSummary {
   readonly ticket: number;

@@ -1,116 +1,138 @@
 /**
  * What all nodes agree on: the members, who keeps which shard, and the keyspaces. The meta group
  * replicates it to every node. It is immutable: a change makes a new map with the next epoch.
+ * Its types derive from the schemas of its JSON, which keep the fields of later releases as they are.
  */
-import type { AccessState } from "./access-state.js";
+import { z } from "zod";
+import { accessSchema } from "./access-state.js";
+
+type Immutable<Of> = {
+  readonly [Name in keyof Of]: Of[Name] extends (infer Item)[] ? readonly Item[] : Of[Name];
+};
+
+/** Unknown fields pass at run time but not in the type, so that misspelt ones do not compile. */
+function record<Fields extends z.ZodRawShape>(fields: Fields) {
+  return z.looseObject(fields) as unknown as z.ZodType<Immutable<z.output<z.ZodObject<Fields>>>>;
+}
+
+export const count = z.int().min(1);
+export const text = z.string().min(1).max(1024);
 
 /** A `draining` node is being emptied; one that has `left` keeps nothing and never returns. */
-export type NodeState = "active" | "draining" | "left";
+export const nodeState = z.enum(["active", "draining", "left"]);
+export type NodeState = z.output<typeof nodeState>;
 
-export interface MapNode {
-  /** The node's id in all Raft groups. It is never reused. */
-  readonly number: number;
-  /** The `--node-id`, which is free again once its node has left. */
-  readonly id: string;
+/** What a node says of itself, and may change from start to start. */
+export const nodeFacts = {
   /** The address that clients dial. */
-  readonly grpcAddr: string;
+  grpcAddr: text,
   /** The address that peers dial. */
-  readonly raftAddr: string;
+  raftAddr: text,
   /** With "" the node is a zone by itself. */
-  readonly zone: string;
-  readonly weight: number;
-  readonly state: NodeState;
-  /** An operator has let it leave without handing over its quorum data. */
-  readonly isForced?: boolean | undefined;
-  /** Drawn by the node. It tells a repeated join from that of another node with the same id. */
-  readonly joinToken: string;
-  /** Absent until the node's first restart at feature level 7. */
-  readonly claim?: Claim | undefined;
-}
+  zone: z.string().max(255),
+  weight: z.number().min(0.01).max(1000),
+};
 
 /** Identifies the copy of a data directory that last started as a node. */
-export interface Claim {
-  readonly generation: number;
-  readonly token: string;
-}
-
+export const claimSchema = z.object({ generation: count, token: text });
+export type Claim = Readonly<z.output<typeof claimSchema>>;
 export const NO_CLAIM: Claim = { generation: 0, token: "" };
 
-/** A change of a shard's replicas under way; see balancer. */
-export interface ShardMove {
+const nodeSchema = record({
+  /** The node's id in all Raft groups. It is never reused. */
+  number: count,
+  /** The `--node-id`, which is free again once its node has left. */
+  id: text,
+  ...nodeFacts,
+  state: nodeState,
+  /** An operator has let it leave without handing over its quorum data. */
+  isForced: z.boolean().optional(),
+  /** Drawn by the node. It tells a repeated join from that of another node with the same id. */
+  joinToken: text,
+  /** Absent until the node's first restart at feature level 7. */
+  claim: claimSchema.optional(),
+});
+export type MapNode = z.output<typeof nodeSchema>;
+
+/** A change of a shard's replicas in progress; see balancer. */
+export const moveSchema = record({
   /** Node that gets a replica; undefined when one is only removed. */
-  readonly add: number | undefined;
+  add: count.optional(),
   /** Node that loses its replica; undefined when one is only added. */
-  readonly remove: number | undefined;
-}
+  remove: count.optional(),
+}).transform(({ add, remove }) => ({ add, remove }) as const);
+export type ShardMove = z.output<typeof moveSchema>;
 
-export interface MapShard {
-  readonly shard: number;
+const shardSchema = record({
+  shard: z.int().min(0),
   /** First token, in 16 hex digits; the range ends where the next shard's begins. */
-  readonly start: string;
+  start: z.string().regex(/^[0-9a-f]{16}$/),
   /** Node numbers; the first one should lead. */
-  readonly replicas: readonly number[];
+  replicas: z.array(count).min(1),
   /** The members that the group was founded with. */
-  readonly founders: readonly number[];
-  readonly move: ShardMove | undefined;
-}
-
-export interface MapKeyspace {
-  readonly name: string;
-  /** The keyspace "default" has 1. Numbers are never reused. */
-  readonly number: number;
-  readonly defaultTtlMs: number;
-  readonly quota?: Quota | undefined;
-  /** Absent for a keyspace that is replicated by Raft. */
-  readonly quorum?: QuorumSettings | undefined;
-}
+  founders: z.array(count).min(1),
+  move: moveSchema.optional(),
+}).transform((shard) => ({ ...shard, move: shard.move }) as const);
+export type MapShard = z.output<typeof shardSchema>;
 
 /** How many of a key's replicas must respond: a count, a majority, or all. */
-export type QuorumLevel = number | "quorum" | "all";
+const quorumLevel = z.union([count, z.enum(["quorum", "all"])]);
+export type QuorumLevel = z.output<typeof quorumLevel>;
 
-export interface QuorumSettings {
-  readonly r: QuorumLevel;
-  readonly w: QuorumLevel;
+export const quorumSchema = record({
+  r: quorumLevel,
+  w: quorumLevel,
   /** Whether other nodes count toward a quorum in place of unreachable replicas. */
-  readonly sloppy: boolean;
+  sloppy: z.boolean(),
   /** Whether a node that cannot confirm its access rules may use the saved ones. */
-  readonly savedRules?: boolean | undefined;
-}
+  savedRules: z.boolean().optional(),
+});
+export type QuorumSettings = z.output<typeof quorumSchema>;
 
 /** Limits of a keyspace; 0 means none. */
-export interface Quota {
-  readonly maxBytes: number;
-  readonly maxKeys: number;
-  readonly maxRate: number;
-}
+const limit = z.int().min(0);
+export const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
+export type Quota = Readonly<z.output<typeof quotaSchema>>;
 
-export interface ClusterMap {
-  readonly clusterId: string;
+const keyspaceSchema = record({
+  name: text,
+  /** The keyspace "default" has 1. Numbers are never reused. */
+  number: count,
+  defaultTtlMs: z.int().min(0),
+  quota: record(quotaSchema.shape).optional(),
+  /** Absent for a keyspace that is replicated by Raft. */
+  quorum: quorumSchema.optional(),
+});
+export type MapKeyspace = z.output<typeof keyspaceSchema>;
+
+export const mapSchema = record({
+  clusterId: text,
   /** Grows by one with every change. */
-  readonly epoch: number;
-  readonly replicationFactor: number;
+  epoch: count,
+  replicationFactor: count,
   /** Virtual nodes per unit of weight. */
-  readonly virtualNodes: number;
+  virtualNodes: count,
   /** Sorted by number. Nodes that have left stay. */
-  readonly nodes: readonly MapNode[];
+  nodes: z.array(nodeSchema).min(1),
   /** A shard's number is its index. */
-  readonly shards: readonly MapShard[];
+  shards: z.array(shardSchema).min(1),
   /** Sorted by number. */
-  readonly keyspaces: readonly MapKeyspace[];
+  keyspaces: z.array(keyspaceSchema).min(1),
   /** Keyspaces whose keys are still being removed. */
-  readonly droppedKeyspaces: readonly number[];
-  readonly nextNodeNumber: number;
-  readonly nextKeyspaceNumber: number;
+  droppedKeyspaces: z.array(count),
+  nextNodeNumber: count,
+  nextKeyspaceNumber: count,
   /** Users and roles. Absent until the first change of them. */
-  readonly access?: AccessState | undefined;
-  readonly isBalancerPaused: boolean;
+  access: accessSchema.optional(),
+  isBalancerPaused: z.boolean(),
   /** The level that every node knows; see `feature-level.ts`. Absent means 0. */
-  readonly featureLevel?: number | undefined;
+  featureLevel: count.optional(),
   /** Quorum operations of earlier epochs are refused. Absent until the first quorum keyspace. */
-  readonly quorumFence?: number | undefined;
+  quorumFence: count.optional(),
   /** Authenticates the contexts that clients receive. */
-  readonly quorumSecret?: string | undefined;
-}
+  quorumSecret: text.optional(),
+});
+export type ClusterMap = z.output<typeof mapSchema>;
 
 export const META_GROUP = 1;
 

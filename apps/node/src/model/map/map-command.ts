@@ -1,17 +1,11 @@
 /** What changes the map: commands of the meta group, and what comes of them. */
 
-import type { z } from "zod";
+import { z } from "zod";
 import type { KvErrorCode } from "../kv/kv-error.js";
-import type { ClusterMap } from "./cluster-map.js";
+import type { ClusterMap, MapNode, nodeFacts } from "./cluster-map.js";
 import type { mapCommandSchema } from "./map-schema.js";
 
-/** What a node says of itself, and may change from start to start. */
-export interface NodeFacts {
-  readonly grpcAddr: string;
-  readonly raftAddr: string;
-  readonly zone: string;
-  readonly weight: number;
-}
+export type NodeFacts = Pick<MapNode, keyof typeof nodeFacts>;
 
 export function factsOf({ grpcAddr, raftAddr, zone, weight }: NodeFacts): NodeFacts {
   return { grpcAddr, raftAddr, zone, weight };
@@ -20,19 +14,17 @@ export function factsOf({ grpcAddr, raftAddr, zone, weight }: NodeFacts): NodeFa
 export type MapCommand = z.output<typeof mapCommandSchema>;
 
 /** The result of a command. `epoch` is that of the map which holds the change. */
-export type MapResult =
-  | {
-      readonly type: "done";
-      readonly epoch: number;
-      /** Number of the node that was added, or of the keyspace that was made. */
-      readonly number?: number | undefined;
-    }
-  | {
-      readonly type: "refused";
-      readonly code: KvErrorCode;
-      readonly message: string;
-      readonly metadata: Readonly<Record<string, string>>;
-    };
+export const mapResultSchema = z.union([
+  // `number` is that of the node that was added, or of the keyspace that was made.
+  z.object({ type: z.literal("done"), epoch: z.int(), number: z.int().optional() }),
+  z.object({
+    type: z.literal("refused"),
+    code: z.string().transform((code) => code as KvErrorCode),
+    message: z.string(),
+    metadata: z.record(z.string(), z.string()),
+  }),
+]);
+export type MapResult = Readonly<z.output<typeof mapResultSchema>>;
 
 /** The fields of one type of command. */
 export type PartOf<Union extends { readonly type: string }, Type extends string> = Omit<

@@ -4,82 +4,20 @@
  */
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../json.js";
-import { accessChangeSchema, accessSchema } from "./access-state.js";
-import type { ClusterMap, ShardMove } from "./cluster-map.js";
+import { accessChangeSchema } from "./access-state.js";
+import {
+  type ClusterMap,
+  claimSchema,
+  count,
+  mapSchema,
+  moveSchema,
+  nodeFacts,
+  nodeState,
+  quorumSchema,
+  quotaSchema,
+  text,
+} from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
-
-const count = z.int().min(1);
-const text = z.string().min(1).max(1024);
-
-const moveSchema = z
-  .looseObject({ add: count.optional(), remove: count.optional() })
-  .transform(({ add, remove }): ShardMove => ({ add, remove }));
-const nodeState = z.enum(["active", "draining", "left"]);
-
-const nodeFacts = {
-  grpcAddr: text,
-  raftAddr: text,
-  zone: z.string().max(255),
-  weight: z.number().min(0.01).max(1000),
-};
-export const claimSchema = z.object({ generation: count, token: text });
-const nodeSchema = z.looseObject({
-  number: count,
-  id: text,
-  ...nodeFacts,
-  state: nodeState,
-  isForced: z.boolean().optional(),
-  joinToken: text,
-  claim: claimSchema.optional(),
-});
-
-const shardSchema = z
-  .looseObject({
-    shard: z.int().min(0),
-    start: z.string().regex(/^[0-9a-f]{16}$/),
-    replicas: z.array(count).min(1),
-    founders: z.array(count).min(1),
-    move: moveSchema.optional(),
-  })
-  .transform((shard) => ({ ...shard, move: shard.move }));
-
-/** 0 means no limit. */
-const limit = z.int().min(0);
-const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
-
-const quorumLevel = z.union([count, z.enum(["quorum", "all"])]);
-const quorumSchema = z.looseObject({
-  r: quorumLevel,
-  w: quorumLevel,
-  sloppy: z.boolean(),
-  savedRules: z.boolean().optional(),
-});
-
-const keyspaceSchema = z.looseObject({
-  name: text,
-  number: count,
-  defaultTtlMs: z.int().min(0),
-  quota: quotaSchema.loose().optional(),
-  quorum: quorumSchema.optional(),
-});
-
-const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
-  clusterId: text,
-  epoch: count,
-  replicationFactor: count,
-  virtualNodes: count,
-  nodes: z.array(nodeSchema).min(1),
-  shards: z.array(shardSchema).min(1),
-  keyspaces: z.array(keyspaceSchema).min(1),
-  droppedKeyspaces: z.array(count),
-  nextNodeNumber: count,
-  nextKeyspaceNumber: count,
-  access: accessSchema.optional(),
-  isBalancerPaused: z.boolean(),
-  featureLevel: count.optional(),
-  quorumFence: count.optional(),
-  quorumSecret: text.optional(),
-});
 
 /** Unknown fields pass at run time but not in the type, so that misspelt ones do not compile. */
 function command<Type extends string, Fields extends z.ZodRawShape>(type: Type, fields: Fields) {

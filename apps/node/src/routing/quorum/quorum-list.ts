@@ -5,7 +5,7 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { encode, flag, list, struct, varint } from "../../model/layout.js";
+import { decodeStart, encode, flag, list, struct, varint } from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
@@ -108,7 +108,7 @@ function mergePages(pages: readonly RecordPage[], reverse: boolean): RecordPage 
 export function serveLists(parts: QuorumParts): void {
   const { epochs, local, placement, salvage, self } = parts;
   epochs.serve("quorumList", async (_from, body, { memory }) => {
-    const { range, page, shards } = REQUEST.read(new ByteReader(body));
+    const { range, page, shards } = decodeStart(REQUEST, body);
     const held = new Set(shards.filter((shard) => placement.ofShard(shard).holders.includes(self)));
     for (const shard of held) salvage.assertComplete(shard);
     const keys = local.keys(range, MAX_EXAMINED_KEYS);

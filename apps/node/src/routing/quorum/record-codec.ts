@@ -6,9 +6,14 @@
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { merge, type Sibling, type Versioned, type VersionVector } from "@titan/versions";
 import type { QuorumValue } from "../../model/kv/versions.js";
+import type { Layout } from "../../model/layout.js";
 
 export type { QuorumValue };
 export type QuorumRecord = Versioned<QuorumValue>;
+
+export const VECTOR: Layout<VersionVector> = { write: writeVector, read: readVector };
+export const VALUE: Layout<QuorumValue> = { write: writeValue, read: readValue };
+export const RECORD: Layout<QuorumRecord> = { write: writeRecord, read: readRecord };
 
 export const NO_BYTES = new Uint8Array(0);
 /** Siblings from many sides of a partition can exceed the size of a peer call. */
@@ -69,14 +74,14 @@ export function readVector(reader: ByteReader): VersionVector {
   return context;
 }
 
-export function writeValue(writer: ByteWriter, value: QuorumValue): void {
+function writeValue(writer: ByteWriter, value: QuorumValue): void {
   writer.varint(value.writtenAtMs);
   writer.varint(value.expiresAtMs ?? 0);
   writer.sizedBytes(value.writeId);
   writer.sizedBytes(value.value);
 }
 
-export function readValue(reader: ByteReader): QuorumValue {
+function readValue(reader: ByteReader): QuorumValue {
   const writtenAtMs = reader.varint();
   const expiry = reader.varint();
   const writeId = reader.sizedBytes();

@@ -3,23 +3,41 @@
  * could revive it after a delete. To avoid a slow holder, it goes to the first that answers a probe.
  */
 
-import { ByteReader, ByteWriter } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
+import {
+  converted,
+  decodeStart,
+  encode,
+  flag,
+  type Layout,
+  list,
+  optional,
+  sizedBytes,
+  struct,
+  varint,
+} from "../../model/layout.js";
 import type { QuorumLevel } from "../../model/map/cluster-map.js";
 import { Deadline } from "../../model/request-scope.js";
 import { isStaleEpoch } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { type QuorumWrite, type WriteResult, writeQuorum } from "./quorum-writes.js";
-import {
-  readRecord,
-  readValue,
-  readVector,
-  writeRecord,
-  writeValue,
-  writeVector,
-} from "./record-codec.js";
+import { RECORD, VALUE, VECTOR } from "./record-codec.js";
 import { checkRecordSize } from "./replica-calls.js";
 import { acrossEpochs, Tally } from "./tally.js";
+
+const NAMED_LEVELS = ["quorum", "all"] as const;
+const LEVEL = converted<number, QuorumLevel>(
+  varint,
+  (code) => NAMED_LEVELS[code] ?? code - 1,
+  (level) => (typeof level === "number" ? level + 1 : NAMED_LEVELS.indexOf(level)),
+);
+export const WRITE_REQUEST: Layout<QuorumWrite> = struct({
+  storeKey: sizedBytes,
+  levels: struct({ r: LEVEL, w: LEVEL, sloppy: flag }),
+  seen: optional(VECTOR),
+  values: list(VALUE, 4),
+});
+const WRITE_RESULT = struct({ existed: flag, record: RECORD });
 
 export function routeWrite(
   parts: QuorumParts,
@@ -33,15 +51,9 @@ export function routeWrite(
   return acrossEpochs(deadline, async () => {
     const epoch = epochs.current;
     const holder = await chooseHolder(parts, placement.of(request.storeKey).holders, deadline);
-    const response = await epochs.call(
-      holder,
-      "quorumWrite",
-      epoch,
-      encodeWrite(request),
-      deadline.limits(),
-    );
-    const reader = new ByteReader(response);
-    return { existed: reader.flag(), record: readRecord(reader) };
+    const body = encode(WRITE_REQUEST, request);
+    const response = await epochs.call(holder, "quorumWrite", epoch, body, deadline.limits());
+    return decodeStart(WRITE_RESULT, response);
   });
 }
 
@@ -49,18 +61,12 @@ export function serveWrites(parts: QuorumParts): void {
   parts.epochs.serve(
     "quorumWrite",
     async (_from, body, scope) => {
-      const { existed, record } = await writeQuorum(
-        parts,
-        decodeWrite(body),
-        new Deadline(parts.clock, scope),
-      );
-      checkRecordSize(record, "unknown");
-      const writer = new ByteWriter();
-      writer.flag(existed);
-      writeRecord(writer, record);
-      return writer.finish();
+      const request = decodeStart(WRITE_REQUEST, body);
+      const result = await writeQuorum(parts, request, new Deadline(parts.clock, scope));
+      checkRecordSize(result.record, "unknown");
+      return encode(WRITE_RESULT, result);
     },
-    (body) => [decodeWrite(body).storeKey],
+    (body) => [decodeStart(WRITE_REQUEST, body).storeKey],
   );
 }
 
@@ -89,37 +95,4 @@ async function chooseHolder(
     if (others.length === 0 || hasTimedOut || isStaleEpoch(error)) throw error;
   });
   return (writable[0] ?? others[0]) as number;
-}
-
-const NAMED_LEVELS = ["quorum", "all"] as const;
-
-function writeLevel(writer: ByteWriter, level: QuorumLevel): void {
-  writer.varint(typeof level === "number" ? level + 1 : NAMED_LEVELS.indexOf(level));
-}
-
-function readLevel(reader: ByteReader): QuorumLevel {
-  const code = reader.varint();
-  return NAMED_LEVELS[code] ?? code - 1;
-}
-
-function encodeWrite({ storeKey, seen, values, levels }: QuorumWrite): Uint8Array {
-  const writer = new ByteWriter();
-  writer.sizedBytes(storeKey);
-  writeLevel(writer, levels.r);
-  writeLevel(writer, levels.w);
-  writer.flag(levels.sloppy);
-  writer.flag(seen !== undefined);
-  if (seen !== undefined) writeVector(writer, seen);
-  writer.varint(values.length);
-  for (const value of values) writeValue(writer, value);
-  return writer.finish();
-}
-
-function decodeWrite(body: Uint8Array): QuorumWrite {
-  const reader = new ByteReader(body);
-  const storeKey = reader.sizedBytes();
-  const levels = { r: readLevel(reader), w: readLevel(reader), sloppy: reader.flag() };
-  const seen = reader.flag() ? readVector(reader) : undefined;
-  const values = Array.from({ length: reader.count(4) }, () => readValue(reader));
-  return { storeKey, seen, values, levels };
 }

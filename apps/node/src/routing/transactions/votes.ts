@@ -1,12 +1,17 @@
 /** The shards' votes, and the outcome that they add up to. */
 
 import { type TxnStepResult } from "@titan/kv-common";
-import { ByteReader } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, Revision } from "../../model/kv/requests.js";
-import { encode, list, struct, varint } from "../../model/layout.js";
-import { VOTE } from "../../shard/commands/part-fields.js";
-import type { BranchResults, Decide, Part, PartName, Vote } from "../../shard/transaction-types.js";
+import { decodeStart, encode, list, struct, varint } from "../../model/layout.js";
+import {
+  type BranchResults,
+  type Decide,
+  type Part,
+  type PartName,
+  VOTE,
+  type Vote,
+} from "../../shard/transaction-types.js";
 
 export interface ShardVote {
   readonly shard: number;
@@ -94,5 +99,5 @@ export function decodeMemo(memo: Uint8Array): readonly PreparedVote[] {
     const message = "the transaction was applied earlier; its response was too large to store";
     throw new KvError({ code: "ALREADY_ANSWERED", message, outcome: "unknown" });
   }
-  return MEMO.read(new ByteReader(memo));
+  return decodeStart(MEMO, memo);
 }

@@ -5,13 +5,12 @@
 
 import type { Random } from "@titan/platform";
 import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
-import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { applyMapCommand } from "../../model/map/apply-map-command.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { assertKnownLevel } from "../../model/map/feature-level.js";
-import type { MapCommand, MapResult } from "../../model/map/map-command.js";
+import { type MapCommand, mapResultSchema } from "../../model/map/map-command.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sharedController, sleep } from "../../model/waiting.js";
@@ -39,16 +38,6 @@ const PASSING: ReadonlySet<KvErrorCode> = new Set([
   "NOT_SERVING",
   "OVERLOADED",
 ]);
-
-const resultSchema = z.union([
-  z.object({ type: z.literal("done"), epoch: z.int(), number: z.int().optional() }),
-  z.object({
-    type: z.literal("refused"),
-    code: z.string().transform((code) => code as KvErrorCode),
-    message: z.string(),
-    metadata: z.record(z.string(), z.string()),
-  }),
-]) satisfies z.ZodType<MapResult>;
 
 export class MetaGroup {
   readonly #deps: MetaGroupDeps;
@@ -96,11 +85,6 @@ export class MetaGroup {
     return { epoch, number };
   }
 
-  /** Proposes a command that a peer has sent. */
-  serve(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
-    return this.#proposeHere(command, limits);
-  }
-
   /** Resolves when this node's map holds every change made before the call. @throws KvError */
   async refresh(limits: RequestScope): Promise<void> {
     try {
@@ -114,7 +98,7 @@ export class MetaGroup {
   async #done(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
     for (;;) {
       const answer = await this.#propose(body, endMs, signal);
-      const result = decodeJson(resultSchema, answer);
+      const result = decodeJson(mapResultSchema, answer);
       if (result.type === "done") return result;
       const { code, message, metadata } = result;
       const isTooEarly = code === "NO_LEADER" && this.#deps.clock.monotonicMs() < endMs;
@@ -133,7 +117,7 @@ export class MetaGroup {
       try {
         if (to === undefined) throw ofMap(notLeader(undefined));
         return await (to === self
-          ? this.#proposeHere(body, limits)
+          ? this.serve(body, limits)
           : calls.call(to, "meta", body, limits));
       } catch (error) {
         if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
@@ -151,8 +135,11 @@ export class MetaGroup {
     return signal?.aborted === true || this.#closing.signal.aborted;
   }
 
-  /** A malformed command in the log would stop all members, so even our own are checked. */
-  async #proposeHere(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
+  /**
+   * Proposes a command of this node or a peer. A malformed one in the log would stop all members, so
+   * even our own are checked.
+   */
+  async serve(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
     decodeCall(mapCommandSchema, command, "malformed or unsupported cluster map change");
     const { group } = this.#deps;
     if (!this.isLeader) throw ofMap(notLeader(this.leader));

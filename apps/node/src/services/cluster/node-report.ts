@@ -4,7 +4,7 @@ import { reasonOf } from "@titan/platform";
 import type { HostStatus } from "@titan/raft";
 import { z } from "zod";
 import { encodeJson } from "../../model/json.js";
-import type { ShardStatus } from "../../shard/shard-replica.js";
+import { countsByNode, shardStatusSchema } from "../../shard/shard-replica.js";
 import type { KeyMemory } from "./key-memory.js";
 import { leaderReportSchema } from "./leader-report.js";
 import type { ReplicaReconciler } from "./replica-reconciler.js";
@@ -14,25 +14,6 @@ import { transactionReportSchema } from "./transaction-report.js";
 export type ReportKind = "clock" | "all";
 
 const count = z.int().min(0);
-const countsByNode = z
-  .array(z.tuple([count, count]))
-  .transform((entries): ReadonlyMap<number, number> => new Map(entries));
-const shardSchema = z.object({
-  shard: count,
-  role: z.enum(["leader", "follower", "candidate", "learner"]),
-  leader: count.optional(),
-  term: count,
-  commitIndex: count,
-  appliedIndex: count,
-  keys: count,
-  liveBytes: count,
-  deadBytes: count,
-  dataFiles: count,
-  voters: z.array(count),
-  votersOutgoing: z.array(count),
-  learners: z.array(count),
-  lag: countsByNode,
-});
 const quorumSchema = z.object({
   storeOpen: z.boolean(),
   keys: count,
@@ -83,9 +64,7 @@ export const reportSchema = z.object({
   leaders: leaderReportSchema.optional(),
   /** The nodes that do not answer it, with the milliseconds since it noticed. */
   silent: countsByNode.prefault([]),
-  shards: z
-    .array(shardSchema.transform((shard): ShardStatus => ({ ...shard, leader: shard.leader })))
-    .readonly(),
+  shards: z.array(shardStatusSchema).readonly(),
 });
 
 export type NodeReport = Readonly<z.output<typeof reportSchema>>;

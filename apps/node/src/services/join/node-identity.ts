@@ -13,8 +13,8 @@
 import { type FileSystem, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import { z } from "zod";
 import { decodeJson, withChecksum, withoutChecksum } from "../../model/json.js";
-import { type Claim, type ClusterMap, NO_CLAIM } from "../../model/map/cluster-map.js";
-import { claimSchema, decodeMap, encodeMap } from "../../model/map/map-schema.js";
+import { type Claim, type ClusterMap, claimSchema, NO_CLAIM } from "../../model/map/cluster-map.js";
+import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
 import { type ClockReading, clockReadingSchema } from "../../model/time/cluster-clock.js";
 

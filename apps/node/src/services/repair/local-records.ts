@@ -1,19 +1,19 @@
 /** Repair's view of this node's quorum store: summaries of synced records, read at a limited rate. */
 
 import { createHash } from "node:crypto";
-import { ByteReader, ByteWriter } from "@titan/platform";
 import { discard, encodeVersioned } from "@titan/versions";
+import { decodeStart, encode } from "../../model/layout.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
 import {
   mergeRecords,
+  NO_BYTES,
   type QuorumRecord,
-  readRecord,
+  RECORD,
   sizeOfRecord,
   splitForTransfer,
   valueBytesOf,
-  writeRecord,
 } from "../../routing/quorum/record-codec.js";
 import { END, fromHex, type KeyRange, successorOf, toHex } from "./key-range.js";
 import { type TreeEntry, treeEntryOf } from "./tree-entry.js";
@@ -42,7 +42,6 @@ export const PAGE_BYTES: number = 1024 * 1024;
 /** The pause for each full page that was read. */
 const PAGE_PAUSE_MS = 10;
 const DIGEST_DIGITS = 32;
-const NO_BYTES = new Uint8Array(0);
 
 export class LocalRecords {
   readonly #store: Quorum["store"];
@@ -79,11 +78,7 @@ export class LocalRecords {
   encoded(key: string): readonly Uint8Array[] {
     const record = this.#store.get(fromHex(key));
     if (record === undefined) return [];
-    return splitForTransfer(record).map((part) => {
-      const writer = new ByteWriter(sizeOfRecord(part));
-      writeRecord(writer, part);
-      return writer.finish();
-    });
+    return splitForTransfer(record).map((part) => encode(RECORD, part, sizeOfRecord(part)));
   }
 
   /** The first records of a range, and where the rest of it begins. */
@@ -140,10 +135,7 @@ export class LocalRecords {
 
   /** @returns how many records changed, as do the methods below */
   merge(records: readonly { key: string; bytes: Uint8Array }[]): Promise<number> {
-    const decoded = records.map(({ key, bytes }) => ({
-      key,
-      record: readRecord(new ByteReader(bytes)),
-    }));
+    const decoded = records.map(({ key, bytes }) => ({ key, record: decodeStart(RECORD, bytes) }));
     return this.#update(decoded, (own, { record }) => {
       const merged = mergeRecords(own, record);
       if (merged !== own && merged.siblings.length > 0) this.#local.assertRoom(merged);

@@ -16,9 +16,9 @@ import { handOver } from "./handover.js";
 import { LocalRecords } from "./local-records.js";
 import { RecordIndex } from "./record-index.js";
 import { recoverFromSalvage } from "./refill.js";
-import { RepairCalls } from "./repair-calls.js";
-import type { RepairContext, RepairCounters } from "./repair-context.js";
-import { RepairService } from "./repair-service.js";
+import { type RepairAnswer, RepairCalls, type RepairMessage } from "./repair-calls.js";
+import { type RepairContext, RepairCounters } from "./repair-context.js";
+import { repairService } from "./repair-service.js";
 import { Tasks } from "./tasks.js";
 import { pollTransfers } from "./transfers.js";
 
@@ -72,33 +72,14 @@ export class QuorumRepair {
     const { self, map, quorum, clock, isReachable, intervalMs, maxMarkedBytes } = deps;
     const { epochs } = quorum;
     const { signal } = this.#stopping;
-    const counters: RepairCounters = {
-      comparisons: 0,
-      recordsSent: 0,
-      recordsRepaired: 0,
-      bytesSent: 0,
-      recordsHandedOver: 0,
-      tombstonesCollected: 0,
-      siblingsExpired: 0,
-      collectionRounds: 0,
-      failures: 0,
-    };
+    const counters = new RepairCounters();
     const records = new LocalRecords(quorum, clock, signal);
     const index = new RecordIndex(map, records);
-    const peers = new RepairCalls({
-      self,
-      epochs,
-      signal,
-      counters,
-      handle: (message) => service.handle(message),
-    });
+    const handle = (message: RepairMessage): Promise<RepairAnswer> => serve(message);
+    const peers = new RepairCalls({ self, epochs, signal, counters, handle });
     this.#context = { self, epochs, records, index, peers, counters, isReachable, maxMarkedBytes };
     this.#tasks = new Tasks(clock);
-    const service: RepairService = new RepairService(this.#context, {
-      map,
-      quorum,
-      tasks: this.#tasks,
-    });
+    const serve = repairService(this.#context, { map, quorum, tasks: this.#tasks });
     this.#collector = new Collector(this.#context, deps);
     const collect = () => this.#attempt("tombstone collection", () => this.#collector.run());
     this.#passes = new BackgroundLoop(

@@ -1,9 +1,8 @@
 /** The peer calls of repair. A request is a JSON header followed by the records that it carries. */
 
-import { ByteReader } from "@titan/platform";
 import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
-import { encode, list, sizedBytes, struct } from "../../model/layout.js";
+import { decodeStart, encode, list, sizedBytes, struct } from "../../model/layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Quorum } from "../../routing/quorum/quorum.js";
 
@@ -77,7 +76,7 @@ export class RepairCalls {
   constructor(deps: RepairCallsDeps) {
     this.#deps = deps;
     deps.epochs.serve("quorumRepair", async (_from, body, scope, epoch) => {
-      const { header, records } = BODY.read(new ByteReader(body));
+      const { header, records } = decodeStart(BODY, body);
       const request = decodeCall(requestSchema, header, "malformed repair request");
       const answer = encodeJson(await deps.handle({ scope, epoch, request, records }));
       deps.counters.bytesSent += answer.length;

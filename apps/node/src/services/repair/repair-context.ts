@@ -6,20 +6,20 @@ import type { RecordIndex } from "./record-index.js";
 import type { RepairCalls } from "./repair-calls.js";
 
 /** Counts since the node started. */
-export interface RepairCounters {
+export class RepairCounters {
   /** Completed comparisons with a peer. */
-  comparisons: number;
-  recordsSent: number;
+  comparisons = 0;
+  recordsSent = 0;
   /** Received records that changed the local copy. */
-  recordsRepaired: number;
-  bytesSent: number;
-  recordsHandedOver: number;
-  tombstonesCollected: number;
+  recordsRepaired = 0;
+  bytesSent = 0;
+  recordsHandedOver = 0;
+  tombstonesCollected = 0;
   /** Counts once for siblings of one key that are removed together. */
-  siblingsExpired: number;
+  siblingsExpired = 0;
   /** Rounds of tombstone collection that this node led to their end. */
-  collectionRounds: number;
-  failures: number;
+  collectionRounds = 0;
+  failures = 0;
 }
 
 export interface RepairContext {

@@ -17,20 +17,21 @@ interface RepairServiceDeps {
   readonly tasks: Tasks;
 }
 
-export class RepairService {
-  readonly #context: RepairContext;
-  readonly #deps: RepairServiceDeps;
-  readonly #tombstones: Tombstones;
+export function repairService(
+  context: RepairContext,
+  deps: RepairServiceDeps,
+): (message: RepairMessage) => Promise<RepairAnswer> {
+  const { quorum, tasks } = deps;
+  const tombstones = new Tombstones(context);
 
-  constructor(context: RepairContext, deps: RepairServiceDeps) {
-    this.#context = context;
-    this.#deps = deps;
-    this.#tombstones = new Tombstones(context);
-  }
-
-  async handle({ epoch, request, records: bodies, scope }: RepairMessage): Promise<RepairAnswer> {
-    const { epochs, index, records, counters } = this.#context;
-    await this.#deps.quorum.store.open();
+  async function handle({
+    epoch,
+    request,
+    records: bodies,
+    scope,
+  }: RepairMessage): Promise<RepairAnswer> {
+    const { epochs, index, records, counters } = context;
+    await quorum.store.open();
     if (request.type !== "hashes") await epochs.adopt(epoch, scope);
     // Each case reads or changes the store in the same tick as this check.
     epochs.check(epoch);
@@ -59,35 +60,37 @@ export class RepairService {
       case "adopt":
         return index.total("tombstones");
       case "salvaged":
-        return [...this.#deps.quorum.salvage.shards];
+        return [...quorum.salvage.shards];
       case "task":
-        return this.#deps.tasks.poll(request.task, () => this.#run(request.task));
+        return tasks.poll(request.task, () => run(request.task));
     }
   }
 
-  async #run({ kind, id, shard, node = 0 }: Task): Promise<void> {
-    const map = this.#deps.map.current;
+  async function run({ kind, id, shard, node = 0 }: Task): Promise<void> {
+    const map = deps.map.current;
     switch (kind) {
       case "copy":
-        await keepLastCopies(this.#context, this.#deps.quorum, map, shard);
-        return copyMovingShards(this.#context, map, shard);
+        await keepLastCopies(context, quorum, map, shard);
+        return copyMovingShards(context, map, shard);
       case "refill":
-        return refill(this.#context, map, node, shard);
+        return refill(context, map, node, shard);
       case "keep":
-        await resolveShard(this.#context, this.#deps.quorum, map, shard ?? 0, true);
+        await resolveShard(context, quorum, map, shard ?? 0, true);
         return;
       case "mark":
         // The fences of a round would interrupt the refill.
-        if (this.#deps.quorum.salvage.isActive)
+        if (quorum.salvage.isActive)
           throw new KvError({ code: "CLUSTER_STATE", message: "its store awaits a refill" });
-        return this.#tombstones.mark(map, id);
+        return tombstones.mark(map, id);
       case "sweep":
-        return this.#tombstones.sweep(map, id);
+        return tombstones.sweep(map, id);
       case "flush":
       case "leave":
-        for (const place of map.shards) await handOver(this.#context, map, place);
-        if (await this.#deps.quorum.hints.flush()) return;
+        for (const place of map.shards) await handOver(context, map, place);
+        if (await quorum.hints.flush()) return;
         throw new KvError({ code: "PEER_UNREACHABLE", message: "some hints cannot be delivered" });
     }
   }
+
+  return handle;
 }

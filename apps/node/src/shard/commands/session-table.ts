@@ -12,6 +12,7 @@
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import { decodeStart, encode, flag, struct, varint, versioned } from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
   ANSWER_PREFIX,
@@ -36,6 +37,17 @@ const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
 const VERSION = 1;
 /** One command ends only this many idle sessions, since each may have 256 records. */
 const EXPIRED_AT_ONCE = 16;
+
+const RECORD = "a session's record";
+const USAGE = { usedIndex: varint, usedAtMs: varint, acknowledgedBelow: varint };
+export const SESSION = versioned(VERSION, RECORD, struct({ idleTimeoutMs: varint, ...USAGE }));
+const ENDED_STAMP = versioned(VERSION, RECORD, varint);
+/** The answer follows if it is kept. `keep` writes this by hand, since it runs for every put. */
+const ANSWER_HEAD = versioned(
+  VERSION,
+  RECORD,
+  struct({ ...USAGE, sequence: varint, isKept: flag }),
+);
 
 interface Session {
   readonly id: Uint8Array;
@@ -87,24 +99,21 @@ export class SessionTable {
     let answers = 0;
     let answerBytes = 0;
     for (const { key, value } of db.entriesSync({ prefix: SESSION_PREFIX })) {
-      const reader = readerOf(value);
       const id = Uint8Array.from(sessionIdOf(key));
-      const idleTimeoutMs = reader.varint();
-      loaded.set(toMapKey(id), { id, idleTimeoutMs, ...readUsage(reader), slots: new Map() });
+      loaded.set(toMapKey(id), { id, ...decodeStart(SESSION, value), slots: new Map() });
     }
     for (const { key, value } of db.entriesSync({ prefix: ANSWER_PREFIX })) {
       const { sessionId, slot } = answerOf(key);
       const session = loaded.get(toMapKey(sessionId));
       if (session === undefined) continue;
-      const reader = readerOf(value);
-      const usage = readUsage(reader);
-      session.slots.set(slot, { sequence: reader.varint(), bytes: value.length });
+      const { sequence, isKept: _, ...usage } = decodeStart(ANSWER_HEAD, value);
+      session.slots.set(slot, { sequence, bytes: value.length });
       answers += 1;
       answerBytes += value.length;
       if (usage.usedIndex > session.usedIndex) Object.assign(session, usage);
     }
     const ended = db.getSync(ENDED_STAMP_KEY);
-    this.#endedStamp = ended === undefined ? 0 : readerOf(ended).varint();
+    this.#endedStamp = ended === undefined ? 0 : decodeStart(ENDED_STAMP, ended);
     this.#sessions = loaded;
     this.#answers = answers;
     this.#answerBytes = answerBytes;
@@ -187,7 +196,9 @@ export class SessionTable {
     if (isLarge && isKept) this.#dropAcknowledged(state, session);
     const writer = new ByteWriter(40 + (isKept ? answer.length : 0));
     writer.u8(VERSION);
-    writeUsage(writer, session);
+    writer.varint(session.usedIndex);
+    writer.varint(session.usedAtMs);
+    writer.varint(session.acknowledgedBelow);
     writer.varint(sequence);
     writer.flag(isKept);
     if (isKept) writer.bytes(answer);
@@ -251,10 +262,7 @@ export class SessionTable {
     const stamp = stampOf(session.id) ?? 0;
     if (stamp <= this.#endedStamp) return;
     this.#endedStamp = stamp;
-    const writer = new ByteWriter(16);
-    writer.u8(VERSION);
-    writer.varint(stamp);
-    state.putRecord(ENDED_STAMP_KEY, writer.finish());
+    state.putRecord(ENDED_STAMP_KEY, encode(ENDED_STAMP, stamp, 16));
   }
 
   #forget(answer: Answer | undefined): void {
@@ -267,10 +275,9 @@ export class SessionTable {
 function again(state: ShardState, session: Session, slot: number): Verdict {
   const stored = state.stored(answerKey(session.id, slot));
   if (stored === undefined) throw new Error("assertion: a slot in use has a record");
-  const reader = readerOf(stored);
-  readUsage(reader);
-  reader.varint();
-  if (reader.flag()) return { kind: "again", answer: Uint8Array.from(reader.rest()) };
+  const reader = new ByteReader(stored);
+  if (ANSWER_HEAD.read(reader).isKept)
+    return { kind: "again", answer: Uint8Array.from(reader.rest()) };
   const message = "the write was done before; its answer was too large to be kept";
   return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
 }
@@ -286,32 +293,7 @@ function expired(): ShardRefusal {
 }
 
 function putSession(state: ShardState, session: Session): void {
-  const writer = new ByteWriter(40);
-  writer.u8(VERSION);
-  writer.varint(session.idleTimeoutMs);
-  writeUsage(writer, session);
-  state.putRecord(sessionKey(session.id), writer.finish());
-}
-
-type Usage = Pick<Session, "usedIndex" | "usedAtMs" | "acknowledgedBelow">;
-
-function writeUsage(writer: ByteWriter, usage: Usage): void {
-  writer.varint(usage.usedIndex);
-  writer.varint(usage.usedAtMs);
-  writer.varint(usage.acknowledgedBelow);
-}
-
-function readUsage(reader: ByteReader): Usage {
-  const usedIndex = reader.varint();
-  const usedAtMs = reader.varint();
-  return { usedIndex, usedAtMs, acknowledgedBelow: reader.varint() };
-}
-
-function readerOf(record: Uint8Array): ByteReader {
-  const reader = new ByteReader(record);
-  const version = reader.u8();
-  if (version !== VERSION) throw new Error(`a session's record has unknown version ${version}`);
-  return reader;
+  state.putRecord(sessionKey(session.id), encode(SESSION, session, 40));
 }
 
 /** The least recently used comes first. */

@@ -2,7 +2,17 @@
 
 import { ByteReader, ByteWriter, ChurnMap } from "@titan/platform";
 import { KEYSPACE_PREFIX_BYTES, toMapKey } from "../../model/kv/keyspace.js";
-import { dictionary, flag, type Layout, list, struct, text, varint } from "../../model/layout.js";
+import {
+  dictionary,
+  flag,
+  type Layout,
+  list,
+  struct,
+  text,
+  type ValueOf,
+  varint,
+  versioned,
+} from "../../model/layout.js";
 import type { BufferedStore } from "./buffered-store.js";
 import { type Footprint, LockIndex } from "./lock-index.js";
 import type { Usage } from "./shard-usage.js";
@@ -13,7 +23,6 @@ export const MAX_PREPARED = 4096;
 const MAX_PREPARED_BYTES = 32 * 1024 * 1024;
 /** A part may be larger than the store's largest value, so it is split into records of this size. */
 const CHUNK_BYTES = 1024 * 1024;
-const VERSION = 1;
 /** The kinds of a stored change. */
 const REMOVAL = 0;
 const PUT_WITH_TTL = 1;
@@ -28,33 +37,26 @@ export interface Change {
   readonly expiresAtMs?: number;
 }
 
-interface PartHead {
-  /** The attempt's id, as `toMapKey` names it. */
-  readonly id: string;
-  readonly ticket: number;
-  readonly home: number;
-  readonly keyspace: number;
-  readonly atMs: number;
-  readonly patienceMs: number;
-  /** The first expiry of an entry that the part has read; 0 for none. */
-  readonly expiresAtMs: number;
-  readonly footprint: Footprint;
-}
+const FOOTPRINT: Layout<Footprint> = struct({
+  keys: dictionary(flag),
+  spans: list(struct({ from: text, to: text }), 2),
+  writesSpans: false,
+});
 
-const HEAD: Layout<PartHead> = struct({
+const HEAD_FIELDS = struct({
+  /** The attempt's id, as `toMapKey` names it. */
   id: text,
   ticket: varint,
   home: varint,
   keyspace: varint,
   atMs: varint,
   patienceMs: varint,
+  /** The first expiry of an entry that the part has read; 0 for none. */
   expiresAtMs: varint,
-  footprint: struct({
-    keys: dictionary(flag),
-    spans: list(struct({ from: text, to: text }), 2),
-    writesSpans: false,
-  }),
+  footprint: FOOTPRINT,
 });
+const HEAD = versioned(1, "a prepared part", HEAD_FIELDS);
+type PartHead = ValueOf<typeof HEAD>;
 
 export interface PreparedPart extends PartHead {
   readonly record: Uint8Array;
@@ -146,7 +148,6 @@ export class PreparedTable {
 
   add(head: PartHead, ifTrue: readonly Change[], ifFalse: readonly Change[]): void {
     const writer = new ByteWriter();
-    writer.u8(VERSION);
     HEAD.write(writer, head);
     const changesAt = writer.length;
     writeChanges(writer, ifTrue);
@@ -235,8 +236,6 @@ function chunksOf(record: Uint8Array): number {
 
 function decodePart(record: Uint8Array): PreparedPart {
   const reader = new ByteReader(record);
-  const version = reader.u8();
-  if (version !== VERSION) throw new Error(`a prepared part has unknown version ${version}`);
   const head = HEAD.read(reader);
   return { record, changesAt: record.length - reader.remaining, growth: undefined, ...head };
 }

@@ -12,8 +12,8 @@
  *     9  the highest stamp of an ended session: nothing
  */
 
-import { ByteReader, ByteWriter } from "@titan/platform";
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { decode, encode, struct, varint, versioned } from "../../model/layout.js";
 import type { StoreReader } from "../store/shard-store.js";
 
 const HEAD = 1;
@@ -134,36 +134,22 @@ export interface ShardHead {
   readonly revisionOffset?: number;
 }
 
+const HEAD_FIELDS = { index: varint, nowMs: varint, expiring: varint };
 /** A head without an offset keeps the version that earlier releases read. */
-const HEAD_VERSIONS = { plain: 1, withOffset: 2 };
+const PLAIN_HEAD = versioned(1, "the shard's head", struct(HEAD_FIELDS));
+const OFFSET_HEAD = versioned(
+  2,
+  "the shard's head",
+  struct({ ...HEAD_FIELDS, revisionOffset: varint }),
+);
 
 export function encodeHead(head: ShardHead): Uint8Array {
-  const writer = new ByteWriter(32);
-  const { revisionOffset = 0 } = head;
-  writer.u8(revisionOffset > 0 ? HEAD_VERSIONS.withOffset : HEAD_VERSIONS.plain);
-  writer.varint(head.index);
-  writer.varint(head.nowMs);
-  writer.varint(head.expiring);
-  if (revisionOffset > 0) writer.varint(revisionOffset);
-  return writer.finish();
+  return encode<ShardHead>((head.revisionOffset ?? 0) > 0 ? OFFSET_HEAD : PLAIN_HEAD, head, 32);
 }
 
 /** @throws MalformedBytes; Error for a version of a later release */
 export function readShardHead(store: Pick<StoreReader, "getSync">): ShardHead {
   const bytes = store.getSync(HEAD_KEY);
   if (bytes === undefined) return { index: 0, nowMs: 0, expiring: 0 };
-  const reader = new ByteReader(bytes);
-  const version = reader.u8();
-  const hasOffset = version === HEAD_VERSIONS.withOffset;
-  if (version !== HEAD_VERSIONS.plain && !hasOffset) {
-    throw new Error(`the shard's head has unknown version ${version}`);
-  }
-  const head = {
-    index: reader.varint(),
-    nowMs: reader.varint(),
-    expiring: reader.varint(),
-    ...(hasOffset && { revisionOffset: reader.varint() }),
-  };
-  reader.expectEnd();
-  return head;
+  return decode<ShardHead>(bytes[0] === 2 ? OFFSET_HEAD : PLAIN_HEAD, bytes);
 }

@@ -49,36 +49,51 @@ export class DevCluster {
 
   /** The process id of each node that runs. */
   pids(): readonly (number | undefined)[] {
-    return this.#members.map(({ process }) => process?.pid);
+    return this.#members.map(({ process }) => process?.child.pid);
   }
 
   /** A node that is still starting may have no handler yet, so it is signaled once it serves. */
   reload(): void {
     for (const { process } of this.#members)
-      void process?.serving.then(() => process.kill("SIGHUP"));
+      void process?.serving.then(() => process.child.kill("SIGHUP"));
   }
 
-  stop(): void {
+  stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): void {
     this.#isStopping = true;
-    for (const { process } of this.#members) process?.kill("SIGTERM");
+    for (const { process } of this.#members) process?.child.kill(signal);
     this.#endIfNoneRuns();
   }
 
-  kill(): void {
-    this.#isStopping = true;
-    for (const { process } of this.#members) process?.kill("SIGKILL");
-    this.#endIfNoneRuns();
-  }
-
+  /** Runs a node as a process of its own, which ends when this one does. */
   #start(member: Member): DevProcess {
     const { node, print } = member;
-    const process = new DevProcess(node, this.#bin, print);
-    member.process = process;
-    void process.ended.then((ending) => {
+    // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
+    // are gone.
+    const child = spawn(process.execPath, [this.#bin, ...node.args], {
+      detached: true,
+      env: sharedEnvironment(process.env),
+      stdio: ["ignore", "pipe", "pipe", "ipc"],
+    });
+    for (const stream of [child.stdout, child.stderr])
+      stream?.setEncoding("utf8").on("data", print);
+    const serving = new Promise<void>((resolve) => {
+      child.on("message", (message: { readonly type?: unknown }) => {
+        if (message.type === "listening") resolve();
+      });
+    });
+    void new Promise<DevEnding>((resolve) => {
+      child.once("error", (error) => {
+        print(`${error.message}\n`);
+        resolve({ code: 1, signal: null });
+      });
+      // At "exit" its last output would still be unread.
+      child.once("close", (code, signal) => resolve({ code, signal }));
+    }).then((ending) => {
       member.process = undefined;
       this.#onEnded(member, ending);
     });
-    return process;
+    member.process = { child, serving };
+    return member.process;
   }
 
   #onEnded(member: Member, { code, signal }: DevEnding): void {
@@ -114,52 +129,8 @@ interface DevEnding {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A node of a local cluster as a process of its own, that ends when this one does. */
-class DevProcess {
+interface DevProcess {
+  readonly child: ChildProcess;
   /** Resolves when it serves; never if it ends before. */
   readonly serving: Promise<void>;
-  readonly ended: Promise<DevEnding>;
-  readonly #child: ChildProcess;
-  #isEnded = false;
-
-  constructor(node: DevNode, bin: string, print: (chunk: string) => void) {
-    const env = sharedEnvironment(process.env);
-    // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
-    // are gone.
-    const child = spawn(process.execPath, [bin, ...node.args], {
-      detached: true,
-      env,
-      stdio: ["ignore", "pipe", "pipe", "ipc"],
-    });
-    this.#child = child;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding("utf8");
-      stream?.on("data", print);
-    }
-    this.serving = new Promise((resolve) => {
-      child.on("message", (message: { readonly type?: unknown }) => {
-        if (message.type === "listening") resolve();
-      });
-    });
-    this.ended = new Promise((resolve) => {
-      const end = (ending: DevEnding): void => {
-        this.#isEnded = true;
-        resolve(ending);
-      };
-      child.once("error", (error) => {
-        print(`${error.message}\n`);
-        end({ code: 1, signal: null });
-      });
-      // At "exit" its last output would still be unread.
-      child.once("close", (code, signal) => end({ code, signal }));
-    });
-  }
-
-  get pid(): number | undefined {
-    return this.#child.pid;
-  }
-
-  kill(signal: NodeJS.Signals): void {
-    if (!this.#isEnded) this.#child.kill(signal);
-  }
 }

@@ -107,7 +107,7 @@ async function run(
       cluster.stop();
     } else if (nowMs - askedAtMs >= SAME_REQUEST_MS) {
       isForced = true;
-      cluster.kill();
+      cluster.stop("SIGKILL");
     }
   };
   io.onSignal(stop);
