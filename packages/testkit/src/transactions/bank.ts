@@ -13,8 +13,8 @@ import {
   type Workload,
 } from "./workload.js";
 
-/** An account with this balance has no key, so that keys are often created and deleted. */
 const FINAL_BACKUPS = 10;
+/** An account with this balance has no key, so that keys are often created and deleted. */
 const OPENING_BALANCE = 3;
 
 function balanceOf(value: Value): number {
