@@ -4,25 +4,8 @@ import type { Readable, Writable } from "node:stream";
 import type { Entry, TitanClient } from "@titan/client";
 import type { BasicClock, Random } from "@titan/platform";
 
-/** What the commands use of a client that takes and gives bytes. */
-export type ByteClient = Omit<
-  TitanClient<Uint8Array, Uint8Array>,
-  | "election"
-  | "entries"
-  | "has"
-  | "keys"
-  | "keyspace"
-  | "lease"
-  | "mirror"
-  | "putMany"
-  | "transaction"
-  | "update"
-  | "values"
-  | "view"
-  | "withValues"
-> & {
-  keyspace(name: string): ByteClient;
-};
+/** A client that takes and gives bytes. */
+export type ByteClient = TitanClient<Uint8Array, Uint8Array>;
 export type ByteEntry = Entry<Uint8Array, Uint8Array>;
 
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -7,7 +7,7 @@ import type { CommandContext } from "../parse/command.js";
 import { ClosedLoop, OpenLoop } from "./arrivals.js";
 import { benchKey } from "./bench-keys.js";
 import { type LoadEnd, runLoad } from "./load-run.js";
-import { type CallOutcome, Measurements, type OperationResult } from "./measurements.js";
+import { type CallOutcome, Measurement, type OperationResult } from "./measurements.js";
 import { type BenchOperation, drawFrom, type Mix } from "./mix.js";
 
 /** An open loop with a rate, or a closed loop with callers. See `arrivals.ts`. */
@@ -34,6 +34,8 @@ export interface BenchResult extends LoadEnd {
   readonly notSent: number;
 }
 
+type Answer = readonly [BenchOperation, CallOutcome];
+
 /** How long to wait for a call that the client has not settled by its timeout. */
 const GRACE_MS = 1_000;
 
@@ -45,24 +47,25 @@ export async function runBench(plan: BenchPlan, context: CommandContext): Promis
     "callers" in load
       ? new ClosedLoop({ ...load, durationMs })
       : new OpenLoop({ ...load, durationMs });
-  const measurements = new Measurements(plan.mix.keys());
-  const end = await runLoad<CallOutcome>(
+  const measurements = new Map([...plan.mix.keys()].map((one) => [one, new Measurement(one)]));
+  const end = await runLoad<Answer>(
     {
       clock: ports.clock,
       arrivals,
       signal: call.signal,
       call: callerOf(plan, context),
-      onAnswer: (outcome, latencyMs) => measurements.record(outcome, latencyMs),
+      onAnswer: ([operation, outcome], ms) => measurements.get(operation)?.record(outcome, ms),
     },
     { durationMs, drainMs: call.timeoutMs + GRACE_MS },
   );
-  const operations = measurements.results(end.elapsedMs);
+  const operations = [...measurements.values()].map((one) => one.result(end.elapsedMs));
   const perSecond = operations.reduce((sum, one) => sum + one.perSecond, 0);
   return { plan, operations, perSecond, notSent: arrivals.notSent, ...end };
 }
 
 /** @returns a function that makes one call and never rejects */
-function callerOf(plan: BenchPlan, context: CommandContext): () => Promise<CallOutcome> {
+function callerOf(plan: BenchPlan, context: CommandContext): () => Promise<Answer> {
+  const { client, call, endpoints } = context;
   const { random } = context.ports;
   const drawOperation = drawFrom(plan.mix, random);
   const drawKey =
@@ -72,31 +75,14 @@ function callerOf(plan: BenchPlan, context: CommandContext): () => Promise<CallO
   // All puts use one value. It is random, so that it cannot be compressed.
   const value = Buffer.alloc(plan.valueBytes);
   for (let at = 0; at < value.length; at += 1) value[at] = random.nextInt(256);
+  const calls: Record<BenchOperation, (key: Uint8Array) => Promise<CallOutcome>> = {
+    get: async (key) => ((await client.get(key, call)) === undefined ? "missing" : "ok"),
+    put: (key) => client.put(key, value, call).then(() => "ok"),
+    delete: async (key) => ((await client.delete(key, call)) ? "ok" : "missing"),
+  };
   return async () => {
     const operation = drawOperation();
-    const key = benchKey(plan.prefix, drawKey());
-    try {
-      const isMissing = await callOne(operation, { key, value }, context);
-      return { operation, error: undefined, isMissing };
-    } catch (error) {
-      return { operation, error: failureOf(error, context.endpoints), isMissing: false };
-    }
+    const made = calls[operation](benchKey(plan.prefix, drawKey()));
+    return [operation, await made.catch((error: unknown) => failureOf(error, endpoints))];
   };
-}
-
-/** @returns whether it looked for a value and found none */
-async function callOne(
-  operation: BenchOperation,
-  { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  { client, call }: CommandContext,
-): Promise<boolean> {
-  switch (operation) {
-    case "get":
-      return (await client.get(key, call)) === undefined;
-    case "put":
-      await client.put(key, value, call);
-      return false;
-    case "delete":
-      return !(await client.delete(key, call));
-  }
 }

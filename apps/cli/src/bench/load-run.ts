@@ -2,6 +2,7 @@
  * Begins calls when they are due, then waits for the last answers. A run ends within `durationMs +
  * drainMs` even if no call settles, and at once when its signal fires.
  */
+import { waitFor } from "@titan/platform";
 import type { Clock } from "../ports.js";
 import type { Arrivals } from "./arrivals.js";
 
@@ -31,82 +32,53 @@ export interface LoadEnd {
 }
 
 /** Never rejects. */
-export function runLoad<Answer>(port: LoadPort<Answer>, bounds: LoadBounds): Promise<LoadEnd> {
-  return new Promise((resolve) => new LoadRun(port, bounds, resolve).start());
-}
+export async function runLoad<Answer>(
+  port: LoadPort<Answer>,
+  bounds: LoadBounds,
+): Promise<LoadEnd> {
+  const { clock, arrivals, signal } = port;
+  const startMs = clock.monotonicMs();
+  const elapsedMs = (): number => clock.monotonicMs() - startMs;
+  let isEnded = false;
+  let cancelNext: (() => void) | undefined;
+  let onSettled = planNext;
 
-class LoadRun<Answer> {
-  readonly #port: LoadPort<Answer>;
-  readonly #bounds: LoadBounds;
-  readonly #onEnd: (end: LoadEnd) => void;
-  readonly #startMs: number;
-  #isDraining = false;
-  #isEnded = false;
-  #cancelNext: (() => void) | undefined;
-  #cancelBound: (() => void) | undefined;
-
-  constructor(port: LoadPort<Answer>, bounds: LoadBounds, onEnd: (end: LoadEnd) => void) {
-    this.#port = port;
-    this.#bounds = bounds;
-    this.#onEnd = onEnd;
-    this.#startMs = port.clock.monotonicMs();
+  async function call(dueMs: number): Promise<void> {
+    const answer = await port.call();
+    if (isEnded || signal.aborted) return;
+    arrivals.settled();
+    port.onAnswer(answer, elapsedMs() - dueMs);
+    onSettled();
   }
 
-  start(): void {
-    const { clock, signal } = this.#port;
-    if (signal.aborted) return this.#end();
-    signal.addEventListener("abort", this.#end);
-    this.#cancelBound = clock.schedule(this.#bounds.durationMs, () => this.#drain());
-    this.#begin();
-  }
-
-  get #elapsedMs(): number {
-    return this.#port.clock.monotonicMs() - this.#startMs;
+  function beginDue(): void {
+    for (const dueMs of arrivals.due(elapsedMs())) void call(dueMs);
   }
 
   /** Begins what is due, and comes back when more is. */
-  #begin(): void {
-    this.#cancelNext = undefined;
-    for (const dueMs of this.#port.arrivals.due(this.#elapsedMs)) void this.#call(dueMs);
-    this.#planNext();
+  function step(): void {
+    cancelNext = undefined;
+    beginDue();
+    planNext();
   }
 
-  #planNext(): void {
-    const { arrivals, clock } = this.#port;
+  function planNext(): void {
     const { nextMs } = arrivals;
-    if (this.#isDraining || this.#cancelNext !== undefined || nextMs === undefined) return;
     // Going through the clock keeps calls that settle at once from starving the event loop.
-    const delayMs = Math.max(0, nextMs - this.#elapsedMs);
-    this.#cancelNext = clock.schedule(delayMs, () => this.#begin());
+    if (nextMs !== undefined)
+      cancelNext ??= clock.schedule(Math.max(0, nextMs - elapsedMs()), step);
   }
 
-  async #call(dueMs: number): Promise<void> {
-    const answer = await this.#port.call();
-    if (this.#isEnded) return;
-    this.#port.arrivals.settled();
-    this.#port.onAnswer(answer, this.#elapsedMs - dueMs);
-    if (this.#isDraining && this.#port.arrivals.inFlight === 0) this.#end();
-    else this.#planNext();
-  }
-
-  #drain(): void {
-    this.#cancelNext?.();
+  await waitFor(clock, bounds.durationMs, signal, step);
+  cancelNext?.();
+  await waitFor(clock, bounds.drainMs, signal, (wake) => {
     // Calls that were due before the end are still made.
-    this.#begin();
-    this.#isDraining = true;
-    this.#cancelNext?.();
-    if (this.#port.arrivals.inFlight === 0) this.#end();
-    else this.#cancelBound = this.#port.clock.schedule(this.#bounds.drainMs, this.#end);
-  }
-
-  readonly #end = (): void => {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
-    this.#cancelNext?.();
-    this.#cancelBound?.();
-    const { signal, arrivals } = this.#port;
-    signal.removeEventListener("abort", this.#end);
-    const elapsedMs = this.#elapsedMs;
-    this.#onEnd({ elapsedMs, unanswered: arrivals.inFlight, isInterrupted: signal.aborted });
-  };
+    beginDue();
+    onSettled = () => {
+      if (arrivals.inFlight === 0) wake();
+    };
+    onSettled();
+  });
+  isEnded = true;
+  return { elapsedMs: elapsedMs(), unanswered: arrivals.inFlight, isInterrupted: signal.aborted };
 }

@@ -1,16 +1,11 @@
 /** What a benchmark has measured, operation by operation. */
 
+import type { Failure } from "../failure.js";
 import { Histogram } from "./histogram.js";
 import type { BenchOperation } from "./mix.js";
 
-/** What came of one call. */
-export interface CallOutcome {
-  readonly operation: BenchOperation;
-  /** Why it failed, by a code of the client and in words; `undefined` when it did not. */
-  readonly error: { readonly code: string; readonly message: string } | undefined;
-  /** Whether a successful get or delete found no value. */
-  readonly isMissing: boolean;
-}
+/** What came of one call. `"missing"` means that a get or delete found no value. */
+export type CallOutcome = "ok" | "missing" | Failure;
 
 export interface Latency {
   readonly p50: number;
@@ -39,50 +34,35 @@ export interface ErrorTally {
   readonly example: string;
 }
 
-interface Tally {
-  readonly histogram: Histogram;
-  readonly errors: Map<string, ErrorTally>;
-  missing: number;
-}
+/** Measures the calls of one operation. */
+export class Measurement {
+  readonly #histogram = new Histogram();
+  readonly #errors = new Map<string, ErrorTally>();
+  #missing = 0;
 
-export class Measurements {
-  readonly #tallies: ReadonlyMap<BenchOperation, Tally>;
-
-  /** @param operations are all that will be recorded, in the order of the results */
-  constructor(operations: Iterable<BenchOperation>) {
-    this.#tallies = new Map(
-      [...operations].map((operation) => [
-        operation,
-        { histogram: new Histogram(), errors: new Map<string, ErrorTally>(), missing: 0 },
-      ]),
-    );
-  }
+  constructor(readonly operation: BenchOperation) {}
 
   /** A failed call has no latency: one that failed at once would make the others look good. */
-  record({ operation, error, isMissing }: CallOutcome, latencyMs: number): void {
-    const tally = this.#tallies.get(operation);
-    if (tally === undefined) throw new Error(`${operation} is not in the mix`);
-    if (error !== undefined) {
-      const { count, example } = tally.errors.get(error.code) ?? {
-        count: 0,
-        example: error.message,
-      };
-      tally.errors.set(error.code, { count: count + 1, example });
+  record(outcome: CallOutcome, latencyMs: number): void {
+    if (typeof outcome === "string") {
+      this.#histogram.record(latencyMs);
+      if (outcome === "missing") this.#missing += 1;
       return;
     }
-    tally.histogram.record(latencyMs);
-    if (isMissing) tally.missing += 1;
+    const { count = 0, example = outcome.message } = this.#errors.get(outcome.code) ?? {};
+    this.#errors.set(outcome.code, { count: count + 1, example });
   }
 
-  results(elapsedMs: number): readonly OperationResult[] {
-    return [...this.#tallies].map(([operation, { histogram, errors, missing }]) => ({
-      operation,
-      count: histogram.count,
-      perSecond: elapsedMs === 0 ? 0 : (histogram.count * 1_000) / elapsedMs,
-      latencyMs: histogram.count === 0 ? undefined : latencyOf(histogram),
-      missing,
-      errors: Object.fromEntries([...errors].toSorted(([a], [b]) => (a < b ? -1 : 1))),
-    }));
+  result(elapsedMs: number): OperationResult {
+    const { count } = this.#histogram;
+    return {
+      operation: this.operation,
+      count,
+      perSecond: elapsedMs === 0 ? 0 : (count * 1_000) / elapsedMs,
+      latencyMs: count === 0 ? undefined : latencyOf(this.#histogram),
+      missing: this.#missing,
+      errors: Object.fromEntries([...this.#errors].toSorted(([a], [b]) => (a < b ? -1 : 1))),
+    };
   }
 }
 

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { resolve } from "node:path";
 import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
 import { reasonOf } from "@titan/platform";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { readChunks, readValue } from "../input/read.js";
@@ -114,9 +114,8 @@ async function createBackup(
   const options = { ...(await transferOptions(flags, context)), base, stale, allowMissingShards };
   const file = flags.manifest === undefined ? undefined : await ports.createFile(flags.manifest);
   let keys: number | undefined;
-  let manifest: BackupManifest;
   try {
-    manifest = await withProgress(context, (show) => {
+    const manifest = await withProgress(context, (show) => {
       const onProgress = (progress: BackupProgress): void => {
         if (progress.phase === "backup") keys = progress.keys;
         show(progress);
@@ -125,12 +124,12 @@ async function createBackup(
     });
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
+    return manifest;
   } catch (error) {
     throw stopped(error, keys, isStream || flags.keep !== undefined, flags);
   } finally {
     await file?.discard();
   }
-  return manifest;
 }
 
 async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
@@ -218,7 +217,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
-    .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
+    .choiceOption("--ttl <mode>", ttl, ["deadline", "remaining"])
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--resume", "continue an interrupted restore")

@@ -1,7 +1,6 @@
 /** `bench` puts load on a cluster and measures it. The load itself is made in `bench/`. */
 
 import { Buffer } from "node:buffer";
-import { Option } from "commander";
 import { type BenchPlan, type BenchResult, type Load, runBench } from "../bench/bench.js";
 import { benchKey, MAX_BENCH_KEYS, removeBenchKeys } from "../bench/bench-keys.js";
 import { DEFAULT_MIX, type Mix, parseMix } from "../bench/mix.js";
@@ -71,10 +70,11 @@ export function registerBench(program: CliCommand): void {
       `size of each value: 100, 4KiB, 1MiB (default: ${DEFAULTS.valueBytes})`,
       (text) => parseSize(text, "--value-size", MAX_VALUE_BYTES),
     )
-    .addOption(
-      new Option("--distribution <name>", "distribution of calls over the keys")
-        .choices(["uniform", "zipf"])
-        .default("uniform"),
+    .choiceOption(
+      "--distribution <name>",
+      "distribution of calls over the keys",
+      ["uniform", "zipf"],
+      "uniform",
     )
     .option("--prefix <prefix>", `prefix of the benchmark's keys (default: ${DEFAULTS.prefix})`)
     .option("--keep", "keep the keys after the run")

@@ -161,10 +161,7 @@ async function leave(
     await client.admin.stay(node, call);
     return print.done(`${node} stays`, { node, leaves: false });
   }
-  const { replicas } = await client.admin.leave(
-    node,
-    flags.force ? { ...call, force: true } : call,
-  );
+  const { replicas } = await client.admin.leave(node, { ...call, force: flags.force });
   const left = replicas === 0 ? "" : `; ${counted(replicas, "replica")} to move away first`;
   await print.done(`${node} is leaving${left}`, { node, leaves: true, replicas });
 }

@@ -59,12 +59,10 @@ function textOf({ findings, causes }: GroupedDiagnosis, colors: Colors): string 
     ...(advice === undefined ? [] : [`${" ".repeat(LABEL_WIDTH)}  → ${advice}`]),
     ...effects.map((effect) => `${" ".repeat(LABEL_WIDTH)}  - ${effect.meaning}`),
   ]);
-  const totals = (["problem", "warning"] as const)
-    .map(
-      (severity) => [causes.filter((one) => one.severity === severity).length, severity] as const,
-    )
-    .filter(([count]) => count > 0)
-    .map(([count, severity]) => counted(count, severity));
+  const totals = ["problem", "warning"].flatMap((severity) => {
+    const { length } = causes.filter((one) => one.severity === severity);
+    return length === 0 ? [] : counted(length, severity);
+  });
   return `${lines.join("\n")}\n\n${totals.join(", ") || "No problems found."}\n`;
 }
 

@@ -1,7 +1,6 @@
 /** `export` writes a range of keys as lines of JSON. */
 
 import { Buffer } from "node:buffer";
-import { Option } from "commander";
 import { StoppedMidway } from "../errors.js";
 import { formatSize, keyCount } from "../output/format.js";
 import { type ExportedEntry, formatEntryLine } from "../output/json.js";
@@ -10,6 +9,7 @@ import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
+import { quorumKeyspace } from "./siblings.js";
 
 interface ExportFlags extends RangeFlags, ReadLevels {
   readonly output?: string;
@@ -26,11 +26,10 @@ export function registerExport(program: CliCommand): void {
       "Writes keys with their values and expiry times, one JSON object per line, for `titan import`.",
     )
     .option("-o, --output <path>", "write to this file, which appears only when complete")
-    .addOption(
-      new Option(
-        "--ttl <mode>",
-        "write when keys expire (the default), or only the time they have left",
-      ).choices(["deadline", "remaining"]),
+    .choiceOption(
+      "--ttl <mode>",
+      "write when keys expire (the default), or only the time they have left",
+      ["deadline", "remaining"],
     )
     .examples(HELP)
     .run(run);
@@ -94,16 +93,15 @@ async function run(
 
 /** The newest comes last, so that it wins where siblings cannot be stored. */
 async function siblingsOf(
-  { client, call, ports, settings }: CommandContext,
+  context: CommandContext,
   { key, revision }: ExportedEntry,
   { consistency: level, r }: ReadLevels,
   hasDeadlines: boolean,
 ): Promise<ExportedEntry[]> {
+  const { call, ports } = context;
   const startedAtMs = ports.clock.wallMs();
   const { consistency } = toLevels({ consistency: level === "stale" ? "one" : level });
-  const { siblings } = await client
-    .quorum(settings.keyspace ?? "default")
-    .get(key, { ...call, consistency, r });
+  const { siblings } = await quorumKeyspace(context).get(key, { ...call, consistency, r });
   return siblings.toReversed().map(({ value, ttlMs }, at) => ({
     key,
     value,

@@ -12,7 +12,6 @@ import {
   positionText,
 } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
-import { Option } from "commander";
 import { checkKey } from "../encoding.js";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
@@ -39,13 +38,11 @@ export function registerImport(program: CliCommand): void {
     )
     .fileArgument()
     .option("--dry-run", "check the file without storing anything")
-    .addOption(
-      new Option("--format <name>", "the format (default: detected)").choices([
-        ...JSON_FORMATS,
-        "csv",
-        "tsv",
-      ]),
-    )
+    .choiceOption("--format <name>", "the format (default: detected)", [
+      ...JSON_FORMATS,
+      "csv",
+      "tsv",
+    ])
     .option("--encoding <name>", "the character encoding, such as windows-1252")
     .option("--key-column, --key-field <name>", "the field with the key (default: key)")
     .option("--value-column, --value-field <name>", "the field with the value (default: value)")
@@ -56,9 +53,7 @@ export function registerImport(program: CliCommand): void {
     .option("--delimiter <character>", "CSV: the delimiter (default: detected)", parseDelimiter)
     .option("--no-quotes", "CSV: quotes are ordinary characters")
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
-    .run((context, file: string | undefined, flags: ImportFlags) =>
-      run(context, file ?? "-", flags),
-    );
+    .run(run);
 }
 
 function parseDelimiter(text: string): string {
@@ -95,7 +90,8 @@ function checkEntry(entry: ImportEntry): void {
   }
 }
 
-async function run(context: CommandContext, file: string, flags: ImportFlags): Ending {
+async function run(context: CommandContext, path: string | undefined, flags: ImportFlags): Ending {
+  const file = path ?? "-";
   const { client, ports, call, print } = context;
   const dryRun = flags.dryRun === true;
   const limits = new ImportLimits(context);

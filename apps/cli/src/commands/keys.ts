@@ -42,30 +42,28 @@ export function registerPut(program: CliCommand): void {
     .durationOption("--ttl <duration>", "time to live (30s, 5m, 2h, 7d)")
     .option("--context <context>", `quorum keyspace: replace ${CONTEXT_HELP}`)
     .examples(PUT_HELP)
-    .run(
-      async (
-        context,
-        keyText: string,
-        argument: string | undefined,
-        flags: PutFlags & QuorumFlags,
-      ) => {
-        const { client, call, print } = context;
-        const key = toKey(keyText, context);
-        const value = await toValue(argument, flags.file, context);
-        const options = { ...call, ...toLevels(flags), ttlMs: flags.ttl };
-        const text = `Stored key ${print.quoted(key)}`;
-        if (flags.context === undefined) {
-          const { revision } = await client.put(key, value, options);
-          return print.done(text, { key: jsonBytes(key), revision });
-        }
-        const result = await quorumKeyspace(context).put(key, value, {
-          ...options,
-          context: flags.context,
-        });
-        await print.done(text + remainingText(result, 1), { key: jsonBytes(key), ...result });
-      },
-    );
+    .run(put);
   withWriteLevels(command);
+}
+
+async function put(
+  context: CommandContext,
+  keyText: string,
+  argument: string | undefined,
+  flags: PutFlags & QuorumFlags,
+): Ending {
+  const { client, call, print } = context;
+  const key = toKey(keyText, context);
+  const value = await toValue(argument, flags.file, context);
+  const options = { ...call, ...toLevels(flags), ttlMs: flags.ttl };
+  const text = `Stored key ${print.quoted(key)}`;
+  if (flags.context === undefined) {
+    const { revision } = await client.put(key, value, options);
+    return print.done(text, { key: jsonBytes(key), revision });
+  }
+  const quorum = quorumKeyspace(context);
+  const result = await quorum.put(key, value, { ...options, context: flags.context });
+  await print.done(text + remainingText(result, 1), { key: jsonBytes(key), ...result });
 }
 
 const PUT_HELP = `

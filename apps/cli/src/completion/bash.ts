@@ -86,16 +86,8 @@ function optionValueCase(verbs: readonly string[], { names, value }: OptionOutli
 }
 
 function setting(value: ValueOutline): string | undefined {
-  switch (value.kind) {
-    case "choice":
-      return `choices='${value.choices.join(" ")}'`;
-    case "file":
-    case "command":
-      return `kind=${value.kind}`;
-    case "key":
-    case "other":
-      return undefined;
-  }
+  if (value.kind === "choice") return `choices='${value.choices.join(" ")}'`;
+  return value.kind === "file" || value.kind === "command" ? `kind=${value.kind}` : undefined;
 }
 
 function flagsOf(options: readonly OptionOutline[]): string {

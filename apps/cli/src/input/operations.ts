@@ -10,7 +10,7 @@
 import { Buffer } from "node:buffer";
 import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
 import { checkJson } from "@titan/kv-common/import";
-import { reasonOf } from "@titan/platform";
+import { isRecord, reasonOf } from "@titan/platform";
 import { checkKey, decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
@@ -93,10 +93,8 @@ function parseObject(text: string, example: string): JsonObject {
 }
 
 function toObject(value: unknown, example: string): JsonObject {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw new UsageError(`expected an object such as ${example}`);
-  }
-  return value as JsonObject;
+  if (isRecord(value)) return value;
+  throw new UsageError(`expected an object such as ${example}`);
 }
 
 function listOf<Item>(txn: JsonObject, name: string, toItem: (item: JsonObject) => Item): Item[] {

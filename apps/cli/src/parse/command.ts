@@ -66,6 +66,10 @@ export class CliCommand extends Command {
     return this.option(flags, help, (text) => parseCount(text, longName(flags), max));
   }
 
+  choiceOption(flags: string, help: string, choices: readonly string[], preset?: string): this {
+    return this.addOption(new Option(flags, help).choices(choices).default(preset));
+  }
+
   /** Adds an argument that is one of `choices`. `subject` begins the message that refuses another. */
   choiceArgument(name: string, help: string, choices: readonly string[], subject: string): this {
     const parse = (text: string): string => {

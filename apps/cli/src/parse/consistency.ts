@@ -1,7 +1,6 @@
 /** `--consistency`, `--r` and `--w`, for both kinds of keyspace. */
 
 import type { GetOptions, QuorumOptions } from "@titan/client";
-import { Option } from "commander";
 import { UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import type { CliCommand, CommandContext, Ending } from "./command.js";
@@ -25,14 +24,14 @@ export function withReadLevels(command: CliCommand): CliCommand {
     "Raft keyspace: with stale or one, any replica answers; otherwise (the default) the read sees every " +
     "acknowledged write. Quorum keyspace: one, a quorum or all of the replicas answer (default: its R)";
   return command
-    .addOption(new Option("--consistency <level>", help).choices(Object.keys(RAFT_LEVELS)))
+    .choiceOption("--consistency <level>", help, Object.keys(RAFT_LEVELS))
     .countOption("--r <count>", "quorum keyspace: replicas that must answer", MAX_REPLICAS);
 }
 
 export function withWriteLevels(command: CliCommand): CliCommand {
   const help = "quorum keyspace: sets both R and W (default: the keyspace's)";
   return command
-    .addOption(new Option("--consistency <level>", help).choices(["one", "quorum", "all"]))
+    .choiceOption("--consistency <level>", help, ["one", "quorum", "all"])
     .countOption("--r <count>", "quorum keyspace: replicas whose values are replaced", MAX_REPLICAS)
     .countOption(
       "--w <count>",

@@ -63,12 +63,8 @@ export function declareSettings(program: CliCommand): void {
     .option("--json", "print one JSON object per line, including errors")
     .option("--hex", "keys and values are hex, in arguments, text output and imported files")
     .option("--base64", "like --hex, but base64")
-    .addOption(
-      new Option("--key-encoding <encoding>", "the encoding of keys only").choices(ENCODINGS),
-    )
-    .addOption(
-      new Option("--value-encoding <encoding>", "the encoding of values only").choices(ENCODINGS),
-    );
+    .choiceOption("--key-encoding <encoding>", "the encoding of keys only", ENCODINGS)
+    .choiceOption("--value-encoding <encoding>", "the encoding of values only", ENCODINGS);
 }
 
 /** Declares the options that a line of the shell cannot change. */

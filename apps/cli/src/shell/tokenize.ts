@@ -36,35 +36,21 @@ const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
 /** @throws UsageError for a quote that is never closed, or an escape that means nothing */
 export function tokenize(line: string): Token[] {
   const tokens: Token[] = [];
-  let at = 0;
   if (line.trimStart().startsWith("#")) return tokens;
-  while (at < line.length) {
-    if (BLANK.test(line.charAt(at))) {
-      at += 1;
-      continue;
+  for (let at = 0; at < line.length; at += 1) {
+    const start = at;
+    let text = "";
+    while (at < line.length && !BLANK.test(line.charAt(at))) {
+      const part = readPart(line, at);
+      text += part.text;
+      at = part.end;
     }
-    const token = readWord(line, at);
-    tokens.push(token);
-    at = token.end;
+    if (at > start) tokens.push({ text, start, end: at });
   }
   return tokens;
 }
 
-function readWord(line: string, start: number): Token {
-  let text = "";
-  let at = start;
-  while (at < line.length && !BLANK.test(line.charAt(at))) {
-    const part = readPart(line, at);
-    text += part.text;
-    at = part.end;
-  }
-  return { text, start, end: at };
-}
-
-interface Part {
-  readonly text: string;
-  readonly end: number;
-}
+type Part = Omit<Token, "start">;
 
 function readPart(line: string, at: number): Part {
   switch (line.charAt(at)) {

@@ -1,6 +1,7 @@
 /** Starts the command of `titan lock`. */
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { posixCode, reasonOf } from "@titan/platform";
 import { LockFailure } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
@@ -12,22 +13,15 @@ export function runProcess(
   args: readonly string[],
   env: Environment,
 ): RunningProcess {
-  let signalTo = (_signal: NodeJS.Signals): void => {};
-  const ended = new Promise<ProcessEnd>((resolve, reject) => {
-    const fail = (error: unknown): void => reject(notStarted(command, error));
-    try {
-      const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, ...env } });
-      signalTo = (signal) => void child.kill(signal);
-      child.once("error", fail);
-      // "close" could come much later: children of the command may keep its streams open.
-      child.once("exit", (code, signal) => {
-        resolve(signal === null ? { code: code ?? 0 } : { signal });
-      });
-    } catch (error) {
-      fail(error);
-    }
-  });
-  return { ended, kill: (signal) => signalTo(signal) };
+  let child: ChildProcess | undefined;
+  const run = async (): Promise<ProcessEnd> => {
+    child = spawn(command, args, { stdio: "inherit", env: { ...process.env, ...env } });
+    // "close" could come much later: children of the command may keep its streams open.
+    const [code, signal] = (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
+    return signal === null ? { code: code ?? 0 } : { signal };
+  };
+  const ended = run().catch((error: unknown) => Promise.reject(notStarted(command, error)));
+  return { ended, kill: (signal) => void child?.kill(signal) };
 }
 
 function notStarted(command: string, error: unknown): LockFailure {

@@ -1,24 +1,12 @@
 /** The real clock, and waiting that Ctrl-C can end. */
-import { waitFor } from "@titan/platform";
+import { schedule as scheduleTimer, waitFor } from "@titan/platform";
 import type { Clock } from "../ports.js";
 
-/** A Node timer with a longer delay would fire at once. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
-
 function schedule(delayMs: number, callback: () => void): () => void {
+  if (delayMs >= 1) return scheduleTimer(delayMs, callback, true);
   // A timer would round a shorter delay up to one millisecond.
-  if (delayMs < 1) {
-    const immediate = setImmediate(callback);
-    return () => clearImmediate(immediate);
-  }
-  if (delayMs > LONGEST_TIMER_MS) {
-    let cancel = schedule(LONGEST_TIMER_MS, () => {
-      cancel = schedule(delayMs - LONGEST_TIMER_MS, callback);
-    });
-    return () => cancel();
-  }
-  const timer = setTimeout(callback, delayMs);
-  return () => clearTimeout(timer);
+  const immediate = setImmediate(callback);
+  return () => clearImmediate(immediate);
 }
 
 export const systemClock: Clock = Object.freeze({

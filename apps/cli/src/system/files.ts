@@ -33,16 +33,13 @@ export async function createFile(path: string, { isSecret = false } = {}): Promi
     const target = await realpath(path).catch(() => path);
     const old = await stat(target).catch(() => undefined);
     if (old?.isDirectory()) throw new Error("it is a directory");
-    if (old?.isFile() === false) return new OpenFile(await open(target, "w"));
+    if (old?.isFile() === false) return buffered(await open(target, "w"));
     const temporary = `${target}.${randomUUID()}.tmp`;
     // A new file is readable by its owner only. A replaced file keeps its mode, except that a
     // secret is never open to everybody.
     const mode = old === undefined ? 0o600 : old.mode & (isSecret ? 0o770 : 0o777);
-    return new OpenFile(
-      await open(temporary, "wx", mode),
-      { temporary, target },
-      old !== undefined,
-    );
+    const file = buffered(await open(temporary, "wx", mode), { temporary, target });
+    return { ...file, replacesFile: old !== undefined };
   } catch (error) {
     throw new UsageError(`cannot write ${path}: ${reasonOf(error)}`, { cause: error });
   }
@@ -54,46 +51,28 @@ interface Names {
   readonly target: string;
 }
 
-class OpenFile implements NewFile {
-  readonly replacesFile: boolean;
-  readonly #handle: FileHandle;
-  readonly #names: Names | undefined;
-  #pending: string[] = [];
-  #length = 0;
-  #isOver = false;
-
-  constructor(handle: FileHandle, names?: Names, replacesFile = false) {
-    this.replacesFile = replacesFile;
-    this.#handle = handle;
-    this.#names = names;
-  }
-
-  async write(text: string): Promise<void> {
-    this.#pending.push(text);
-    this.#length += text.length;
-    if (this.#length >= BUFFER_LENGTH) await this.#flush();
-  }
-
-  async commit(): Promise<void> {
-    await this.#flush();
-    if (this.#names !== undefined) await place(this.#handle, this.#names).catch(failOutput);
-    else await this.#handle.close().catch(failOutput);
-    this.#isOver = true;
-  }
-
-  async discard(): Promise<void> {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    await this.#handle.close().catch(() => {});
-    if (this.#names !== undefined) await rm(this.#names.temporary, { force: true }).catch(() => {});
-  }
-
-  async #flush(): Promise<void> {
-    const text = this.#pending.join("");
-    this.#pending = [];
-    this.#length = 0;
-    await this.#handle.appendFile(text).catch(failOutput);
-  }
+function buffered(handle: FileHandle, names?: Names): NewFile {
+  let pending = "";
+  const flush = async (): Promise<void> => {
+    const text = pending;
+    pending = "";
+    await handle.appendFile(text).catch(failOutput);
+  };
+  return {
+    async write(text) {
+      pending += text;
+      if (pending.length >= BUFFER_LENGTH) await flush();
+    },
+    async commit() {
+      await flush();
+      await (names === undefined ? handle.close() : place(handle, names)).catch(failOutput);
+    },
+    // After a commit the handle is closed and the temporary name is gone, so this changes nothing.
+    async discard() {
+      await handle.close().catch(() => {});
+      if (names !== undefined) await rm(names.temporary, { force: true }).catch(() => {});
+    },
+  };
 }
 
 /** Without the sync before the rename, a crash could replace a whole file with an empty one. */
