@@ -15,9 +15,8 @@ export function checkAccess(nodes: readonly NodeStatus[]): readonly Finding[] {
     const meaning =
       `Access control is not on, and ${listed(open)} can be reached beyond loopback: anyone ` +
       "there can read and delete all data.";
-    found.push(
-      warning("access", meaning, "Run titan access enable; see docs/operate/access-control.md."),
-    );
+    const advice = "Run titan access enable; see docs/operate/access-control.md.";
+    found.push(warning("access", meaning, advice));
   }
   if (plaintext.length > 0) {
     const meaning =

@@ -1,7 +1,6 @@
 /** Checks that the balancer runs and that leaders are placed as configured. */
 import type { ClusterStatus } from "../admin/cluster-status.js";
 import {
-  dueTo,
   listed,
   type Observation,
   OUTAGE,
@@ -18,48 +17,30 @@ const UNEVEN_SHARE = 0.5;
 /** The CPU use at which the balancer tries to spread leaders. */
 const SATURATED_PERCENT = 85;
 
-export function checkBalancer({
-  balancer,
-  metaLeader,
-  nodes,
-}: ClusterStatus): readonly Observation[] {
-  if (balancer.paused) {
-    return [
-      rootOf(
-        PAUSED_BALANCER,
-        warning(
-          "balancer",
-          "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.",
-          "When maintenance is complete, run `titan balancer resume`.",
-        ),
-      ),
-    ];
+export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
+  const { paused, activity } = cluster.balancer;
+  if (paused) {
+    const meaning =
+      "The balancer is paused: lost replicas are not replaced, and load is not rebalanced.";
+    const advice = "When maintenance is complete, run `titan balancer resume`.";
+    return [warning("balancer", meaning, advice, rootOf(PAUSED_BALANCER))];
   }
-  if (balancer.activity.includes("stalled: ")) {
-    const meaning = `A replica move is taking long: ${balancer.activity}.`;
+  if (activity.includes("stalled: ")) {
+    const meaning = `A replica move is taking long: ${activity}.`;
     const advice =
       "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";
-    return [
-      dueTo(
-        nodes.every(({ reachable }) => reachable) ? undefined : OUTAGE,
-        warning("balancer", meaning, advice),
-      ),
-    ];
+    return [warning("balancer", meaning, advice, { cause: outageOf(cluster) })];
   }
-  if (balancer.activity !== "")
-    return [ok("balancer", `The balancer is on: ${balancer.activity}.`)];
+  if (activity !== "") return [ok("balancer", `The balancer is on: ${activity}.`)];
   // The meta group's leader runs the balancer, and its absence has a finding of its own.
-  if (metaLeader === undefined) return [];
-  return [
-    dueTo(
-      OUTAGE,
-      warning(
-        "balancer",
-        "The node that runs the balancer did not report its activity.",
-        "Retry shortly; if this persists, check the log of the metadata group's leader.",
-      ),
-    ),
-  ];
+  if (cluster.metaLeader === undefined) return [];
+  const meaning = "The node that runs the balancer did not report its activity.";
+  const advice = "Retry shortly; if this persists, check the log of the metadata group's leader.";
+  return [warning("balancer", meaning, advice, { cause: OUTAGE })];
+}
+
+function outageOf({ nodes }: ClusterStatus): string | undefined {
+  return nodes.every(({ reachable }) => reachable) ? undefined : OUTAGE;
 }
 
 function checkLeaderLoad({ nodes, balancer }: ClusterStatus, shown: string): Observation {
@@ -69,11 +50,9 @@ function checkLeaderLoad({ nodes, balancer }: ClusterStatus, shown: string): Obs
   );
   if (busy.length === 0) return ok("even-leaders", meaning);
   const saturated = `${meaning} The CPU of ${listed(busy.map(({ nodeId }) => nodeId))} is saturated.`;
+  const resume = "To spread them, run `titan balancer resume`.";
   return balancer.paused
-    ? dueTo(
-        PAUSED_BALANCER,
-        warning("even-leaders", saturated, "To spread them, run `titan balancer resume`."),
-      )
+    ? warning("even-leaders", saturated, resume, { cause: PAUSED_BALANCER })
     : ok("even-leaders", saturated, "If this persists, add nodes or raise their CPU limit.");
 }
 
@@ -96,17 +75,10 @@ export function checkEvenness(cluster: ClusterStatus): readonly Observation[] {
     ({ count, share }) => Math.abs(count - share) > share * UNEVEN_SHARE + 1,
   );
   if (!isUneven) return [ok("even-leaders", `Leaders are spread evenly: ${shown}.`)];
-  const isAnyDown = nodes.some(({ reachable }) => !reachable);
-  return [
-    dueTo(
-      balancer.paused ? PAUSED_BALANCER : isAnyDown ? OUTAGE : undefined,
-      warning(
-        "even-leaders",
-        `Leaders are spread unevenly (${shown}), and so is the load.`,
-        balancer.paused
-          ? "To rebalance them, run `titan balancer resume`."
-          : "The balancer redistributes them within minutes; if it does not, `titan status` shows what it is waiting for.",
-      ),
-    ),
-  ];
+  const meaning = `Leaders are spread unevenly (${shown}), and so is the load.`;
+  const advice = balancer.paused
+    ? "To rebalance them, run `titan balancer resume`."
+    : "The balancer redistributes them within minutes; if it does not, `titan status` shows what it is waiting for.";
+  const cause = balancer.paused ? PAUSED_BALANCER : outageOf(cluster);
+  return [warning("even-leaders", meaning, advice, { cause })];
 }

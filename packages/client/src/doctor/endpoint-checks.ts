@@ -4,7 +4,6 @@ import { formatCount, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterStatus, NodeStatus } from "../admin/cluster-status.js";
 import {
   diskCause,
-  dueTo,
   type Finding,
   listed,
   nodeCause,
@@ -52,13 +51,13 @@ export function checkEndpoints(
       : node.state === "draining"
         ? `It is the address of ${node.nodeId}, which is leaving the cluster: use other endpoints.`
         : `It is the address of ${node.nodeId}: restart that node; its log shows why it stopped.`;
-    return dueTo(nodeCause(node.nodeId), problem("endpoint", meaning, advice));
+    return problem("endpoint", meaning, advice, { cause: nodeCause(node.nodeId) });
   });
 }
 
 /** Endpoints that need the same remedy have the same cause. */
 function unanswered(meaning: string, advice: string): Observation {
-  return dueTo(advice, problem("endpoint", meaning, advice));
+  return problem("endpoint", meaning, advice, { cause: advice });
 }
 
 function knownAt(
@@ -85,14 +84,9 @@ export function checkClusters(
     const own = nodes.filter(({ cluster }) => cluster?.clusterId === id);
     return `${listed(own.map(({ endpoint }) => endpoint))} of ${id}`;
   });
-  return [
-    ...homeless,
-    problem(
-      "cluster",
-      `The endpoints belong to ${ids.length} clusters (${members.join("; ")}): a client would mix their data.`,
-      "Use endpoints of one cluster only, here and in your programs.",
-    ),
-  ];
+  const meaning = `The endpoints belong to ${ids.length} clusters (${members.join("; ")}): a client would mix their data.`;
+  const advice = "Use endpoints of one cluster only, here and in your programs.";
+  return [...homeless, problem("cluster", meaning, advice)];
 }
 
 function outsideCluster(
@@ -106,13 +100,13 @@ function outsideCluster(
   if (cluster === undefined || member === undefined) {
     const advice =
       "It is waiting to bootstrap (--bootstrap, --peers) or join (--join): its log shows which.";
-    return dueTo("waiting to found or join", problem("cluster", meaning, advice));
+    return problem("cluster", meaning, advice, { cause: "waiting to found or join" });
   }
   const replace = canReplace(member.nodeId, cluster)
     ? ` If that is permanently lost: ${howToReplaceLost(member.nodeId, cluster)}`
     : "";
   const advice = `Unless it is still starting, it lacks the data of ${member.nodeId}: start it with that directory.${replace}`;
-  return rootOf(nodeCause(member.nodeId), problem("cluster", meaning, advice));
+  return problem("cluster", meaning, advice, rootOf(nodeCause(member.nodeId)));
 }
 
 /** Names the nodes that are up but were not asked. */
@@ -124,13 +118,9 @@ export function checkCoverage(
   const others = nodes.filter(({ nodeId, reachable }) => reachable && !asked.has(nodeId));
   if (others.length === 0) return [];
   const names = listed(others.map(({ nodeId }) => nodeId));
-  return [
-    ok(
-      "coverage",
-      `${names} ${others.length === 1 ? "was" : "were"} not queried, so disk space and load are unknown.`,
-      `To check all nodes: --endpoint ${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`,
-    ),
-  ];
+  const meaning = `${names} ${others.length === 1 ? "was" : "were"} not queried, so disk space and load are unknown.`;
+  const advice = `To check all nodes: --endpoint ${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`;
+  return [ok("coverage", meaning, advice)];
 }
 
 export function checkDisks(nodes: readonly NodeStatus[]): readonly Observation[] {
@@ -138,40 +128,31 @@ export function checkDisks(nodes: readonly NodeStatus[]): readonly Observation[]
     store === undefined ? [] : [{ nodeId, free: store.diskFreeBytes }],
   );
   if (known.length === 0) return [];
-  const found = known
-    .filter(({ free }) => free < SCARCE_BYTES)
-    .map(({ nodeId, free }) =>
-      dueTo(
-        // Until it is full, a lack of space explains neither lag nor a slow disk.
-        free < FULL_BYTES ? diskCause(nodeId) : undefined,
-        free < FULL_BYTES
-          ? problem(
-              "disk",
-              `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes but still serves reads.`,
-              "Free space there; the node resumes automatically.",
-            )
-          : warning(
-              "disk",
-              `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`,
-              "Free space there, or add a node so that data moves away.",
-            ),
-      ),
-    );
+  const found = known.flatMap(({ nodeId, free }) => checkDisk(nodeId, free) ?? []);
   const rooms = known.map(({ nodeId, free }) => `${nodeId} ${formatSize(free)}`);
   return orFine(found, ok("disk", `Disk space is sufficient: ${listed(rooms)} free.`));
 }
 
+function checkDisk(nodeId: string, free: number): Observation | undefined {
+  if (free >= SCARCE_BYTES) return undefined;
+  // Until it is full, a lack of space explains neither lag nor a slow disk.
+  if (free >= FULL_BYTES) {
+    const meaning = `The disk of ${nodeId} has only ${formatSize(free)} left; writes are refused when it is full.`;
+    return warning("disk", meaning, "Free space there, or add a node so that data moves away.");
+  }
+  const meaning = `The disk of ${nodeId} is full (${formatSize(free)} free): it refuses writes but still serves reads.`;
+  const advice = "Free space there; the node resumes automatically.";
+  return problem("disk", meaning, advice, { cause: diskCause(nodeId) });
+}
+
 export function checkLoad(nodes: readonly NodeStatus[]): readonly Finding[] {
   return nodes.flatMap(({ nodeId, requestsInFlight, limits }) => {
-    const most = limits?.concurrentRequests;
-    if (most === undefined || requestsInFlight < most * BUSY_SHARE) return [];
-    return [
-      warning(
-        "requests",
-        `${nodeId} has ${formatCount(requestsInFlight)} requests in flight and refuses more than ` +
-          `${formatCount(most)}.`,
-        "Spread clients over the nodes, reduce their concurrency, or find out why the node is slow.",
-      ),
-    ];
+    const max = limits?.concurrentRequests;
+    if (max === undefined || requestsInFlight < max * BUSY_SHARE) return [];
+    return warning(
+      "requests",
+      `${nodeId} has ${formatCount(requestsInFlight)} requests in flight and refuses more than ${formatCount(max)}.`,
+      "Spread clients over the nodes, reduce their concurrency, or find out why the node is slow.",
+    );
   });
 }

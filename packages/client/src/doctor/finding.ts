@@ -47,12 +47,15 @@ export interface Cause extends Finding {
   readonly effects: readonly Finding[];
 }
 
-/** A finding as a check returns it. Findings with the same `cause` form one {@link Cause}. */
-export interface Observation extends Finding {
-  readonly cause?: string;
+/** How a finding relates to others. Findings with the same `cause` form one {@link Cause}. */
+export interface Relation extends Pick<Finding, "delaysRestart"> {
+  readonly cause?: string | undefined;
   /** Whether the finding describes the cause itself. */
   readonly isRoot?: boolean;
 }
+
+/** A finding as a check returns it. */
+export type Observation = Finding & Relation;
 
 /** Worst first. */
 export const SEVERITIES: readonly Severity[] = ["problem", "warning", "ok"];
@@ -64,13 +67,7 @@ export const nodeCause = (nodeId: string): string => `node ${nodeId}`;
 export const diskCause = (nodeId: string): string => `disk of ${nodeId}`;
 export const damageCause = (nodeId: string): string => `damage on ${nodeId}`;
 
-export function rootOf(cause: string, finding: Finding): Observation {
-  return { ...finding, cause, isRoot: true };
-}
-
-export function dueTo(cause: string | undefined, finding: Finding): Observation {
-  return cause === undefined ? finding : { ...finding, cause };
-}
+export const rootOf = (cause: string): Relation => ({ cause, isRoot: true });
 
 /** Why an endpoint gave no status. */
 export interface EndpointFailure {
@@ -93,12 +90,13 @@ export function ok(check: Check, meaning: string, advice?: string): Finding {
   return { severity: "ok", check, meaning, advice };
 }
 
-export function warning(check: Check, meaning: string, advice: string): Finding {
-  return { severity: "warning", check, meaning, advice };
-}
+type Observe = (check: Check, meaning: string, advice: string, relation?: Relation) => Observation;
 
-export function problem(check: Check, meaning: string, advice: string): Finding {
-  return { severity: "problem", check, meaning, advice };
+export const warning: Observe = withSeverity("warning");
+export const problem: Observe = withSeverity("problem");
+
+function withSeverity(severity: Severity): Observe {
+  return (check, meaning, advice, relation) => ({ severity, check, meaning, advice, ...relation });
 }
 
 /** Returns `found`, or `fine` when nothing was found. */

@@ -18,10 +18,12 @@ export function checkMachines({ nodes, shards }: ClusterStatus): readonly Findin
     return repeated.length > 0;
   });
   if (exposed.length === 0) return [];
-  const finding = warning(
-    "machines",
-    `Replicas of ${shardsNamed(exposed, shards.length)} share a machine (${listed([...shared])}) and would fail together.`,
-    "Give the nodes of each machine the same --zone, and use at least as many zones as replicas.",
-  );
-  return [{ ...finding, delaysRestart: false }];
+  return [
+    warning(
+      "machines",
+      `Replicas of ${shardsNamed(exposed, shards.length)} share a machine (${listed([...shared])}) and would fail together.`,
+      "Give the nodes of each machine the same --zone, and use at least as many zones as replicas.",
+      { delaysRestart: false },
+    ),
+  ];
 }

@@ -3,7 +3,6 @@ import type { ClusterStatus } from "../admin/cluster-status.js";
 import {
   damageCause,
   diskCause,
-  dueTo,
   type Finding,
   listed,
   nodeCause,
@@ -12,6 +11,7 @@ import {
   ok,
   orFine,
   problem,
+  type Relation,
   rootOf,
   type View,
   warning,
@@ -62,24 +62,22 @@ function checkNode(
   if (far.length === 0) return [];
   // A node that is cut off reports every other node as unreachable.
   const cutOff = isUp(nodeId, best) ? far.find((one) => !isUp(one, best)) : undefined;
-  const observed = (cause: string, finding: Finding): Observation[] => [
-    cutOff === undefined ? rootOf(cause, finding) : dueTo(nodeCause(cutOff), finding),
-  ];
+  const found = (meaning: string, advice: string, cause = nodeCause(nodeId)): Observation[] => {
+    const relation = cutOff === undefined ? rootOf(cause) : { cause: nodeCause(cutOff) };
+    return [problem("nodes", meaning, advice, relation)];
+  };
   if (near.length > 0) {
     const meaning = `${listed(near)} ${near.length === 1 ? "reaches" : "reach"} ${nodeId}, but ${listed(far)} cannot.`;
     const advice = `Check the network between ${listed(far)} and ${raftAddr}.`;
     const link = `link of ${[nodeId, ...far].toSorted().join()}`;
-    return observed(
-      isUp(nodeId, best) ? link : nodeCause(nodeId),
-      problem("nodes", meaning, advice),
-    );
+    return found(meaning, advice, isUp(nodeId, best) ? link : nodeCause(nodeId));
   }
   if (views.some((view) => view.nodeId === nodeId)) {
     const meaning = `${nodeId} is running, but ${listed(far)} cannot reach it: it is isolated.`;
     const advice =
       `Check the network to ${raftAddr}, and whether --advertise-raft-addr of that node is ` +
       "reachable from the others.";
-    return observed(nodeCause(nodeId), problem("nodes", meaning, advice));
+    return found(meaning, advice);
   }
   // Without a majority no node can leave, and this one may hold the last copy of some data.
   const isReplaceable = canReplace(nodeId, best);
@@ -89,7 +87,7 @@ function checkNode(
     : "";
   const meaning = `${nodeId} is down: its replicas neither vote nor answer.`;
   const advice = `Restart it; its log shows why it stopped.${replace}`;
-  return observed(nodeCause(nodeId), problem("nodes", meaning, advice));
+  return found(meaning, advice);
 }
 
 function isUp(nodeId: string, { nodes }: ClusterStatus): boolean {
@@ -102,13 +100,11 @@ export function checkMaps(views: readonly View[], best: ClusterStatus): readonly
   return views
     .filter(({ cluster }) => cluster.epoch < newest)
     .map(({ nodeId, cluster }) =>
-      dueTo(
-        isUp(nodeId, best) ? undefined : nodeCause(nodeId),
-        warning(
-          "map",
-          `${nodeId} lags: it has the cluster map of epoch ${cluster.epoch}, the newest is ${newest}.`,
-          "Retry shortly; if this persists, check that node's log and its connection to the others.",
-        ),
+      warning(
+        "map",
+        `${nodeId} lags: it has the cluster map of epoch ${cluster.epoch}, the newest is ${newest}.`,
+        "Retry shortly; if this persists, check that node's log and its connection to the others.",
+        { cause: isUp(nodeId, best) ? undefined : nodeCause(nodeId) },
       ),
     );
 }
@@ -123,12 +119,12 @@ export function checkMetaLeader(cluster: ClusterStatus): readonly Observation[] 
   const down = nodes.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId);
   if (down.length > 0 && hasLostMajority(cluster)) {
     // Shards without a majority matter more to the operator.
-    const mark = cluster.shards.every(hasMajority) ? rootOf : dueTo;
-    return [mark(OUTAGE, problem("meta-leader", meaning, howToRegainMajority(down, cluster)))];
+    const relation = { cause: OUTAGE, isRoot: cluster.shards.every(hasMajority) };
+    return [problem("meta-leader", meaning, howToRegainMajority(down, cluster), relation)];
   }
   const advice =
     "It needs a majority of the nodes: start those that are down. An election takes about a second.";
-  return [dueTo(OUTAGE, problem("meta-leader", meaning, advice))];
+  return [problem("meta-leader", meaning, advice, { cause: OUTAGE })];
 }
 
 export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
@@ -140,9 +136,11 @@ export function checkLeaving(cluster: ClusterStatus): readonly Observation[] {
         const force = cluster.nodes.some(({ quorum }) => quorum !== undefined)
           ? ` It is removed only once it has handed over its quorum writes, or after \`titan leave ${nodeId} --force\`, which gives them up.`
           : "";
-        return rootOf(
-          nodeCause(nodeId),
-          warning("leaving", meaning, howToReplace(cluster) + force),
+        return warning(
+          "leaving",
+          meaning,
+          howToReplace(cluster) + force,
+          rootOf(nodeCause(nodeId)),
         );
       }
       const meaning = `${nodeId} is leaving the cluster; ${replicas} of its replicas still have to move.`;
@@ -194,22 +192,20 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 export function checkTroubles(cluster: ClusterStatus): readonly Observation[] {
   return cluster.nodes.flatMap(({ nodeId, troubles = [] }) =>
     troubles.map((trouble) => {
-      const found = (advice: string): Finding =>
-        problem("troubles", `${nodeId}: ${trouble}.`, advice);
+      const found = (advice: string, relation?: Relation): Observation =>
+        problem("troubles", `${nodeId}: ${trouble}.`, advice, relation);
       if (isOfReplica(trouble)) {
         const advice = howToRepair(nodeId, Number(trouble.split(" ")[1]), cluster);
-        return rootOf(damageCause(nodeId), { ...found(advice), delaysRestart: true });
+        return found(advice, { ...rootOf(damageCause(nodeId)), delaysRestart: true });
       }
       if (trouble.startsWith("its disk is full")) {
         const advice =
           "Enlarge the disk or remove unrelated files, never files of the data directory. The node resumes automatically.";
-        return rootOf(diskCause(nodeId), found(advice));
+        return found(advice, rootOf(diskCause(nodeId)));
       }
       if (trouble.startsWith("its disk is slow")) {
-        return rootOf(
-          diskCause(nodeId),
-          found("Check that disk's health, and what else is using it."),
-        );
+        const advice = "Check that disk's health, and what else is using it.";
+        return found(advice, rootOf(diskCause(nodeId)));
       }
       if (trouble.startsWith("its key memory")) {
         return found("Delete keys, or restart it with --index disk or a higher --max-key-memory.");

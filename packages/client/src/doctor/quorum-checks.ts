@@ -3,7 +3,6 @@
 import { counted, formatDuration, formatSize } from "@titan/platform";
 import type { ClusterNodeStatus, ClusterStatus } from "../admin/cluster-status.js";
 import {
-  dueTo,
   listed,
   nodeCause,
   type Observation,
@@ -32,23 +31,16 @@ export function checkQuorum(cluster: ClusterStatus): readonly Observation[] {
     ...nodes.flatMap((node) => [...checkNode(node, cause, advice)]),
     ...down.map(({ nodeId }) => awaited(nodeId, cluster)),
   ];
-  return orFine(
-    found,
-    ok("quorum", "Quorum keyspaces have no undelivered hints or overdue repairs."),
-  );
+  const fine = "Quorum keyspaces have no undelivered hints or overdue repairs.";
+  return orFine(found, ok("quorum", fine));
 }
 
 function awaited(nodeId: string, cluster: ClusterStatus): Observation {
-  return dueTo(
-    nodeCause(nodeId),
-    warning(
-      "quorum",
-      `${nodeId} may have quorum writes that no other node has. Until it returns, it cannot leave and no tombstones are collected.`,
-      canReplace(nodeId, cluster)
-        ? `If it is permanently lost, give up those writes: \`titan leave ${nodeId} --force\`.`
-        : `Restart or reconnect ${nodeId}.`,
-    ),
-  );
+  const meaning = `${nodeId} may have quorum writes that no other node has. Until it returns, it cannot leave and no tombstones are collected.`;
+  const advice = canReplace(nodeId, cluster)
+    ? `If it is permanently lost, give up those writes: \`titan leave ${nodeId} --force\`.`
+    : `Restart or reconnect ${nodeId}.`;
+  return warning("quorum", meaning, advice, { cause: nodeCause(nodeId) });
 }
 
 function* checkNode(
@@ -60,27 +52,25 @@ function* checkNode(
   const { hints, hintBytes, maxHintBytes, comparisonOverdueMs, collectionStalledMs } = quorum;
   if (!quorum.storeOpen) {
     const meaning = `The quorum store of ${nodeId} is not open: it does not count toward any quorum.`;
-    const finding = problem("quorum", meaning, "Unless the node has just started, check its log.");
-    yield { ...finding, delaysRestart: true };
+    const check = "Unless the node has just started, check its log.";
+    yield problem("quorum", meaning, check, { delaysRestart: true });
   }
   if (hints > 0) {
     const held = `${nodeId} has ${counted(hints, "undelivered hint")} (${formatSize(hintBytes)} of ${formatSize(maxHintBytes)})`;
-    const finding =
-      hintBytes > NEARLY_FULL * maxHintBytes
-        ? problem("quorum", `${held}: at --max-hint-bytes, sloppy writes can fail.`, advice)
-        : warning("quorum", `${held}: some replicas lack recent writes.`, advice);
-    yield dueTo(cause, { ...finding, delaysRestart: true });
+    const relation = { cause, delaysRestart: true };
+    yield hintBytes > NEARLY_FULL * maxHintBytes
+      ? problem("quorum", `${held}: at --max-hint-bytes, sloppy writes can fail.`, advice, relation)
+      : warning("quorum", `${held}: some replicas lack recent writes.`, advice, relation);
   }
   if (comparisonOverdueMs > MAX_DELAY_MS) {
     const meaning = `Anti-entropy on ${nodeId} is ${formatDuration(comparisonOverdueMs)} overdue: replicas may differ.`;
-    yield dueTo(cause, warning("quorum", meaning, advice));
+    yield warning("quorum", meaning, advice, { cause });
   }
   if (collectionStalledMs > MAX_DELAY_MS) {
     const meaning = `Tombstone collection has been blocked for ${formatDuration(collectionStalledMs)}: deleted keys still use memory.`;
-    yield dueTo(
+    yield warning("quorum", meaning, `${advice} Collection also waits for replica moves.`, {
       cause,
-      warning("quorum", meaning, `${advice} Collection also waits for replica moves.`),
-    );
+    });
   }
   if (quorum.damagedRecords > 0) {
     const meaning = `${nodeId} has discarded ${counted(quorum.damagedRecords, "damaged quorum record")} since it started.`;

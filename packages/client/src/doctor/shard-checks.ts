@@ -1,9 +1,9 @@
 /** Checks that shards have leaders and enough replicas, and that those hold the same data. */
+import { counted } from "@titan/platform";
 import type { ClusterStatus, ShardStatus } from "../admin/cluster-status.js";
 import {
   damageCause,
   diskCause,
-  dueTo,
   listed,
   type Observation,
   OUTAGE,
@@ -33,19 +33,11 @@ export function checkLeaders({ shards }: ClusterStatus): readonly Observation[] 
     return [ok("shard-leaders", `All ${shards.length} shards have a leader.`)];
   }
   const verb = plural(orphans, "has", "have");
-  return [
-    dueTo(
-      OUTAGE,
-      problem(
-        "shard-leaders",
-        sentence(
-          `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`,
-        ),
-        "An election takes about a second: check again. If this persists, a majority of the replicas is " +
-          "down: start those nodes.",
-      ),
-    ),
-  ];
+  const meaning = `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`;
+  const advice =
+    "An election takes about a second: check again. If this persists, a majority of the replicas is " +
+    "down: start those nodes.";
+  return [problem("shard-leaders", sentence(meaning), advice, { cause: OUTAGE })];
 }
 
 /** Reports shards that have lost their majority, lack a replica, or have fewer than wanted. */
@@ -60,7 +52,7 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
     const verb = plural(lost, "has lost the majority of its", "have lost the majority of their");
     const meaning = `${shardsNamed(lost, shards.length)} ${verb} replicas: no writes.`;
     const advice = howToRegainMajority(awayFrom(lost), cluster);
-    found.push(rootOf(OUTAGE, problem("replicas", sentence(meaning), advice)));
+    found.push(problem("replicas", sentence(meaning), advice, rootOf(OUTAGE)));
   }
   if (thin.length > 0) {
     const verb = plural(thin, "lacks some of its", "lack some of their");
@@ -73,12 +65,12 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
       expected.length > 0
         ? `Restart ${listed(expected)} before another node fails.`
         : howToReplace(cluster);
-    found.push(dueTo(OUTAGE, warning("replicas", sentence(meaning), advice)));
+    found.push(warning("replicas", sentence(meaning), advice, { cause: OUTAGE }));
   }
   if (few.length > 0) found.push(tooFew(few, cluster));
   // `checkTroubles` reports damaged replicas, so the replicas must not be called fine here.
   if (cluster.nodes.some(({ troubles }) => troubles?.some(isOfReplica))) return found;
-  const each = `${replicationFactor} ${replicationFactor === 1 ? "replica" : "replicas"}`;
+  const each = counted(replicationFactor, "replica");
   return orFine(found, ok("replicas", `Every shard has its ${each}, and all of them answer.`));
 }
 
@@ -91,20 +83,17 @@ function tooFew(
   const verb = plural(few, "has", "have");
   const wanted = `fewer than the ${replicationFactor} configured replicas`;
   const meaning = `${shardsNamed(few, shards.length)} ${verb} ${wanted}: a disk failure may lose data.`;
-  const advice =
-    active < replicationFactor
-      ? `The cluster has ${active} ${active === 1 ? "node" : "nodes"} for them: add nodes, with titan-node --join.`
-      : balancer.paused
-        ? "The paused balancer cannot create them: run `titan balancer resume`."
-        : "The balancer creates them one at a time: `titan status` shows its progress.";
-  const judge = active < replicationFactor ? warning : problem;
-  const isPaused = balancer.paused && active >= replicationFactor;
-  const finding = dueTo(
-    isPaused ? PAUSED_BALANCER : undefined,
-    judge("replicas", sentence(meaning), advice),
-  );
   const isOnEveryNode = few.every((shard) => votersOf(shard).length >= active);
-  return isOnEveryNode ? { ...finding, delaysRestart: false } : finding;
+  const relation = isOnEveryNode ? { delaysRestart: false } : {};
+  if (active < replicationFactor) {
+    const advice = `The cluster has ${counted(active, "node")} for them: add nodes, with titan-node --join.`;
+    return warning("replicas", sentence(meaning), advice, relation);
+  }
+  const advice = balancer.paused
+    ? "The paused balancer cannot create them: run `titan balancer resume`."
+    : "The balancer creates them one at a time: `titan status` shows its progress.";
+  const cause = balancer.paused ? PAUSED_BALANCER : undefined;
+  return problem("replicas", sentence(meaning), advice, { ...relation, cause });
 }
 
 export function checkLag({ shards }: ClusterStatus): readonly Observation[] {
@@ -123,19 +112,14 @@ export function checkLag({ shards }: ClusterStatus): readonly Observation[] {
     const advice =
       "It catches up automatically after a restart. If the lag does not shrink, its disk, CPU or " +
       "network is too slow.";
-    return dueTo(diskCause(nodeId), warning("lag", meaning, advice));
+    return warning("lag", meaning, advice, { cause: diskCause(nodeId) });
   });
 }
 
 export function checkDivergence({ divergent }: ClusterStatus): readonly Observation[] {
-  return divergent.map(({ shard, nodeId }) =>
-    dueTo(
-      damageCause(nodeId),
-      problem(
-        "divergence",
-        `The replica of shard ${shard} on ${nodeId} differs from the majority.`,
-        `The cluster replaces it if a majority agrees. Check the disk and memory of ${nodeId}, and its log.`,
-      ),
-    ),
-  );
+  return divergent.map(({ shard, nodeId }) => {
+    const meaning = `The replica of shard ${shard} on ${nodeId} differs from the majority.`;
+    const advice = `The cluster replaces it if a majority agrees. Check the disk and memory of ${nodeId}, and its log.`;
+    return problem("divergence", meaning, advice, { cause: damageCause(nodeId) });
+  });
 }

@@ -3,7 +3,6 @@
 import { formatCount, formatDuration } from "@titan/platform";
 import type { ClusterStatus, TransactionStatus } from "../admin/cluster-status.js";
 import {
-  dueTo,
   type Finding,
   listed,
   type Observation,
@@ -41,20 +40,14 @@ function checkBlocked(
     const meaning =
       `Transactions have locked keys on ${shardsNamed(blocked, shards.length)} for ${age}, ` +
       `waiting for shard ${deciding.shard}`;
-    return hasMajority(deciding)
-      ? warning(
-          "transactions",
-          `${meaning}.`,
-          "Recovery is automatic. If this persists, check the disks and connections of those shards' leaders.",
-        )
-      : dueTo(
-          OUTAGE,
-          problem(
-            "transactions",
-            `${meaning}, which has no majority: calls on those keys time out.`,
-            `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`,
-          ),
-        );
+    if (hasMajority(deciding)) {
+      const advice =
+        "Recovery is automatic. If this persists, check the disks and connections of those shards' leaders.";
+      return warning("transactions", `${meaning}.`, advice);
+    }
+    const effect = "which has no majority: calls on those keys time out.";
+    const advice = `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`;
+    return problem("transactions", `${meaning}, ${effect}`, advice, { cause: OUTAGE });
   });
 }
 
