@@ -1,7 +1,7 @@
 /** The snapshots that the nodes hold for one backup. */
 
 import type { ShardPin } from "@titan/proto";
-import { ClientError, isClientError } from "../errors.js";
+import { type ClientError, isClientError, notApplied } from "../errors.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { BackupError } from "./errors.js";
 import type { BackupKeyspace } from "./manifest.js";
@@ -63,13 +63,9 @@ export class Pins {
     begun?: ShardPin | undefined;
   }): Promise<void> {
     if ((lost ?? begun)?.unrecorded === true) {
-      throw new ClientError({
-        code: "CLIENT_FAILED_PRECONDITION",
-        outcome: "not-applied",
-        message:
-          "the snapshots that were taken on full disks cannot be replaced: start a new backup",
-        metadata: { snapshot: "lost" },
-      });
+      const message =
+        "the snapshots that were taken on full disks cannot be replaced: start a new backup";
+      throw notApplied("CLIENT_FAILED_PRECONDITION", message, { metadata: { snapshot: "lost" } });
     }
     const { pins } = await this.#renew();
     this.#pins.clear();

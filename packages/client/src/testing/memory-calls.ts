@@ -22,7 +22,7 @@ import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import { checkCounts, needsConsensus, readVersions, writeVersion } from "./memory-quorum.js";
 import { deleteRange, take } from "./memory-ranges.js";
 import type { MemoryShard, MemoryState, MemoryStore } from "./memory-store.js";
-import { commit, getMany, txn } from "./memory-txn.js";
+import { commit, getMany, operationsOf, txn } from "./memory-txn.js";
 import { checkKey, checkPart, checkTogether, invalidField, type Part, Refusal } from "./refusal.js";
 
 export type Handlers = {
@@ -154,10 +154,7 @@ function writeKey<Result>(
 /** In a non-atomic batch, each shard's part is done, or refused, by itself. */
 function batch(state: MemoryState, request: BatchRequest): BatchResponse {
   const { store, keyspaces, limits } = state;
-  const operations = request.operations.map(({ operation }, at) => {
-    if (operation === undefined) throw invalidField(`operations[${at}].operation`, "is not set");
-    return operation;
-  });
+  const operations = operationsOf(request.operations, "operations");
   const keyspace = keyspaces.get(request.keyspace);
   const { number, defaultTtlMs, quorum } = keyspace;
   const writes = operations.map(({ value }) => value);

@@ -12,7 +12,7 @@ export interface MemoryKeyspace {
 }
 
 const NAME = /^[a-z][a-z0-9_-]{0,63}$/;
-const MOST = 1024;
+const MAX_KEYSPACES = 1024;
 const DEFAULT: MemoryKeyspace = { name: "default", number: 1, defaultTtlMs: 0 };
 
 export class MemoryKeyspaces {
@@ -43,8 +43,11 @@ export class MemoryKeyspaces {
       const message = `keyspace ${name} already exists`;
       throw new Refusal("KEYSPACE_EXISTS", message, { keyspace: name });
     }
-    if (this.#byName.size >= MOST) {
-      throw new Refusal("CLUSTER_STATE", `the maximum of ${MOST} keyspaces has been reached`);
+    if (this.#byName.size >= MAX_KEYSPACES) {
+      throw new Refusal(
+        "CLUSTER_STATE",
+        `the maximum of ${MAX_KEYSPACES} keyspaces has been reached`,
+      );
     }
     this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs, quorum });
     this.#nextNumber += 1;

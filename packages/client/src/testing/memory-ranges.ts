@@ -47,8 +47,7 @@ export function take(state: MemoryState, request: TakeRequest): TakeResponse {
     return entries;
   };
   // All shards change in the same turn here, so one of them can remember the whole answer.
-  const { sessions } = store.shardOf(span.from);
-  const taken = writeId === undefined ? run() : sessions.once(writeId, run);
+  const taken = store.shardOf(span.from).sessions.once(writeId, run);
   return { entries: taken.map((entry) => fromEntry(entry.key, entry, nowMs)) };
 }
 

@@ -34,10 +34,11 @@ export class MemorySessions {
   }
 
   /**
-   * Does `write` unless it was done before.
+   * Does `write`, unless it was done before under the same id.
    * @throws Refusal `SESSION_EXPIRED`, `OVERLOADED`, `ALREADY_ANSWERED`, and what `write` throws
    */
-  once<Result>(writeId: WriteId, write: () => Result): Result {
+  once<Result>(writeId: WriteId | undefined, write: () => Result): Result {
+    if (writeId === undefined) return write();
     const { sequence } = writeId;
     const session = this.#use(writeId);
     if (session.results.has(sequence)) return replay(session, sequence) as Result;

@@ -28,25 +28,35 @@ export interface MemoryState {
 export class MemoryShard {
   /** The revision of the shard's last write. */
   revision = 0;
-  readonly log: ChangeLog;
+  /** Every change with a revision above this one is in the history. */
+  floor = 0;
   readonly sessions: MemorySessions;
+  /** The latest changes, for watches. The oldest is dropped first. */
+  readonly #history: LoggedChange[] = [];
 
   constructor(
     readonly number: number,
-    historyChanges: number,
+    readonly historyChanges: number,
     nowMs: () => number,
   ) {
-    this.log = new ChangeLog(historyChanges);
     this.sessions = new MemorySessions(nowMs);
   }
 
   /** Does a write as the next revision. A repeated write id only gets its first answer again. */
   write<Result>(writeId: WriteId | undefined, write: (revision: number) => Result): Result {
     this.revision += 1;
-    const { revision } = this;
-    return writeId === undefined
-      ? write(revision)
-      : this.sessions.once(writeId, () => write(revision));
+    return this.sessions.once(writeId, () => write(this.revision));
+  }
+
+  /** Adds a change to the history, at the current revision. */
+  record(change: Omit<LoggedChange, "revision">): void {
+    if (this.#history.push({ ...change, revision: this.revision }) <= this.historyChanges) return;
+    this.floor = this.#history.shift()?.revision ?? this.floor;
+  }
+
+  changesAfter(revision: number): readonly LoggedChange[] {
+    const first = this.#history.findLastIndex((change) => change.revision <= revision) + 1;
+    return this.#history.slice(first);
   }
 }
 
@@ -130,13 +140,14 @@ export class MemoryStore {
     expiresAtMs: number | undefined,
     siblings?: StoredEntry["siblings"],
   ): void {
-    const { number: shard, revision, log } = this.shardOf(key);
+    const shard = this.shardOf(key);
+    const { number, revision } = shard;
     const before = this.table(keyspace).get(key);
     if (before !== undefined) this.#expiring.delete({ keyspace, entry: before });
-    const entry = { key, value, shard, revision, expiresAtMs, siblings };
+    const entry = { key, value, shard: number, revision, expiresAtMs, siblings };
     this.table(keyspace).set(entry);
     if (expiresAtMs !== undefined) this.#expiring.set({ keyspace, entry }, expiresAtMs);
-    log.add({ kind: ChangeKind.PUT, keyspace, key, value, revision, expiresAtMs });
+    shard.record({ kind: ChangeKind.PUT, keyspace, key, value, expiresAtMs });
     this.#notify();
   }
 
@@ -149,9 +160,8 @@ export class MemoryStore {
     const entry = this.table(keyspace).get(key);
     if (entry === undefined) return false;
     this.#expiring.delete({ keyspace, entry });
-    const { revision, log } = this.shardOf(key);
     this.table(keyspace).delete(key);
-    log.add({ kind, keyspace, key, value: NO_BYTES, revision, expiresAtMs: undefined });
+    this.shardOf(key).record({ kind, keyspace, key, value: NO_BYTES, expiresAtMs: undefined });
     this.#notify();
     return true;
   }
@@ -160,13 +170,10 @@ export class MemoryStore {
   expire(): void {
     const nowMs = this.nowMs();
     const due: PlacedEntry[] = [];
-    for (
-      let next = this.#expiring.first();
-      next && next[1] <= nowMs;
-      next = this.#expiring.first()
-    ) {
-      due.push(next[0]);
-      this.#expiring.delete(next[0]);
+    while (this.earliestExpiryMs <= nowMs) {
+      const [next] = this.#expiring.first() as [PlacedEntry, number];
+      due.push(next);
+      this.#expiring.delete(next);
     }
     this.#removeTogether(due, ChangeKind.EXPIRE);
   }
@@ -191,8 +198,7 @@ export class MemoryStore {
 
   /** Removes entries so that those of one shard share a revision. */
   #removeTogether(some: readonly PlacedEntry[], kind: ChangeKind.DELETE | ChangeKind.EXPIRE): void {
-    const shards = new Set(some.map(({ entry }) => this.shardOf(entry.key)));
-    for (const shard of shards) shard.revision += 1;
+    for (const shard of this.shardsOf(some.map(({ entry }) => entry))) shard.revision += 1;
     for (const { keyspace, entry } of some) this.remove(keyspace, entry.key, kind);
   }
 
@@ -210,29 +216,4 @@ export interface LoggedChange {
   readonly value: Uint8Array;
   readonly revision: number;
   readonly expiresAtMs: number | undefined;
-}
-
-/** Keeps the latest changes of one shard for watches, and drops the oldest first. */
-class ChangeLog {
-  readonly #mostChanges: number;
-  readonly #changes: LoggedChange[] = [];
-  /** Every change with a revision above this one is in the log. */
-  floor = 0;
-
-  constructor(mostChanges: number) {
-    this.#mostChanges = mostChanges;
-  }
-
-  /** Changes must be added in order of revision. */
-  add(change: LoggedChange): void {
-    this.#changes.push(change);
-    if (this.#changes.length <= this.#mostChanges) return;
-    this.floor = this.#changes.shift()?.revision ?? this.floor;
-  }
-
-  /** Changes after `revision`, in order. */
-  after(revision: number): readonly LoggedChange[] {
-    const first = this.#changes.findLastIndex((change) => change.revision <= revision) + 1;
-    return this.#changes.slice(first);
-  }
 }

@@ -33,8 +33,8 @@ const RESULT_OVERHEAD_BYTES = 48;
 export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const { store, keyspaces, limits } = state;
   const compares = request.compares.map((compare, at) => toCondition(compare, at, invalidField));
-  const then = stepsOf(request.then, "then");
-  const otherwise = stepsOf(request.otherwise, "otherwise");
+  const then = operationsOf(request.then, "then");
+  const otherwise = operationsOf(request.otherwise, "otherwise");
   const keyspace = keyspaces.get(request.keyspace);
   const steps = [...then, ...otherwise].map(({ value }) => value);
   const parts = [...compares.map(({ key }) => ({ key })), ...steps];
@@ -64,7 +64,7 @@ export function commit(state: MemoryState, request: CommitRequest): CommitRespon
   const operations = request.operations.map(({ operation, putKeepingTtl: value }) => ({
     operation: operation ?? (value && ({ $case: "put", value } as const)),
   }));
-  const steps = stepsOf(operations, "operations");
+  const steps = operationsOf(operations, "operations");
   const keyspace = keyspaces.get(request.keyspace);
   const writes = steps.map(({ value }) => value);
   const allReads = [...reads, ...ranges.flatMap(({ entries }) => entries)];
@@ -174,8 +174,11 @@ class TxnRun {
   }
 }
 
-function stepsOf(operations: readonly TxnOperation[], field: string): readonly Step[] {
-  return operations.map(({ operation }, at) => {
+export function operationsOf<T>(
+  list: readonly { operation?: T | undefined }[],
+  field: string,
+): T[] {
+  return list.map(({ operation }, at) => {
     if (operation === undefined) throw invalidField(`${field}[${at}].operation`, "is not set");
     return operation;
   });

@@ -14,7 +14,7 @@ import type { LoggedChange, MemoryShard, MemoryState } from "./memory-store.js";
 import { invalidField } from "./refusal.js";
 
 const DEFAULT_PROGRESS_MS = 10_000;
-const LEAST_PROGRESS_MS = 100;
+const MIN_PROGRESS_MS = 100;
 
 /** Runs until `signal` fires or the history that it needs is gone. */
 export async function* watchFrames(
@@ -24,7 +24,7 @@ export async function* watchFrames(
 ): AsyncGenerator<WatchResponse, void> {
   const { store, clock } = state;
   const position = new Position(state, request);
-  const intervalMs = Math.max(LEAST_PROGRESS_MS, request.progressIntervalMs || DEFAULT_PROGRESS_MS);
+  const intervalMs = Math.max(MIN_PROGRESS_MS, request.progressIntervalMs || DEFAULT_PROGRESS_MS);
   let progressAtMs = clock.monotonicMs();
   let hasBegun = false;
   while (!signal.aborted) {
@@ -91,8 +91,8 @@ class Position {
 
   /** Finds the shards whose history lacks the position, and where a watch could begin in each. */
   compacted(): ShardRevision[] {
-    return [...this.#sent].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
-      if (revision < log.floor) return [{ shard, revision: log.floor }];
+    return [...this.#sent].flatMap(([{ number: shard, floor, revision: latest }, revision]) => {
+      if (revision < floor) return [{ shard, revision: floor }];
       return revision > latest ? [{ shard, revision: latest }] : [];
     });
   }
@@ -100,7 +100,7 @@ class Position {
   /** Moves to the latest revision of each shard in which only other keys have changed. */
   skipOtherKeys(): void {
     for (const [shard, sent] of this.#sent) {
-      if (!shard.log.after(sent).some(this.#isWatched)) this.#sent.set(shard, shard.revision);
+      if (!shard.changesAfter(sent).some(this.#isWatched)) this.#sent.set(shard, shard.revision);
     }
   }
 
@@ -109,10 +109,10 @@ class Position {
     const frames: WatchResponse[] = [];
     const { store } = this.#state;
     for (const [shard, sent] of this.#sent) {
-      const { number, log, revision } = shard;
+      const { number, revision } = shard;
       if (revision <= sent) continue;
       this.#sent.set(shard, revision);
-      const changes = log.after(sent).filter(this.#isWatched);
+      const changes = shard.changesAfter(sent).filter(this.#isWatched);
       if (changes.length === 0) continue;
       frames.push({
         changes: changes.map((change) => {

@@ -82,7 +82,8 @@ const DEFAULTS = {
   maxBatchOperations: 10_000,
   maxResponseBytes: 4 * 1024 * 1024,
   historyChanges: 16_384,
-} as const;
+};
+const MAXIMA: Partial<typeof DEFAULTS> = { shards: 1024, maxKeyBytes: DEFAULTS.maxKeyBytes };
 
 /**
  * Makes a server that behaves like a single node, without a socket or a disk.
@@ -175,19 +176,13 @@ class MemoryServer implements TestServer {
   }
 }
 
-function resolve(options: Omit<TestServerOptions, "clock">) {
-  const number = (name: keyof typeof DEFAULTS, most?: number) =>
-    checkInteger(options[name] ?? DEFAULTS[name], name, 1, most);
+function resolve(options: Omit<TestServerOptions, "clock">): typeof DEFAULTS {
   for (const name of Object.keys(options)) {
     if (!(name in DEFAULTS)) throw new TypeError(`there is no option "${name}"`);
   }
-  return {
-    shards: number("shards", 1024),
-    maxKeyBytes: number("maxKeyBytes", DEFAULTS.maxKeyBytes),
-    maxValueBytes: number("maxValueBytes"),
-    maxBatchBytes: number("maxBatchBytes"),
-    maxBatchOperations: number("maxBatchOperations"),
-    maxResponseBytes: number("maxResponseBytes"),
-    historyChanges: number("historyChanges"),
-  };
+  const resolved = { ...DEFAULTS };
+  for (const name of Object.keys(DEFAULTS) as (keyof typeof DEFAULTS)[]) {
+    resolved[name] = checkInteger(options[name] ?? DEFAULTS[name], name, 1, MAXIMA[name]);
+  }
+  return resolved;
 }
