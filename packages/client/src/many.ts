@@ -88,12 +88,6 @@ class Writes {
   }
 }
 
-export async function* keysOf<K extends Key>(
-  entries: AsyncIterable<{ readonly key: K }>,
-): AsyncGenerator<K, void> {
-  for await (const { key } of entries) yield key;
-}
-
 /** Removes keys, some at a time, as they come. @returns whether any was there */
 export async function deleteEach<K extends Key>(
   keys: AsyncIterable<K> | Iterable<K>,

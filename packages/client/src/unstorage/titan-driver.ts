@@ -5,7 +5,6 @@ import { guardListener, isError, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { clearRanges } from "../clear-range.js";
 import { isClientError } from "../errors.js";
-import { keysOf } from "../many.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 import type { KeyWatchEvent } from "../watch/watch.js";
@@ -79,8 +78,6 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
-  const keysBelow = (below: string) =>
-    keysOf(stringKeys.scan({ prefix: prefix + below, keysOnly: true }));
   const ttlMsOf = (settings: CallSettings | undefined): number | undefined => {
     const seconds = settings?.ttl ?? options.ttl ?? 0;
     const ttlMs = seconds * 1_000;
@@ -121,7 +118,8 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
     },
     async getKeys(below = "") {
       const keys: string[] = [];
-      for await (const key of keysBelow(below)) keys.push(key.slice(prefix.length));
+      const stored = stringKeys.keys({ prefix: prefix + below });
+      for await (const key of stored) keys.push(key.slice(prefix.length));
       return keys;
     },
     async clear(below = "") {
