@@ -114,9 +114,14 @@ test.each([
     quorum: { hints },
   });
   const calls = {
-    clock: { monotonicMs: () => 250 * round },
+    clock: {
+      monotonicMs: () => 250 * round,
+      schedule(_delayMs: number, callback: () => void) {
+        round += 1;
+        callback();
+      },
+    },
     read: async () => ({ cluster: { nodes: hintsAt(round).map(nodeOf) } }),
-    sleep: async () => void (round += 1),
   };
   expect(await awaitHints(calls as unknown as ClusterCalls)).toBe(expected);
 });
