@@ -1,13 +1,13 @@
 /** The gRPC side of a node: the server, and the handlers of all its services. */
 
 import { hostname } from "node:os";
+import { randomHex } from "@titan/platform";
 import { GetStatusResponse, type HelloRequest } from "@titan/proto";
 import { encodeJson } from "../model/json.js";
 import { KvError, started } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import type { Self } from "../model/map/genesis.js";
-import { randomHex } from "../model/random-hex.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
 import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";

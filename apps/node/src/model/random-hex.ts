@@ -1,1 +1,0 @@
-export { randomBytes, randomHex } from "@titan/platform";
