@@ -1,9 +1,11 @@
 /** `bench:cluster`: compares Titan and its Raft library with etcd and Redis on this machine. */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { describeEnvironment, fromCaller, ROOT, toCheckout } from "../checkout.js";
+import { describeEnvironment, ROOT, toCheckout } from "../checkout.js";
+import { chosen, createDataDirectory, positive, readArguments } from "../command.js";
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
 import { client } from "./parts/client.js";
@@ -57,57 +59,36 @@ Prints the tables of docs/benchmarks.md.
   --directory d    data directory, on the disk to measure [the temporary directory]
   --no-etcd        skip etcd and Redis`;
 
-function parseCommandLine() {
+const flags = readArguments(USAGE, (args) => {
   const { values } = parseArgs({
+    args,
     options: {
-      parts: { type: "string", default: [...PARTS.keys()].join(",") },
+      parts: { type: "string" },
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "1" },
       trials: { type: "string", default: "20" },
       before: { type: "string" },
       directory: { type: "string", default: tmpdir() },
       "no-etcd": { type: "boolean", default: false },
-      help: { type: "boolean", default: false },
     },
   });
-  if (values.help) {
-    console.log(USAGE);
-    process.exit(0);
-  }
-  for (const name of ["rounds", "seconds", "trials"] as const) {
-    if (!(Number(values[name]) > 0)) throw new TypeError(`--${name} must be a positive number`);
-  }
-  const parts = values.parts.split(",").map((name) => {
-    const part = PARTS.get(name);
-    if (part === undefined) throw new TypeError(`unknown part "${name}"`);
-    return { name, part };
-  });
-  return { ...values, parts, before: values.before && toCheckout(values.before) };
-}
-
-let flags: ReturnType<typeof parseCommandLine>;
-try {
-  flags = parseCommandLine();
-} catch (error) {
-  console.error(`${(error as Error).message}\n\n${USAGE}`);
-  process.exit(2);
-}
-// The handlers of "exit" end the servers.
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+  return {
+    ...values,
+    parts: chosen("part", [...PARTS.keys()], values.parts),
+    before: values.before && toCheckout(values.before),
+    rounds: positive("rounds", values.rounds),
+    ms: positive("seconds", values.seconds) * 1_000,
+    trials: positive("trials", values.trials),
+  };
+});
+const dataDirectory = createDataDirectory(flags.directory);
 const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
+const checkouts = flags.before ? [ROOT, flags.before] : [ROOT];
 
 async function run(part: Part, checkout: string, sampler: Sampler) {
-  const directory = await mkdtemp(join(fromCaller(flags.directory), "titan-bench-"));
-  const stage = new Stage({
-    checkout,
-    checkouts: flags.before ? [ROOT, flags.before] : [ROOT],
-    directory,
-    sampler,
-    rounds: Number(flags.rounds),
-    ms: Number(flags.seconds) * 1_000,
-    trials: Number(flags.trials),
-    hasEtcd: etcd !== undefined,
-  });
+  const directory = await mkdtemp(join(dataDirectory, "part-"));
+  const hasEtcd = etcd !== undefined;
+  const stage = new Stage({ ...flags, checkout, checkouts, directory, sampler, hasEtcd });
   try {
     return await part(stage);
   } finally {
@@ -117,7 +98,8 @@ async function run(part: Part, checkout: string, sampler: Sampler) {
 }
 
 console.log(`${describeEnvironment()}${etcd === undefined ? "" : `, etcd ${etcd}`}\n`);
-for (const { name, part } of flags.parts) {
+for (const name of flags.parts) {
+  const part = PARTS.get(name) as Part;
   console.log(`## ${name}\n`);
   if (flags.before) {
     const comparison = new Comparison();

@@ -69,6 +69,19 @@ export class Stage {
     return median(this.all(label, field));
   }
 
+  sum(label: string, field: string): number {
+    return this.all(label, field).reduce((sum, one) => sum + one, 0);
+  }
+
+  max(label: string, field: string): number {
+    return Math.max(...this.all(label, field));
+  }
+
+  /** The ratio of two medians, formatted. */
+  ratio(label: string, other: string, field?: string): string {
+    return fixed(this.median(label, field) / this.median(other, field), 2);
+  }
+
   /** Calls per second, with the median and the 99th percentile of their latency in ms. */
   describe(label: string): string {
     if (!this.samples.has(label)) return "–";

@@ -1,4 +1,5 @@
 /** Runs the steps that are given as JSON on one store, and prints a line of figures for each. */
+
 import { readFileSync, writeSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setImmediate, setTimeout } from "node:timers/promises";
@@ -7,6 +8,7 @@ import { cacheDirectory, evictDirectory } from "../embedded/disk.js";
 import type { Engine, ReadValue, StoreName } from "../embedded/engines/engine.js";
 import { importEngine } from "../embedded/engines/import-engine.js";
 import { createValues, KeySpace, Random } from "../embedded/key-space.js";
+import { measure, pick, repeat } from "../load.js";
 
 export type Step = keyof typeof STEPS;
 
@@ -51,7 +53,7 @@ const openEngine = await importEngine(job.store, ROOT);
 let engine: Engine;
 
 function valueOf(number: number, version: number): Buffer {
-  return values[(number + version) % values.length] as Buffer;
+  return pick(values, number + version);
 }
 
 async function write(count: number, version: number, start = 0): Promise<number> {
@@ -73,46 +75,32 @@ function check(value: ReadValue | undefined, isPresent: boolean): void {
 }
 
 async function readCold(isPresent: boolean): Promise<number> {
-  const get =
-    engine.get ??
-    ((key: string) => new Promise<ReadValue | undefined>((done) => engine.getAsync?.(key, done)));
-  let count = 0;
-  const caller = async (): Promise<void> => {
-    while (count < job.keys / KEYS_PER_COLD_READ) {
-      count += 1;
-      check(await get(randomKey(isPresent)), isPresent);
-      // Like a request, the next call arrives in another turn, even if this one did not wait.
-      await setImmediate();
-    }
+  const count = Math.ceil(job.keys / KEYS_PER_COLD_READ);
+  const read = async (): Promise<void> => {
+    check(await engine.get?.(randomKey(isPresent)), isPresent);
+    // Like a request, the next call arrives in another turn, even if this one did not wait.
+    await setImmediate();
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  await repeat(read, CALLERS, count);
   return count;
 }
 
 /** The fastest way to read RocksDB, whose `get` creates an error for each miss. */
-async function readInBatches(isPresent: boolean, end: number): Promise<number> {
-  let count = 0;
-  const caller = async (): Promise<void> => {
-    for (; performance.now() < end; count += READS_PER_TURN) {
-      const keys = Array.from({ length: READS_PER_TURN }, () => randomKey(isPresent));
-      const found = await engine.getMany?.(keys);
-      if (found !== (isPresent ? keys.length : 0)) throw new Error("wrong number of values");
-    }
-  };
-  await Promise.all(Array.from({ length: POOL_THREADS }, caller));
-  return count;
+async function readBatch(isPresent: boolean): Promise<void> {
+  const keys = Array.from({ length: READS_PER_TURN }, () => randomKey(isPresent));
+  const found = await engine.getMany?.(keys);
+  if (found !== (isPresent ? keys.length : 0)) throw new Error("wrong number of values");
 }
 
 async function readWarm(isPresent: boolean): Promise<number> {
-  const end = performance.now() + job.seconds * 1000;
   const { getSync } = engine;
-  if (getSync === undefined) return readInBatches(isPresent, end);
-  let count = 0;
-  for (; performance.now() < end; count += READS_PER_TURN) {
+  const read = (): Promise<void> => {
+    if (getSync === undefined) return readBatch(isPresent);
     for (let at = 0; at < READS_PER_TURN; at += 1) check(getSync(randomKey(isPresent)), isPresent);
-    await setImmediate();
-  }
-  return count;
+    return setImmediate();
+  };
+  const { calls } = await measure(read, getSync ? 1 : POOL_THREADS, job.seconds * 1000);
+  return calls * READS_PER_TURN;
 }
 
 /** Each returns the number of its operations, if it has a rate. */

@@ -1,7 +1,8 @@
 /** The command line of the benchmark, checked once. */
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { fromCaller, toCheckout } from "../checkout.js";
+import { toCheckout } from "../checkout.js";
+import { chosen, positive } from "../command.js";
 import { PEERS, STORES, type StoreName } from "./engines/engine.js";
 import { ROWS, type Row } from "./rows.js";
 
@@ -18,17 +19,7 @@ Prints the tables of docs/benchmarks.md.
   --seed n         random seed [TITAN_SEED, or 1]
   --directory d    data directory, on the disk to measure [the temporary directory]`;
 
-export interface Arguments {
-  readonly stores: readonly StoreName[];
-  /** The checkout that has built `titan-before`. */
-  readonly before: string | undefined;
-  readonly rows: readonly Row[];
-  readonly rounds: number;
-  readonly keys: number;
-  readonly seconds: number;
-  readonly seed: number;
-  readonly directory: string;
-}
+export type Arguments = ReturnType<typeof parseArguments>;
 
 const QUICK = { rounds: 1, keys: 20_000, seconds: 0.1 };
 const FULL = { rounds: 5, keys: 1_000_000, seconds: 1 };
@@ -36,7 +27,7 @@ const FULL = { rounds: 5, keys: 1_000_000, seconds: 1 };
 const KEYS = { min: 10_000, max: 100_000_000 };
 
 /** @throws TypeError that says what is wrong */
-export function parseArguments(args: readonly string[]): Arguments {
+export function parseArguments(args: readonly string[]) {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -52,51 +43,32 @@ export function parseArguments(args: readonly string[]): Arguments {
     },
   });
   const size = values.quick ? QUICK : FULL;
-  const keys = integer("keys", values.keys, size.keys);
+  const keys = positive("keys", values.keys ?? size.keys, "integer");
   if (keys < KEYS.min || keys > KEYS.max) {
     throw new TypeError(`--keys must be from ${KEYS.min} to ${KEYS.max}`);
   }
-  const rounds = integer("rounds", values.rounds, size.rounds);
-  const seconds = values.seconds === undefined ? size.seconds : Number(values.seconds);
-  if (!(seconds > 0)) throw new TypeError("--seconds must be a positive number");
+  const stores = chosen<StoreName>("store", ["titan", ...PEERS], values.stores);
+  const before = values.before === undefined ? undefined : toCheckout(values.before);
   return {
-    stores: chosenStores(values.stores, values.before !== undefined),
-    before: values.before === undefined ? undefined : toCheckout(values.before),
-    rows: chosenRows(values.rows),
-    rounds,
+    stores: STORES.filter((store) => (store === "titan-before" ? before : stores.includes(store))),
+    /** The checkout that has built `titan-before`. */
+    before,
+    rows: chosenRows(values.rows ?? "*"),
+    rounds: positive("rounds", values.rounds ?? size.rounds, "integer"),
     keys,
-    seconds,
-    seed: integer("seed", values.seed, 1),
-    directory: fromCaller(values.directory),
+    seconds: positive("seconds", values.seconds ?? size.seconds),
+    seed: positive("seed", values.seed, "integer"),
+    directory: values.directory,
   };
 }
 
-function integer(name: string, given: string | undefined, otherwise: number): number {
-  const value = given === undefined ? otherwise : Number(given);
-  if (!Number.isSafeInteger(value) || value < 1) {
-    throw new TypeError(`--${name} must be a positive integer: ${given ?? ""}`);
-  }
-  return value;
-}
-
-function chosenStores(given: string | undefined, hasBefore: boolean): readonly StoreName[] {
-  const choice: readonly string[] = ["titan", ...PEERS];
-  const names = given?.split(",") ?? choice;
-  for (const name of names) {
-    if (!choice.includes(name)) throw new TypeError(`no such store: ${name}`);
-  }
-  return STORES.filter((store) => (store === "titan-before" ? hasBefore : names.includes(store)));
-}
-
-function chosenRows(given: string | undefined): readonly Row[] {
-  if (given === undefined) return ROWS;
-  const chosen = new Set<Row>();
-  for (const pattern of given.split(",")) {
+function chosenRows(list: string): readonly Row[] {
+  const rows = list.split(",").flatMap((pattern) => {
     const matches = ROWS.filter(({ id }) =>
       pattern.endsWith("*") ? id.startsWith(pattern.slice(0, -1)) : id === pattern,
     );
     if (matches.length === 0) throw new TypeError(`no such row: ${pattern}`);
-    for (const row of matches) chosen.add(row);
-  }
-  return ROWS.filter((row) => chosen.has(row));
+    return matches;
+  });
+  return ROWS.filter((row) => rows.includes(row));
 }

@@ -1,4 +1,4 @@
-/** Messages to and from a worker process. */
+/** The input and output of a worker process. */
 import type { Contention } from "../bank.js";
 import type { StoreName } from "./engines/engine.js";
 
@@ -9,7 +9,7 @@ export type Phase =
   | { readonly kind: "transfer"; readonly callers: number; readonly contention: Contention }
   | {
       readonly kind: "read";
-      readonly keys: "uniform" | "zipf" | "missing";
+      readonly keys: KeyChoice;
       readonly cache: ValueCache;
       /** Titan reads by `await get()` instead of `getSync()`. */
       readonly isAwaited?: boolean;
@@ -27,6 +27,8 @@ export type Phase =
   | { readonly kind: "merge-latency" }
   /** Reads of the system alone, without a store. */
   | { readonly kind: "read-floor" };
+
+export type KeyChoice = "uniform" | "zipf" | "missing";
 
 /** Share of the values that the value cache may hold. */
 export type ValueCache = "none" | "tenth" | "all" | "default";
@@ -48,5 +50,5 @@ export interface Job {
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;
 
-/** What a worker sends to its parent. */
-export type JobMessage = { readonly metrics: Metrics } | { readonly error: string };
+/** The reported percentiles of the latency during a merge. */
+export const RANKS = { p50: 50, p99: 99, "p99.9": 99.9, Max: 100 };

@@ -3,13 +3,13 @@
  * store by store, so that noise affects all stores equally.
  */
 
-import { fork } from "node:child_process";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ROOT } from "../checkout.js";
+import { runJob } from "../processes.js";
 import type { Arguments } from "./arguments.js";
 import type { StoreName } from "./engines/engine.js";
-import type { Job, JobMessage, Phase } from "./job.js";
+import type { Job, Metrics, Phase } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 
 /** Everything that was measured. */
@@ -29,6 +29,8 @@ export function speedsOf(row: Row, figures: Outcome["figures"]): number[] {
   });
 }
 
+const WORKER = join(import.meta.dirname, "worker.js");
+const NODE_FLAGS = ["--expose-gc", "--max-old-space-size=8192"];
 const LOAD: Phase = { kind: "load" };
 /** Phases that begin with an empty store of their own. */
 const FRESH: readonly Phase["kind"][] = ["durable-put", "transfer", "space"];
@@ -37,18 +39,13 @@ const ONCE: readonly Phase["kind"][] = ["space"];
 
 export class BenchmarkRun {
   readonly #options: Arguments;
-  readonly #stores: readonly StoreName[];
-  readonly #directory: string;
   readonly #figures = new Map<Row, Map<StoreName, number[]>>();
   readonly #failures: string[] = [];
   /** Stores whose load of the current dataset failed: there is nothing to measure. */
   readonly #unloaded = new Set<StoreName>();
 
-  /** @param directory for all data, removed by the caller */
-  constructor(options: Arguments, stores: readonly StoreName[], directory: string) {
+  constructor(options: Arguments) {
     this.#options = options;
-    this.#stores = stores;
-    this.#directory = directory;
   }
 
   async run(): Promise<Outcome> {
@@ -61,72 +58,60 @@ export class BenchmarkRun {
   }
 
   async #runDataset(dataset: Dataset, round: number): Promise<void> {
+    const { stores, directory, rounds } = this.#options;
     const rows = this.#options.rows.filter((row) => row.dataset === dataset);
-    if (rows.length === 0) return;
     const isKept = dataset.keysFactor > 1;
     for (const phase of phasesOf(rows)) {
       // Loading ten times as much takes long.
       const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
       if (isOnce && round > 0) continue;
-      const steps = rotated(this.#stores, round).flatMap((store) => {
+      for (const store of rotated(stores, round)) {
         const own = rows.filter((row) => isMeasured(row, store));
         const measured = own.filter((row) => keyOf(phaseOf(row, store)) === keyOf(phase));
         const needsData = own.some((row) => !FRESH.includes(row.phase.kind));
         const isNeeded = measured.length > 0 || (phase.kind === "load" && needsData);
-        const hasData =
-          FRESH.includes(phase.kind) || phase.kind === "load" || !this.#unloaded.has(store);
-        return isNeeded && hasData ? [{ store, dataset, phase, rows: measured }] : [];
-      });
-      for (const step of steps) await this.#runPhase(step);
-      await rm(join(this.#directory, "fresh"), { recursive: true, force: true });
+        if (isNeeded) await this.#runPhase(store, dataset, phase, measured);
+      }
+      await remove(join(directory, "fresh"));
     }
-    if (!isKept || round === this.#options.rounds - 1) await this.#dropData(dataset);
+    if (isKept && round < rounds - 1) return;
+    await remove(join(directory, dataset.name));
+    this.#unloaded.clear();
   }
 
-  async #runPhase(step: {
-    readonly store: StoreName;
-    readonly dataset: Dataset;
-    readonly phase: Phase;
-    readonly rows: readonly Row[];
-  }): Promise<void> {
-    const { store, dataset, phase, rows } = step;
+  async #runPhase(store: StoreName, dataset: Dataset, phase: Phase, rows: readonly Row[]) {
     const isFresh = FRESH.includes(phase.kind);
-    const directory = join(this.#directory, isFresh ? "fresh" : dataset.name, store);
+    const directory = join(this.#options.directory, isFresh ? "fresh" : dataset.name, store);
     if (isFresh || phase.kind === "load") {
-      await rm(directory, { recursive: true, force: true });
+      await remove(directory);
       await mkdir(directory, { recursive: true });
-      this.#unloaded.delete(store);
-    }
-    const { before, keys, seed, seconds } = this.#options;
+    } else if (this.#unloaded.has(store)) return;
+    const { before, seed, seconds } = this.#options;
     const { valueBytes } = dataset;
-    const count = Math.round(keys * dataset.keysFactor);
+    const keys = Math.round(this.#options.keys * dataset.keysFactor);
     const checkout = store === "titan-before" && before !== undefined ? before : ROOT;
-    const job: Job = { store, checkout, phase, directory, keys: count, valueBytes, seed, seconds };
-    const message = await runInProcess(job);
-    const what = `${count} keys, ${valueBytes} B: ${keyOf(phase)}`;
-    if ("error" in message) {
-      console.error(`${store} failed, ${what}: ${message.error}`);
-      this.#failures.push(`${store} failed (${what}): ${message.error.split("\n")[0]}`);
+    const job: Job = { store, checkout, phase, directory, keys, valueBytes, seed, seconds };
+    const { results, ending } = await runJob(WORKER, job, NODE_FLAGS);
+    const [metrics] = results as Metrics[];
+    const what = `${keys} keys, ${valueBytes} B: ${keyOf(phase)}`;
+    console.error(`${store}, ${what}: ${metrics === undefined ? ending : JSON.stringify(metrics)}`);
+    if (metrics === undefined) {
+      this.#failures.push(`${store} failed (${what}): ${ending}`);
       if (phase.kind === "load") this.#unloaded.add(store);
-      return;
-    }
-    const { metrics } = message;
-    console.error(`${store}, ${what}: ${JSON.stringify(metrics)}`);
-    for (const row of rows) this.#record(row, store, metrics);
+    } else for (const row of rows) this.#record(row, store, metrics);
   }
 
-  #record(row: Row, store: StoreName, metrics: Readonly<Record<string, number>>): void {
+  #record(row: Row, store: StoreName, metrics: Metrics): void {
     const figure = metrics[row.metric];
     if (figure === undefined) throw new Error(`assertion: no ${row.metric} for ${row.id}`);
     const byStore = this.#figures.get(row) ?? new Map<StoreName, number[]>();
     this.#figures.set(row, byStore);
     byStore.set(store, [...(byStore.get(store) ?? []), figure]);
   }
+}
 
-  async #dropData(dataset: Dataset): Promise<void> {
-    await rm(join(this.#directory, dataset.name), { recursive: true, force: true });
-    this.#unloaded.clear();
-  }
+function remove(directory: string): Promise<void> {
+  return rm(directory, { recursive: true, force: true });
 }
 
 /** In the order of the rows, each once, with a load before the first that needs data. */
@@ -147,28 +132,4 @@ function keyOf(phase: Phase): string {
 function rotated<T>(items: readonly T[], by: number): readonly T[] {
   const at = by % items.length;
   return [...items.slice(at), ...items.slice(0, at)];
-}
-
-const WORKER = join(import.meta.dirname, "worker.js");
-/** The slowest peer takes minutes to load ten million keys. */
-const TIMEOUT_MS = 30 * 60_000;
-const HEAP_MEBIBYTES = 8192;
-
-/** Never rejects: a worker that crashes or takes too long gives an error message. */
-function runInProcess(job: Job): Promise<JobMessage> {
-  return new Promise((resolve) => {
-    const child = fork(WORKER, [JSON.stringify(job)], {
-      execArgv: ["--expose-gc", `--max-old-space-size=${HEAP_MEBIBYTES}`],
-      stdio: ["ignore", "ignore", "inherit", "ipc"],
-      timeout: TIMEOUT_MS,
-    });
-    let message: JobMessage | undefined;
-    child.on("message", (received: JobMessage) => {
-      message = received;
-    });
-    child.once("error", (error) => resolve({ error: error.message }));
-    child.once("close", (code, signal) =>
-      resolve(message ?? { error: `the process exited with ${signal ?? code}` }),
-    );
-  });
 }

@@ -5,6 +5,13 @@ import type { StoreName } from "./engines/engine.js";
 import { DATASETS, type Row, type Unit } from "./rows.js";
 import { type Outcome, speedsOf } from "./run.js";
 
+const FORMATS: Readonly<Record<Unit, (figure: number) => string>> = {
+  "per second": formatRate,
+  ms: (figure) => `${figure < 10 ? figure.toPrecision(2) : figure.toFixed(0)} ms`,
+  bytes: (figure) => `${fixed(figure)} B`,
+  times: (figure) => `${figure.toFixed(2)}×`,
+};
+
 export function toMarkdown(options: Arguments, outcome: Outcome): string {
   const isPaired = options.before !== undefined;
   const stores = options.stores.map((store) => store.replace("titan", "Titan"));
@@ -45,20 +52,7 @@ function gridTables(rows: readonly Row[], outcome: Outcome): string[] {
 
 function cellOf(row: Row, store: StoreName, { figures }: Outcome): string {
   const samples = figures.get(row)?.get(store);
-  return samples === undefined ? "–" : format(median(samples), row.unit);
-}
-
-function format(figure: number, unit: Unit): string {
-  switch (unit) {
-    case "per second":
-      return formatRate(figure);
-    case "ms":
-      return `${figure < 10 ? figure.toPrecision(2) : figure.toFixed(0)} ms`;
-    case "bytes":
-      return `${fixed(figure)} B`;
-    case "times":
-      return `${figure.toFixed(2)}×`;
-  }
+  return samples === undefined ? "–" : FORMATS[row.unit](median(samples));
 }
 
 function formatRate(figure: number): string {

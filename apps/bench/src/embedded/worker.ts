@@ -1,22 +1,25 @@
-/**
- * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
- * result to the parent, or prints it when there is none.
- */
+/** One store, one phase, one process: runs the job that is given as JSON, and prints its figures. */
+
 import { cacheDirectory } from "./disk.js";
+import type { Engine } from "./engines/engine.js";
 import { importEngine } from "./engines/import-engine.js";
-import type { Job, JobMessage, Metrics, Phase } from "./job.js";
+import type { Job, Phase } from "./job.js";
 import { KeySpace, Random } from "./key-space.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
-import { mix } from "./phases/mix.js";
+import { runMix } from "./phases/mix.js";
 import { runClose, runOpen, runRecovery } from "./phases/opening.js";
-import type { PhaseRun } from "./phases/phase.js";
-import { readKeys, readMany, runReadFloor, runScan } from "./phases/reads.js";
-import { transfers } from "./phases/transfers.js";
-import { durablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
+import type { PhaseContext, PhaseRun } from "./phases/phase.js";
+import { runGetMany, runRead, runReadFloor, runScan } from "./phases/reads.js";
+import { runTransfer } from "./phases/transfers.js";
+import { runDurablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
 
-/** The phases that have no parameters. */
-const PLAIN_PHASES = {
+const PHASES: { [Kind in Phase["kind"]]: PhaseRun<Kind> } = {
   load: runLoad,
+  "durable-put": runDurablePut,
+  transfer: runTransfer,
+  read: runRead,
+  "get-many": runGetMany,
+  mix: runMix,
   scan: runScan,
   remove: runRemove,
   open: runOpen,
@@ -41,38 +44,21 @@ const CHEAPEST = {
 const BALLAST = Array.from({ length: 500_000 }, () => 0);
 Object.assign(globalThis, { BALLAST });
 
-async function runJob(job: Job): Promise<Metrics> {
-  const openEngine = await importEngine(job.store, job.checkout);
-  const { directory } = job;
-  await cacheDirectory(directory);
-  return phaseRun(job.phase)({
-    job,
-    keySpace: new KeySpace(job.seed),
-    random: new Random(job.seed + 1),
-    open: async (settings) => openEngine({ ...CHEAPEST, directory, ...settings }),
-  });
-}
-
-function report(message: JobMessage): void {
-  if (process.send === undefined) console.log(JSON.stringify(message, undefined, 2));
-  else process.send(message);
-}
-
-const [argument] = process.argv.slice(2);
-if (argument === undefined) throw new Error("usage: worker <job as JSON>");
-try {
-  report({ metrics: await runJob(JSON.parse(argument) as Job) });
-} catch (error) {
-  process.exitCode = 1;
-  report({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
-}
-process.disconnect?.();
-
-function phaseRun(phase: Phase): PhaseRun {
-  if (phase.kind === "durable-put") return durablePut(phase.callers);
-  if (phase.kind === "transfer") return transfers(phase.callers, phase.contention);
-  if (phase.kind === "read") return readKeys(phase);
-  if (phase.kind === "get-many") return readMany(phase);
-  if (phase.kind === "mix") return mix(phase.readShare);
-  return PLAIN_PHASES[phase.kind];
-}
+const job = JSON.parse(process.argv[2] ?? "") as Job;
+const openEngine = await importEngine(job.store, job.checkout);
+await cacheDirectory(job.directory);
+let close: Engine["close"] | undefined;
+const context: PhaseContext = {
+  job,
+  keySpace: new KeySpace(job.seed),
+  random: new Random(job.seed + 1),
+  async open(settings) {
+    const engine = await openEngine({ ...CHEAPEST, directory: job.directory, ...settings });
+    let closed: Promise<unknown> | undefined;
+    close = () => (closed ??= engine.close());
+    return { ...engine, close };
+  },
+};
+const metrics = await (PHASES[job.phase.kind] as PhaseRun)(context, job.phase);
+await close?.();
+console.log(JSON.stringify(metrics));

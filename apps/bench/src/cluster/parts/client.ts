@@ -1,14 +1,12 @@
 /** The SDK, pipelined and not, compared with etcd from Node and from Go, and Redis. */
 import { fixed, table } from "../../figures.js";
-import { measure, type Store, warmUp, worksOf } from "../load.js";
+import { loadsOf, measure, type Store, warmUp, worksOf } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
 
-const LOADS = (["put", "get", "mix"] as const).flatMap((work) =>
-  [1, 16, 64, 256, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
-);
+const LOADS = loadsOf(["put", "get", "mix"], [1, 16, 64, 256, 1024]);
 const WARM_UP_MS = 20_000;
 
 export const client: Part = async (stage) => {

@@ -1,6 +1,6 @@
 /** System calls and CPU time that a put costs three nodes, compared with etcd with its Go client. */
 import { fixed, table } from "../../figures.js";
-import { measure, worksOf } from "../load.js";
+import { measure, worksOf } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { cpuPerCall, sampleSystemCalls } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
@@ -31,7 +31,7 @@ export const cost: Part = async (stage) => {
     const ourCalls = await sampleSystemCalls(stage, labels[0], ours);
     const theirCalls = theirs && (await sampleSystemCalls(stage, labels[1], theirs));
     const etcdRatio = fixed(ourMicros / theirMicros, 2);
-    const total = fixed(ourCalls.get("total") ?? Number.NaN, 1);
+    const total = fixed(ourCalls.get("total"), 1);
     const frequent = [...ourCalls].slice(0, 6).map(([name, count]) => `${name} ${fixed(count, 2)}`);
     const calls = [total, fixed(theirCalls?.get("total"), 1), frequent.join(", ")];
     rows.push([callers, fixed(ourMicros), fixed(theirMicros), etcdRatio, ...calls]);

@@ -1,6 +1,6 @@
 /** From kill -9 of a node to the next successful write on every shard, compared with etcd's. */
 import { fixed, table } from "../../figures.js";
-import { pick, untilAnswered, VALUE } from "../load.js";
+import { pick, untilAnswered, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
@@ -12,17 +12,16 @@ export const failover: Part = async (stage) => {
   const cells: Cell[] = [["Titan", () => killTitan(titan, keys)]];
   if (etcd !== undefined) cells.push(["etcd", () => killEtcd(etcd)]);
   await stage.interleave(cells, stage.settings.trials);
-  const rows = cells.map(([store]) => {
-    const median = fixed(stage.median(store, "ms"));
-    return [store, median, fixed(Math.max(...stage.all(store, "ms")))];
-  });
+  const rows = cells.map(([store]) => [
+    store,
+    fixed(stage.median(store, "ms")),
+    fixed(stage.max(store, "ms")),
+  ]);
   return table(["Store", "Median, ms", "Worst, ms"], rows);
 };
 
 async function killTitan(titan: Titan, keys: readonly Buffer[]) {
-  const leaders = await titan.leaders();
-  const counts = titan.nodes.map((node) => leaders.filter((leader) => leader === node).length);
-  const victim = pick(titan.nodes, counts.indexOf(Math.max(...counts)));
+  const victim = await titan.busiestNode();
   const others = titan.nodes.filter((node) => node !== victim);
   const killedAt = performance.now();
   const killed = victim.process.kill();

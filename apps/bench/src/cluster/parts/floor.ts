@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { fixed, table } from "../../figures.js";
-import { type Call, measure, warmUp, worksOf } from "../load.js";
+import { type Call, measure, warmUp, worksOf } from "../../load.js";
+import { startWorker } from "../../processes.js";
 import { Etcd } from "../servers/etcd.js";
 import { cpuPerCall, type Servers, sampleSystemCalls } from "../servers/process-cost.js";
-import { startWorker } from "../servers/processes.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part, Stage } from "../stage.js";
 import type { startBareReplica } from "../workers/bare-replica.js";
@@ -45,7 +45,7 @@ export const floor: Part = async (stage) => {
       loads.map(({ label, servers }): Cell => [label, () => cpuPerCall(servers)]),
     );
     for (const { name, label, servers } of loads) {
-      const etcdRatio = fixed(stage.median(label) / stage.median(`${work}, etcd`), 2);
+      const etcdRatio = stage.ratio(label, `${work}, etcd`);
       const micros = fixed(stage.median(label, "cpuMicros"));
       const systemCalls = fixed((await sampleSystemCalls(stage, label, servers)).get("total"), 1);
       rows.push([work, name, stage.describe(label), etcdRatio, micros, systemCalls]);

@@ -22,7 +22,7 @@ export const idle: Part = async (stage) => {
     await stage.sample("busiest node", async () => ({ cpuMicros: most, megabytes }));
   }
   const percent = stage.median("busiest node", "cpuMicros") / MEASURED_MS / 10;
-  const megabytes = Math.max(...stage.all("busiest node", "megabytes"));
+  const megabytes = stage.max("busiest node", "megabytes");
   const row = [fixed(percent, 2), fixed(megabytes)];
   return table(["Busiest node, % of a core", "Maximum resident memory, MB"], [row]);
 };

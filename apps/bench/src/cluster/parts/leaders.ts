@@ -1,6 +1,6 @@
 /** Where the balancer puts leaders under sustained load, with and without a CPU limit per node. */
 import { fixed, median, table } from "../../figures.js";
-import { type Call, measure, pick, worksOf } from "../load.js";
+import { type Call, measure, pick, worksOf } from "../../load.js";
 import { CpuLimit } from "../servers/cpu-limit.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";

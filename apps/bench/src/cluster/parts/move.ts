@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "@titan/testkit";
 import { fixed, table } from "../../figures.js";
-import { type Call, KEYS, observe, pick, repeat, VALUE } from "../load.js";
+import { type Call, KEYS, observe, pick, repeat, VALUE } from "../../load.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
@@ -16,10 +16,9 @@ export const move: Part = async (stage) => {
     await stage.close();
   }
   const rows = ["baseline", "moving"].map((label) => {
-    const failures = stage.all(label, "failures").reduce((sum, one) => sum + one);
-    const slowdown = stage.median(label, "p99Ms") / stage.median("baseline", "p99Ms");
+    const failures = stage.sum(label, "failures");
     const figures = ["p99Ms", "longestGapMs"].map((field) => fixed(stage.median(label, field), 1));
-    const ratio = label === "baseline" ? "" : fixed(slowdown, 2);
+    const ratio = label === "baseline" ? "" : stage.ratio(label, "baseline", "p99Ms");
     return [label, fixed(stage.median(label, "ms") / 1_000, 1), fixed(failures), ...figures, ratio];
   });
   const head = ["", "Seconds", "Failed calls", "p99, ms", "Longest pause, ms", "p99 ÷ baseline"];

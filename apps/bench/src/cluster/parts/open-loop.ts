@@ -2,7 +2,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { fixed, table } from "../../figures.js";
-import { type Call, KEYS, measure, measureOpen, pick, VALUE, worksOf } from "../load.js";
+import { type Call, KEYS, measure, measureOpen, pick, VALUE, worksOf } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { QuorumKeyspace } from "@titan/client";
 import { fixed, table } from "../../figures.js";
-import { type Call, KEYS, measure, observe, pick, repeat, VALUE, worksOf } from "../load.js";
+import { type Call, KEYS, measure, observe, pick, repeat, VALUE, worksOf } from "../../load.js";
 import { Titan, type TitanNode } from "../servers/titan.js";
 import type { Cell, Figures, Part, Stage } from "../stage.js";
 
@@ -91,10 +91,7 @@ async function measureRates(stage: Stage, works: Works): Promise<string> {
     ...CALLERS.map((callers) => stage.describe(`${name}, ${callers}`)),
   ]);
   const ratios = CALLERS.map((callers) =>
-    fixed(
-      stage.median(`Quorum put with a context, ${callers}`) / stage.median(`Raft put, ${callers}`),
-      2,
-    ),
+    stage.ratio(`Quorum put with a context, ${callers}`, `Raft put, ${callers}`),
   );
   const head = ["Calls per second (p50 / p99, ms)", ...CALLERS.map((count) => `${count} at once`)];
   return table(head, [...rows, ["Put with a context, relative to Raft", ...ratios]]);
@@ -106,25 +103,18 @@ async function measurePauses(stage: Stage, titan: Titan, works: Works): Promise<
   for (let round = 0; round < Math.min(stage.settings.rounds, stage.settings.trials); round += 1) {
     for (const [name, fault] of Object.entries(FAULTS)) {
       await measure(everyWork, FAULT_CALLERS, RECOVERY_MS);
-      const leaders = await titan.leaders();
-      const counts = titan.nodes.map((one) => leaders.filter((leader) => leader === one).length);
-      const node = pick(titan.nodes, counts.indexOf(Math.max(...counts)));
-      await stage.sample(name, () =>
-        longestCalls(
-          works,
-          sleep(100).then(() => fault(node)),
-        ),
-      );
+      const node = await titan.busiestNode();
+      const delayedFault = () => sleep(100).then(() => fault(node));
+      await stage.sample(name, () => longestCalls(works, delayedFault()));
       if (name === "Killed") node.process.start();
       await node.process.listening();
     }
   }
   const rows = Object.keys(works).map((work) => [
     work,
-    ...Object.keys(FAULTS).map((fault) => {
-      const failed = stage.all(fault, `${work}: failed`).reduce((sum, count) => sum + count);
-      return `${fixed(Math.max(...stage.all(fault, work)))} (${failed})`;
-    }),
+    ...Object.keys(FAULTS).map(
+      (fault) => `${fixed(stage.max(fault, work))} (${stage.sum(fault, `${work}: failed`)})`,
+    ),
   ]);
   const faults = Object.keys(FAULTS).map((name) => `${name} node`);
   return table(["Longest pause, ms (failed calls)", ...faults], rows);

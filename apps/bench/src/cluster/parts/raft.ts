@@ -5,17 +5,15 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { freeAddresses } from "@titan/testkit";
 import { fixed, table } from "../../figures.js";
-import { measure, pick } from "../load.js";
+import { loadsOf, measure, pick } from "../../load.js";
+import { startWorker } from "../../processes.js";
 import { Etcd } from "../servers/etcd.js";
-import { startWorker } from "../servers/processes.js";
 import type { Cell, Part, Stage } from "../stage.js";
 import type { startEcho } from "../workers/echo.js";
 import type { startMember } from "../workers/raft-member.js";
 
 const BYTES = 128;
-const LOADS = (["put", "get"] as const).flatMap((work) =>
-  [1, 64, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
-);
+const LOADS = loadsOf(["put", "get"], [1, 64, 1024]);
 
 export const raft: Part = async (stage) => {
   const { checkout, directory, ms } = stage.settings;

@@ -1,10 +1,10 @@
 /** The time from starting all three nodes until every shard takes a write, compared with etcd's. */
-import { cp, open, readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { cp, rm } from "node:fs/promises";
 import { KvServiceDefinition } from "@titan/proto";
 import { type Channel, createChannel, createClient, waitForChannelReady } from "nice-grpc";
+import { syncDirectory } from "../../embedded/disk.js";
 import { fixed, table } from "../../figures.js";
-import { keyOf, repeat, untilAnswered, VALUE } from "../load.js";
+import { keyOf, repeat, untilAnswered, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { etcdKv } from "../servers/etcd-rpc.js";
 import { cpuMicros } from "../servers/process-cost.js";
@@ -91,10 +91,7 @@ async function startAndWrite(titan: Titan, keys: readonly Buffer[]): Promise<voi
 async function copyDurably(from: string, to: string): Promise<void> {
   await rm(to, { recursive: true, force: true });
   await cp(from, to, { recursive: true });
-  for (const name of await readdir(to, { recursive: true })) {
-    await using file = await open(join(to, name));
-    await file.sync();
-  }
+  await syncDirectory(to);
 }
 
 async function sampleEtcd(stage: Stage, count: number): Promise<void> {

@@ -4,15 +4,13 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { TestAuthority, type TestNodeFiles } from "@titan/testkit";
 import { fixed, median, table } from "../../figures.js";
-import { measure, pick, type Store, worksOf } from "../load.js";
+import { loadsOf, measure, pick, type Store, worksOf } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { hasTls, Titan } from "../servers/titan.js";
 import type { Cell, Part, Stage } from "../stage.js";
 
 /** Puts come first, so that the gets find their keys. */
-const LOADS = (["put", "get"] as const).flatMap((work) =>
-  [256, 64, 1].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
-);
+const LOADS = loadsOf(["put", "get"], [256, 64, 1]);
 /** Six nodes on few cores take long to compile their hot code. */
 const WARM_UP_MS = 5_000;
 /** Short turns let both clusters of Titan meet the same drift in the machine's speed. */

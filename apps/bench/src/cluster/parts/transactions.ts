@@ -1,7 +1,7 @@
 /** Transfers between two accounts, compared with the STM of the etcd3 package. */
 import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
-import { fixed, table } from "../../figures.js";
-import { measure, pick, repeat, type Store } from "../load.js";
+import { table } from "../../figures.js";
+import { measure, pick, repeat, type Store } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3 } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
@@ -61,9 +61,8 @@ export const transactions: Part = async (stage) => {
   const rows = CONTENTIONS.flatMap((contention) =>
     CALLERS[contention].map((callers) => {
       const label = (name: string): string => `${contention} ${callers}, ${name}`;
-      const ratio = stage.median(label("Titan")) / stage.median(label("etcd"));
       const figures = names.map((name) => stage.describe(label(name)));
-      return [contention, callers, ...figures, fixed(ratio, 2)];
+      return [contention, callers, ...figures, stage.ratio(label("Titan"), label("etcd"))];
     }),
   );
   return table(["Contention", "Callers", ...names, "Titan ÷ etcd"], rows);

@@ -1,7 +1,7 @@
 /** Planned hand-over of leadership under load, compared with etcd's. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fixed, table } from "../../figures.js";
-import { type Call, KEYS, observe, pick, VALUE } from "../load.js";
+import { type Call, KEYS, observe, pick, VALUE } from "../../load.js";
 import { Etcd } from "../servers/etcd.js";
 import type { EtcdKv } from "../servers/etcd-rpc.js";
 import { Titan } from "../servers/titan.js";
@@ -25,11 +25,12 @@ export const transfer: Part = async (stage) => {
   const cells: Cell[] = [["Titan", () => underLoad(titan.nodes, handOver)]];
   if (etcd) cells.push(["etcd", () => underLoad(etcd.members, () => etcd.moveLeader())]);
   await stage.interleave(cells, stage.settings.trials);
-  const rows = cells.map(([store]) => {
-    const sum = (field: string): number => stage.all(store, field).reduce((all, one) => all + one);
-    const worstMs = Math.max(...stage.all(store, "longestGapMs"));
-    return [store, sum("calls"), fixed(sum("failures")), fixed(worstMs)];
-  });
+  const rows = cells.map(([store]) => [
+    store,
+    stage.sum(store, "calls"),
+    fixed(stage.sum(store, "failures")),
+    fixed(stage.max(store, "longestGapMs")),
+  ]);
   return table(["Store", "Calls", "Failed", "Longest pause, ms"], rows);
 };
 

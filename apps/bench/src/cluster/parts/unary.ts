@@ -1,18 +1,16 @@
 /** Plain gRPC calls without the SDK: Titan, etcd, and a server that only echoes. */
 import { KvServiceDefinition } from "@titan/proto";
 import { createChannel, createClient } from "nice-grpc";
-import { fixed, table } from "../../figures.js";
-import { type Call, KEYS, measure, pick, VALUE } from "../load.js";
+import { table } from "../../figures.js";
+import { type Call, KEYS, loadsOf, measure, pick, VALUE } from "../../load.js";
+import { startWorker } from "../../processes.js";
 import { Etcd } from "../servers/etcd.js";
 import type { EtcdKv } from "../servers/etcd-rpc.js";
-import { startWorker } from "../servers/processes.js";
 import { Titan, type TitanNode } from "../servers/titan.js";
 import type { Cell, Part, Stage } from "../stage.js";
 import type { startEcho } from "../workers/echo.js";
 
-const LOADS = (["put", "get"] as const).flatMap((work) =>
-  [1, 64, 256].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
-);
+const LOADS = loadsOf(["put", "get"], [1, 64, 256]);
 
 type Calls = Readonly<Record<"put" | "get", Call>>;
 
@@ -71,7 +69,7 @@ export const unary: Part = async (stage) => {
   );
   const rows = LOADS.map(({ work, callers, name }) => {
     const ratio = (ours: string, theirs: string): string =>
-      fixed(stage.median(`${name}, ${ours}`) / stage.median(`${name}, ${theirs}`), 2);
+      stage.ratio(`${name}, ${ours}`, `${name}, ${theirs}`);
     return [
       work,
       callers,

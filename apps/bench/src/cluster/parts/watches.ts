@@ -1,6 +1,6 @@
 /** What writes cost beside watches of other keys. */
 import { fixed, table } from "../../figures.js";
-import { measure } from "../load.js";
+import { measure } from "../../load.js";
 import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
@@ -35,7 +35,7 @@ export const watches: Part = async (stage) => {
   ]);
   const rows = [...stage.samples.keys()].map((label) => {
     const micros = stage.median(label, "cpuMicros");
-    const ratio = fixed(micros / stage.median("none", "cpuMicros"), 2);
+    const ratio = stage.ratio(label, "none", "cpuMicros");
     return [label, fixed(stage.median(label)), fixed(micros), label === "none" ? "" : ratio];
   });
   return table(["Watches", "Puts per second", "Server CPU µs per put", "Relative CPU time"], rows);

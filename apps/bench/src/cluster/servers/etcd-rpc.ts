@@ -21,58 +21,30 @@ interface PutRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
-interface TxnRequest {
-  readonly success: readonly { readonly put: PutRequest }[];
-}
-interface RangeRequest {
-  readonly key: Uint8Array;
-}
-interface RangeResponse {
-  readonly kvs: readonly { readonly value: Uint8Array }[];
-}
-
-/** A codec in the shape of grpc-js's generated ones. */
-function codec<T extends object>(name: string) {
-  const type = root.lookupType(`etcdserverpb.${name}`);
-  return {
-    serialize: (value: T) => Buffer.from(type.encode(value).finish()),
-    deserialize: (bytes: Buffer) => type.decode(bytes) as unknown as T,
-  };
-}
-
-function method<Request extends object, Response extends object>(
-  path: string,
-  request: string,
-  response: string,
-) {
-  const [requests, responses] = [codec<Request>(request), codec<Response>(response)];
-  return {
-    path,
-    requestStream: false,
-    responseStream: false,
-    requestSerialize: requests.serialize,
-    requestDeserialize: requests.deserialize,
-    responseSerialize: responses.serialize,
-    responseDeserialize: responses.deserialize,
-  } as const;
-}
-
-const SERVICE = {
-  put: method<PutRequest, object>("/etcdserverpb.KV/Put", "PutRequest", "PutResponse"),
-  txn: method<TxnRequest, object>("/etcdserverpb.KV/Txn", "TxnRequest", "TxnResponse"),
-  range: method<RangeRequest, RangeResponse>(
-    "/etcdserverpb.KV/Range",
-    "RangeRequest",
-    "RangeResponse",
-  ),
-} as const;
 
 export interface EtcdKv {
   put(request: PutRequest, options?: CallOptions): Promise<object>;
-  txn(request: TxnRequest): Promise<object>;
+  txn(request: { success: readonly { put: PutRequest }[] }): Promise<object>;
   /** Linearizable, as is etcd's default. */
-  range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse>;
+  range(request: { key: Uint8Array }, options?: CallOptions): Promise<object>;
 }
+
+/** A unary method in the shape that grpc-js generates. */
+function method(name: string) {
+  const request = root.lookupType(`etcdserverpb.${name}Request`);
+  const response = root.lookupType(`etcdserverpb.${name}Response`);
+  return {
+    path: `/etcdserverpb.KV/${name}`,
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: (value: object) => Buffer.from(request.encode(value).finish()),
+    requestDeserialize: (bytes: Buffer): object => request.decode(bytes),
+    responseSerialize: (value: object) => Buffer.from(response.encode(value).finish()),
+    responseDeserialize: (bytes: Buffer): object => response.decode(bytes),
+  } as const;
+}
+
+const SERVICE = { put: method("Put"), txn: method("Txn"), range: method("Range") };
 
 export function etcdKv(channel: Channel): EtcdKv {
   return createClient(SERVICE, channel);

@@ -10,10 +10,10 @@ import { promisify } from "node:util";
 import { freeAddresses, type TestNodeFiles } from "@titan/testkit";
 import { type Channel, ChannelCredentials, createChannel } from "nice-grpc";
 import { PEERS_DIRECTORY } from "../../checkout.js";
-import { type Measurement, untilAnswered, VALUE } from "../load.js";
+import { type Measurement, untilAnswered, VALUE } from "../../load.js";
+import { adopt } from "../../processes.js";
 import type { Stage } from "../stage.js";
 import { type EtcdKv, etcdKv } from "./etcd-rpc.js";
-import { adopt } from "./processes.js";
 
 export interface EtcdMember {
   readonly name: string;

@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { freeAddress } from "@titan/testkit";
 import { plus, type Transfer } from "../../bank.js";
 import { PEERS_DIRECTORY } from "../../checkout.js";
-import type { Store } from "../load.js";
+import type { Store } from "../../load.js";
+import { adopt } from "../../processes.js";
 import type { Stage } from "../stage.js";
-import { adopt } from "./processes.js";
 
 interface EtcdCalls {
   put(key: Buffer | string): { value(value: Buffer): { exec(): Promise<unknown> } };

@@ -1,7 +1,7 @@
 /** What running processes cost, as Linux reports it. */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import type { Measurement } from "../load.js";
+import type { Measurement } from "../../load.js";
 import type { Stage } from "../stage.js";
 
 /** Processes, and a load to put on them. */
@@ -10,29 +10,20 @@ export interface Servers {
   readonly run: () => Promise<Measurement>;
 }
 
-/** The numbers of proc(5)'s stat, indexed as there. The name, field 2, may hold blanks. */
-function statOf(pid: number): number[] {
+/** A number in proc(5)'s stat, counted as there. The name, field 2, may hold blanks. */
+function statField(pid: number, field: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  return [
-    0,
-    0,
-    0,
-    ...stat
-      .slice(stat.lastIndexOf(")") + 2)
-      .split(" ")
-      .map(Number),
-  ];
+  return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[field - 3]);
 }
 
 /** Processor time so far, of all these processes together. */
 export function cpuMicros(pids: readonly number[]): number {
   // User and system time count in hundredths of a second.
-  const ticks = pids.flatMap((pid) => statOf(pid).slice(14, 16));
-  return ticks.reduce((sum, one) => sum + one * 10_000, 0);
+  return pids.reduce((sum, pid) => sum + (statField(pid, 14) + statField(pid, 15)) * 10_000, 0);
 }
 
 export function residentBytes(pid: number): number {
-  return (statOf(pid)[24] ?? 0) * 4096;
+  return statField(pid, 24) * 4096;
 }
 
 export async function cpuPerCall({ pids, run }: Servers) {

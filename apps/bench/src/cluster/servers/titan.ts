@@ -7,7 +7,7 @@ import { ClusterServiceDefinition, KvServiceDefinition } from "@titan/proto";
 import { type ClusterNode, ProcessCluster, waitUntil } from "@titan/testkit";
 import { type Client, createChannel, createClient } from "nice-grpc";
 import { importFrom } from "../../checkout.js";
-import { KEYS, pick, repeat, VALUE } from "../load.js";
+import { KEYS, pick, repeat, VALUE } from "../../load.js";
 import type { Stage } from "../stage.js";
 
 /** A node with clients for unary calls. */
@@ -104,6 +104,13 @@ export class Titan {
       return isAgreed && leaders.length === ids.length && leaders;
     };
     return waitUntil(agreed, { what: "a leader of each shard" });
+  }
+
+  /** The node that leads the most shards. */
+  async busiestNode(): Promise<TitanNode> {
+    const leaders = await this.leaders();
+    const counts = this.nodes.map((node) => leaders.filter((leader) => leader === node).length);
+    return pick(this.nodes, counts.indexOf(Math.max(...counts)));
   }
 
   #withClients(node: ClusterNode): TitanNode {

@@ -2,13 +2,14 @@
  * A replica that does nothing but the I/O of one caller's puts and gets. It decodes nothing and
  * keeps nothing: a message is answered by as many bytes.
  */
-import { once } from "node:events";
+
 import { constants, openSync, write, writeSync } from "node:fs";
 import { createServer as createHttp2Server } from "node:http2";
-import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { connect, createServer, type Server } from "node:net";
 import { type Duplex, Transform } from "node:stream";
-import { pick } from "../load.js";
-import { serve } from "../servers/processes.js";
+import { median } from "../../figures.js";
+import { pick } from "../../load.js";
+import { listen, serve } from "../../processes.js";
 
 const LOG_BYTES = 16 * 1024 * 1024;
 
@@ -53,10 +54,7 @@ function replicate(caller: Duplex, logs: readonly Duplex[]): void {
   for (const [at, log] of logs.entries()) {
     caller.pipe(log).on("data", (bytes: Buffer) => {
       durableBytes[at] = pick(durableBytes, at) + bytes.length;
-      const committedBytes = pick(
-        durableBytes.toSorted((a, b) => a - b),
-        1,
-      );
+      const committedBytes = median(durableBytes);
       if (committedBytes > answeredBytes)
         caller.write(bytes.subarray(answeredBytes - committedBytes));
       answeredBytes = committedBytes;
@@ -82,11 +80,6 @@ function streamServer(onStream: (stream: Duplex) => void): Server {
     stream.respond();
     onStream(stream);
   });
-}
-
-async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
 }
 
 serve(startBareReplica);

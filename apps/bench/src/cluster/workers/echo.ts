@@ -1,23 +1,17 @@
 /** Servers that do nothing but answer: over gRPC with Titan's messages and options, or over TCP. */
-import { once } from "node:events";
-import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { createServer as createTcpServer } from "node:net";
 import { KvServiceDefinition } from "@titan/proto";
 import { createServer } from "nice-grpc";
-import { VALUE } from "../load.js";
-import { serve } from "../servers/processes.js";
+import { VALUE } from "../../load.js";
+import { listen, serve } from "../../processes.js";
 
 /** Answers any order with its address. */
 export async function startEcho(protocol?: "tcp") {
-  const port = await (protocol === "tcp" ? listenTcp() : listenGrpc());
+  const tcp = createTcpServer({ noDelay: true }, (socket) =>
+    socket.on("error", () => {}).pipe(socket),
+  );
+  const port = await (protocol === "tcp" ? listen(tcp) : listenGrpc());
   return () => `127.0.0.1:${port}`;
-}
-
-async function listenTcp(): Promise<number> {
-  const server = createTcpServer({ noDelay: true }, (socket) => {
-    socket.on("error", () => {}).pipe(socket);
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
 }
 
 function listenGrpc(): Promise<number> {

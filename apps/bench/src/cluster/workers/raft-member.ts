@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command, InMemoryStateMachine } from "@titan/raft";
 import { importFrom } from "../../checkout.js";
-import { measure } from "../load.js";
-import { serve } from "../servers/processes.js";
+import { measure } from "../../load.js";
+import { serve } from "../../processes.js";
 
 interface Setup {
   readonly checkout: string;

@@ -48,14 +48,12 @@ export interface Engine {
   readonly getSync?: (key: string) => ReadValue | undefined;
   /** Does not block on the disk. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
-  /** Used where there is no `getSync`; calls back once. */
-  readonly getAsync?: (key: string, done: (value: ReadValue | undefined) => void) => void;
   /** Omitted where `getSync` of each key is faster. @returns the number of keys found */
   getMany?(keys: readonly string[]): Promise<number>;
   /** One write of a caller of its own, durable when the store was opened so. */
   put(key: string, value: Buffer): Promise<unknown>;
-  /** Writes that so many callers of one turn issued; resolves when all are visible. */
-  putTurn(puts: readonly Put[]): Promise<unknown>;
+  /** The writes of one turn's callers, if `load` is not the way to make them. */
+  putTurn?(puts: readonly Put[]): Promise<unknown>;
   /** Durable like `put`; `undefined` in a store without transactions. */
   readonly transfer?: Transfer;
   /** A large batch of new keys. */
@@ -75,6 +73,13 @@ export interface Engine {
   /** Gives back space as far as the store can while open. */
   compact(): Promise<unknown>;
   close(): Promise<unknown>;
+}
+
+/** Counts the rows of a scan, and touches each key and value as a caller would. */
+export function countRows(entries: Iterable<{ key: ReadValue; value: ReadValue }>): number {
+  let rows = 0;
+  for (const { key, value } of entries) if (key.length > 0 && value.length > 0) rows += 1;
+  return rows;
 }
 
 /** Bytes for the block or page cache of peers. */

@@ -54,20 +54,14 @@ export async function openLevel(settings: EngineSettings): Promise<Engine> {
     getSync: (key) => db.getSync(key),
     get: (key) => db.get(key),
     put: (key, value) => batcher.put(key, value),
-    putTurn: write,
     load: write,
     removeAll(keys) {
       const batch = db.batch();
       for (const key of keys) batch.del(key);
       return batch.write({ sync });
     },
-    async scan(from, limit) {
-      let rows = 0;
-      for (const [key, value] of await db.iterator({ gte: from, limit }).all()) {
-        if (key.length > 0 && value.length > 0) rows += 1;
-      }
-      return rows;
-    },
+    // `all` has decoded every key and value.
+    scan: async (gte, limit) => (await db.iterator({ gte, limit }).all()).length,
     sync: () => syncDirectory(settings.directory),
     compact: () => db.compactRange("", "~"),
     close: () => db.close(),

@@ -1,8 +1,8 @@
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { plus } from "../../bank.js";
+import { syncDirectory } from "../disk.js";
 import { loadPeer } from "../peers.js";
-import type { Engine, EngineSettings, Put } from "./engine.js";
+import { countRows, type Engine, type EngineSettings, type Put } from "./engine.js";
 
 interface Lmdb {
   readonly open: (options: Record<string, unknown>) => LmdbDatabase;
@@ -51,7 +51,6 @@ export function openLmdb(settings: EngineSettings): Engine {
     // Its own getMany reads ahead on a thread, which pays only for what is not in memory.
     getSync: (key) => db.getBinaryFast(key),
     put: isOverlapping ? putDurably : (key, value) => db.put(key, value),
-    putTurn: putAll,
     // lmdb runs the callbacks of concurrent callers in one transaction, with one sync.
     transfer: (from, to) =>
       db.transaction(() => {
@@ -64,19 +63,9 @@ export function openLmdb(settings: EngineSettings): Engine {
         for (const key of keys) db.removeSync(key);
       });
     },
-    scan(from, limit) {
-      let rows = 0;
-      for (const { key, value } of db.getRange({ start: from, limit })) {
-        if (key.length > 0 && value.length > 0) rows += 1;
-      }
-      return rows;
-    },
-    async sync() {
-      // With noSync the pages are in the page cache only; any descriptor of the file can sync them.
-      const file = await open(join(settings.directory, "data.mdb"), "r+");
-      await file.sync();
-      await file.close();
-    },
+    scan: (start, limit) => countRows(db.getRange({ start, limit })),
+    // With noSync the pages are in the page cache only; any descriptor of the file can sync them.
+    sync: () => syncDirectory(settings.directory),
     compact: () => Promise.resolve(),
     close: () => db.close(),
   };

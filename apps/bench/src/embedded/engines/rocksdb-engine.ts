@@ -49,13 +49,13 @@ export async function openRocksdb(settings: EngineSettings): Promise<Engine> {
   return {
     // A missing key is an error of that interface; so would be a real failure, which the caller's
     // check of the number of values found brings to light.
-    getAsync: (key, done) => db.get(key, (error, value) => done(error ? undefined : value)),
+    get: (key) =>
+      new Promise((done) => db.get(key, (error, value) => done(error ? undefined : value))),
     async getMany(keys) {
       const values = await getMany(keys);
       return values.filter((value) => value !== undefined).length;
     },
     put: (key, value) => batcher.put(key, value),
-    putTurn: write,
     load: write,
     removeAll: (keys) =>
       batch(

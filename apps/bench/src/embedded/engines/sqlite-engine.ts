@@ -41,10 +41,7 @@ export function openSqlite(settings: EngineSettings): Engine {
   const removeAll = db.transaction((keys: readonly string[]) => {
     for (const key of keys) remove.run(key);
   });
-  const batcher = new TurnBatcher((puts) => {
-    write(puts);
-    return undefined;
-  });
+  const batcher = new TurnBatcher(write);
   const update = db.prepare("UPDATE kv SET v = ? WHERE k = ?");
   // Concurrent callers share one transaction and one sync, as they do in lmdb.
   const transferAll = db.transaction((pairs: readonly { key: string; value: string }[]) => {
@@ -53,15 +50,11 @@ export function openSqlite(settings: EngineSettings): Engine {
       update.run(plus(select.get(to) as Buffer, 1), to);
     }
   });
-  const transfers = new TurnBatcher<string>((pairs) => {
-    transferAll(pairs);
-    return undefined;
-  });
+  const transfers = new TurnBatcher(transferAll);
   return {
     transfer: (from, to) => transfers.put(from, to),
     getSync: (key) => select.get(key) as Buffer | undefined,
     put: (key, value) => batcher.put(key, value),
-    putTurn: async (puts) => write(puts),
     load: async (puts) => write(puts),
     removeAll: async (keys) => removeAll(keys),
     scan: (from, limit) => range.all(from, limit).length,

@@ -1,7 +1,7 @@
 import type { Bitcask } from "@titan/bitcask";
 import { plus } from "../../bank.js";
 import { importFrom } from "../../checkout.js";
-import type { Engine, EngineSettings, Put } from "./engine.js";
+import { countRows, type Engine, type EngineSettings, type Put } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
@@ -42,13 +42,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
       }),
     load: batch,
     removeAll: (keys) => store.batch(keys.map((key) => ({ type: "delete", key }))),
-    scan(from, limit) {
-      let rows = 0;
-      for (const { key, value } of store.entriesSync({ gte: from, limit })) {
-        if (key.length > 0 && value.length > 0) rows += 1;
-      }
-      return rows;
-    },
+    scan: (gte, limit) => countRows(store.entriesSync({ gte, limit })),
     readIndex(keys) {
       let count = 0;
       for (const key of keys) if (store.has(key)) count += 1;

@@ -14,12 +14,12 @@ interface Waiting<Value> extends Item<Value> {
 }
 
 export class TurnBatcher<Value = Buffer> {
-  readonly #commit: (puts: readonly Item<Value>[]) => Promise<unknown> | undefined;
+  readonly #commit: (puts: readonly Item<Value>[]) => Promise<unknown> | void;
   #waiting: Waiting<Value>[] = [];
   #isBusy = false;
 
   /** @param commit writes one batch durably; blocking ones return `undefined` */
-  constructor(commit: (puts: readonly Item<Value>[]) => Promise<unknown> | undefined) {
+  constructor(commit: (puts: readonly Item<Value>[]) => Promise<unknown> | void) {
     this.#commit = commit;
   }
 

@@ -1,22 +1,15 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Engine } from "../engines/engine.js";
+import { RANKS } from "../job.js";
 import { createValues } from "../key-space.js";
-import { coprimeTo } from "../zipf.js";
 import { type PhaseContext, type PhaseRun, readLength, WARM_UP_SHARE } from "./phase.js";
-import { loadKeys } from "./writes.js";
+import { overwrite } from "./writes.js";
 
 /** Callers that each put, durably, and then get, with no pause. */
 const CALLERS = 16;
 /** All keys are written this often, so that the merge lasts long enough to be measured. */
 const PASSES = 2;
-
-const RANKS = new Map([
-  ["p50", 50],
-  ["p99", 99],
-  ["p99.9", 99.9],
-  ["Max", 100],
-]);
 
 /** Histograms of nanoseconds. Lists that grow would themselves stall the process. */
 interface Latencies {
@@ -30,10 +23,7 @@ interface Latencies {
 export const runMergeLatency: PhaseRun = async (context) => {
   const { job } = context;
   const engine = await context.open({ isDurable: true, callers: CALLERS });
-  const stride = coprimeTo(job.keys);
-  for (let pass = 0; pass < PASSES; pass += 1) {
-    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
-  }
+  await overwrite(context, engine, PASSES);
   const warmUpMs = job.seconds * WARM_UP_SHARE * 1000;
   await measure(context, engine, (ms) => ms > warmUpMs);
   let isMerging = true;
@@ -44,11 +34,15 @@ export const runMergeLatency: PhaseRun = async (context) => {
   await merge;
   // The baseline lasts as long as the merge did, because a maximum grows with the time observed.
   const baseline = await measure(context, engine, (ms) => ms > merging.ms);
-  await engine.close();
-  return {
-    ...ratios("put", merging.put, baseline.put),
-    ...ratios("get", merging.get, baseline.get),
-  };
+  const figures: Record<string, number> = {};
+  for (const call of ["put", "get"] as const) {
+    for (const [rank, percentile] of Object.entries(RANKS)) {
+      const duringNs = merging[call].percentile(percentile);
+      figures[`${call} ${rank}`] = duringNs / baseline[call].percentile(percentile);
+      figures[`${call} ${rank} ms`] = duringNs / 1e6;
+    }
+  }
+  return figures;
 };
 
 async function measure(
@@ -77,20 +71,6 @@ async function measure(
   const ms = performance.now() - begunAt;
   await nextTurn();
   return { put, get, ms };
-}
-
-function ratios(
-  name: string,
-  during: RecordableHistogram,
-  without: RecordableHistogram,
-): Record<string, number> {
-  const figures: Record<string, number> = {};
-  for (const [rank, percentile] of RANKS) {
-    const duringNs = during.percentile(percentile);
-    figures[`${name} ${rank}`] = duringNs / without.percentile(percentile);
-    figures[`${name} ${rank} ms`] = duringNs / 1e6;
-  }
-  return figures;
 }
 
 /** A histogram takes whole numbers from 1 on. */

@@ -4,6 +4,7 @@ import { createValues } from "../key-space.js";
 import { scatteredZipf } from "../zipf.js";
 import {
   assertCount,
+  chunkRate,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseRun,
   readLength,
@@ -20,47 +21,35 @@ interface Turn {
   readonly updates: readonly Put[];
 }
 
-/** @param readShare share of reads among the operations, in [0, 1] */
-export function mix(readShare: number): PhaseRun {
-  return async ({ job, keySpace, random, open }) => {
-    const engine = await open({ valueCacheBytes: valueCacheBytes(job, "tenth") });
-    const drawKey = scatteredZipf(job.keys, job.seed);
-    const values = createValues(job.seed, job.valueBytes);
-    const makeTurn = (): Turn => {
-      const reads: string[] = [];
-      const updates: Put[] = [];
-      for (let caller = 0; caller < CALLERS; caller += 1) {
-        const key = keySpace.key(drawKey());
-        if (random.fraction() < readShare) reads.push(key);
-        else updates.push({ key, value: values[random.nextInt(values.length)] ?? Buffer.alloc(0) });
-      }
-      return { reads, updates };
-    };
-    const run = async (seconds: number): Promise<number> => {
-      let elapsedMs = 0;
-      let count = 0;
-      while (elapsedMs < seconds * 1000) {
-        const turns = Array.from({ length: CHUNK_TURNS }, makeTurn);
-        const startedAt = performance.now();
-        for (const turn of turns) await takeTurn(engine, turn, job.valueBytes);
-        elapsedMs += performance.now() - startedAt;
-        count += CHUNK_TURNS * CALLERS;
-      }
-      return (count / elapsedMs) * 1000;
-    };
-    await run(job.seconds * PART_CACHE_WARM_UP_SHARE);
-    const opsPerSecond = await run(job.seconds);
-    await engine.close();
-    return { opsPerSecond };
+/** `readShare` is the share of reads among the operations, in [0, 1]. */
+export const runMix: PhaseRun<"mix"> = async ({ job, keySpace, random, open }, { readShare }) => {
+  const engine = await open({ valueCacheBytes: valueCacheBytes(job, "tenth") });
+  const drawKey = scatteredZipf(job.keys, job.seed);
+  const values = createValues(job.seed, job.valueBytes);
+  const makeTurn = (): Turn => {
+    const reads: string[] = [];
+    const updates: Put[] = [];
+    for (let caller = 0; caller < CALLERS; caller += 1) {
+      const key = keySpace.key(drawKey());
+      if (random.fraction() < readShare) reads.push(key);
+      else updates.push({ key, value: values[random.nextInt(values.length)] ?? Buffer.alloc(0) });
+    }
+    return { reads, updates };
   };
-}
+  const nextTurns = () => Array.from({ length: CHUNK_TURNS }, makeTurn);
+  const rate = await chunkRate(job, PART_CACHE_WARM_UP_SHARE, nextTurns, async (turns) => {
+    for (const turn of turns) await takeTurn(engine, turn, job.valueBytes);
+  });
+  return { opsPerSecond: rate * CALLERS };
+};
 
 async function takeTurn(
   engine: Engine,
   { reads, updates }: Turn,
   valueBytes: number,
 ): Promise<void> {
-  const written = updates.length === 0 ? undefined : engine.putTurn(updates);
+  const written =
+    updates.length === 0 ? undefined : (engine.putTurn?.(updates) ?? engine.load(updates));
   const { getSync } = engine;
   if (getSync !== undefined) {
     for (const key of reads) assertCount(getSync(key)?.length ?? 0, valueBytes, "bytes read");

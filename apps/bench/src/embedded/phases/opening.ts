@@ -23,7 +23,6 @@ export const runOpen: PhaseRun = async ({ job, keySpace, open }) => {
   engine.readIndex?.(allKeys(keySpace, job.keys));
   collectGarbage();
   const residentBytesPerKey = Math.max(0, process.memoryUsage.rss() - emptyBytes) / job.keys;
-  await engine.close();
   return { openMs, residentBytesPerKey };
 };
 
@@ -49,7 +48,6 @@ export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
   const again = await open();
   assertCount(again.getSync?.(key)?.length ?? 0, job.valueBytes, "bytes read");
   const reopenMs = performance.now() - closedAt;
-  await again.close();
   return { closeMs: closedAt - startedAt, reopenMs };
 };
 
@@ -68,8 +66,7 @@ export const runRecovery: PhaseRun = async ({ job, open }) => {
     tickedAt = now;
   };
   const timer = setInterval(tick, 1);
-  const engine = await open({ hasIndexImage: false }).finally(() => clearInterval(timer));
+  await open({ hasIndexImage: false }).finally(() => clearInterval(timer));
   tick();
-  await engine.close();
   return { stallMs };
 };

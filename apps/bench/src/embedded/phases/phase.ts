@@ -1,6 +1,7 @@
 /** What the phases have in common. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Engine, EngineSettings } from "../engines/engine.js";
-import type { Job, Metrics, ValueCache } from "../job.js";
+import type { Job, Metrics, Phase, ValueCache } from "../job.js";
 import { KEY_BYTES, type KeySpace, type Random } from "../key-space.js";
 
 /** A job, with its keys and its random numbers. */
@@ -8,11 +9,14 @@ export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly random: Random;
-  /** Opens the job's store. Settings that are left out are the cheapest. */
+  /** Omitted settings are the cheapest. The worker closes the store that was opened last. */
   readonly open: (settings?: Partial<Omit<EngineSettings, "directory">>) => Promise<Engine>;
 }
 
-export type PhaseRun = (context: PhaseContext) => Promise<Metrics>;
+export type PhaseRun<Kind extends Phase["kind"] = Phase["kind"]> = (
+  context: PhaseContext,
+  phase: Extract<Phase, { kind: Kind }>,
+) => Promise<Metrics>;
 
 /** Time before a measurement in which the same is done, so that code is compiled and caches are warm. */
 export const WARM_UP_SHARE = 0.4;
@@ -33,9 +37,9 @@ export function valueCacheBytes(job: Job, cache: ValueCache): number | undefined
 }
 
 /** Reads one key by whichever way the store has, and returns the length of its value. */
-export function readLength({ getSync, getAsync }: Engine, key: string): number | Promise<number> {
+export function readLength({ getSync, get }: Engine, key: string): number | Promise<number> {
   if (getSync !== undefined) return getSync(key)?.length ?? 0;
-  return new Promise((resolve) => getAsync?.(key, (value) => resolve(value?.length ?? 0)));
+  return get?.(key).then((value) => value?.length ?? 0) ?? 0;
 }
 
 /** Fails the measurement when a store gives a wrong answer. */
@@ -43,8 +47,32 @@ export function assertCount(actual: number, expected: number, what: string): voi
   if (actual !== expected) throw new Error(`${what}: expected ${expected}, got ${actual}`);
 }
 
-export async function durationMs(work: () => Promise<unknown>): Promise<number> {
+export async function durationMs(work: () => unknown): Promise<number> {
   const startedAt = performance.now();
   await work();
   return performance.now() - startedAt;
+}
+
+/**
+ * Items per second of the time spent in `work`, after a warm-up.
+ * @param nextChunk makes the items between two checks of the clock, and is not timed
+ */
+export async function chunkRate<Item>(
+  job: Job,
+  warmUpShare: number,
+  nextChunk: () => readonly Item[],
+  work: (items: readonly Item[]) => unknown,
+): Promise<number> {
+  const run = async (seconds: number): Promise<number> => {
+    let [elapsedMs, count] = [0, 0];
+    while (elapsedMs < seconds * 1000) {
+      const items = nextChunk();
+      elapsedMs += await durationMs(() => work(items));
+      count += items.length;
+      await nextTurn();
+    }
+    return (count / elapsedMs) * 1000;
+  };
+  await run(job.seconds * warmUpShare);
+  return run(job.seconds);
 }

@@ -2,12 +2,13 @@
 
 import { closeSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { measure, pick, repeat } from "../../load.js";
 import { type Engine, PEER_CACHE_BYTES } from "../engines/engine.js";
-import type { Phase } from "../job.js";
+import type { KeyChoice } from "../job.js";
 import { scatteredZipf } from "../zipf.js";
 import {
   assertCount,
+  chunkRate,
   durationMs,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseContext,
@@ -22,50 +23,37 @@ const CHUNK_KEYS = 8192;
 const ASYNC_READS = 64;
 const MANY_KEYS = 100;
 
-type ReadPhase = Extract<Phase, { kind: "read" }>;
-
 /** `get` of present or missing keys. */
-export function readKeys(phase: ReadPhase): PhaseRun {
-  return async (context) => {
-    const { job } = context;
-    const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
-    const pick = picker(context, phase.keys);
-    // What a missing key gives has no length.
-    const length = phase.keys === "missing" ? 0 : job.valueBytes;
-    const run = async (seconds: number) =>
-      timed(context, pick, seconds, async (keys) => {
-        const bytes = await (phase.isAwaited === true ? awaitEach : readChunk)(engine, keys);
-        assertCount(bytes, keys.length * length, "bytes read");
-      });
-    if (phase.cache === "all" || phase.cache === "default") await readAll(context, engine);
-    const warmUp = phase.cache === "tenth" ? PART_CACHE_WARM_UP_SHARE : WARM_UP_SHARE;
-    await run(job.seconds * warmUp);
-    const opsPerSecond = await run(job.seconds);
-    await engine.close();
-    return { opsPerSecond };
-  };
-}
+export const runRead: PhaseRun<"read"> = async (context, phase) => {
+  const { job } = context;
+  const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
+  // What a missing key gives has no length.
+  const length = phase.keys === "missing" ? 0 : job.valueBytes;
+  const nextKeys = keyChunks(context, phase.keys);
+  if (phase.cache === "all" || phase.cache === "default") await readAll(context, engine);
+  const warmUp = phase.cache === "tenth" ? PART_CACHE_WARM_UP_SHARE : WARM_UP_SHARE;
+  const opsPerSecond = await chunkRate(job, warmUp, nextKeys, async (keys) => {
+    const bytes = await (phase.isAwaited === true ? awaitEach : readChunk)(engine, keys);
+    assertCount(bytes, keys.length * length, "bytes read");
+  });
+  return { opsPerSecond };
+};
 
 /** `getMany` of 100 uniform keys; counts keys. */
-export function readMany(phase: Extract<Phase, { kind: "get-many" }>): PhaseRun {
-  return async (context) => {
-    const { job } = context;
-    const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
-    const run = async (seconds: number) =>
-      timed(context, picker(context, "uniform"), seconds, async (keys) => {
-        for (let from = 0; from < keys.length; from += MANY_KEYS) {
-          const asked = keys.slice(from, from + MANY_KEYS);
-          const found = await (engine.getMany?.(asked) ?? countFound(engine, asked));
-          assertCount(found, asked.length, "keys found");
-        }
-      });
-    if (phase.cache === "all") await readAll(context, engine);
-    await run(job.seconds * WARM_UP_SHARE);
-    const opsPerSecond = await run(job.seconds);
-    await engine.close();
-    return { opsPerSecond };
-  };
-}
+export const runGetMany: PhaseRun<"get-many"> = async (context, phase) => {
+  const { job } = context;
+  const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
+  const nextKeys = keyChunks(context, "uniform");
+  if (phase.cache === "all") await readAll(context, engine);
+  const opsPerSecond = await chunkRate(job, WARM_UP_SHARE, nextKeys, async (keys) => {
+    for (let from = 0; from < keys.length; from += MANY_KEYS) {
+      const asked = keys.slice(from, from + MANY_KEYS);
+      const found = await (engine.getMany?.(asked) ?? countFound(engine, asked));
+      assertCount(found, asked.length, "keys found");
+    }
+  });
+  return { opsPerSecond };
+};
 
 function countFound({ getSync }: Engine, keys: readonly string[]): number {
   let found = 0;
@@ -73,10 +61,11 @@ function countFound({ getSync }: Engine, keys: readonly string[]): number {
   return found;
 }
 
-function picker({ job, random }: PhaseContext, keys: ReadPhase["keys"]): () => number {
-  if (keys === "zipf") return scatteredZipf(job.keys, job.seed);
+function keyChunks({ job, keySpace, random }: PhaseContext, keys: KeyChoice) {
   const first = keys === "missing" ? job.keys : 0;
-  return () => first + random.nextInt(job.keys);
+  const draw =
+    keys === "zipf" ? scatteredZipf(job.keys, job.seed) : () => first + random.nextInt(job.keys);
+  return (): string[] => Array.from({ length: CHUNK_KEYS }, () => keySpace.key(draw()));
 }
 
 /** Reads everything once, so that caches hold as much as they can. */
@@ -86,34 +75,13 @@ async function readAll({ job, keySpace }: PhaseContext, engine: Engine): Promise
   }
 }
 
-/** @returns keys per second of the time spent in `work` */
-async function timed(
-  { keySpace }: PhaseContext,
-  pick: () => number,
-  seconds: number,
-  work: (keys: readonly string[]) => Promise<void>,
-): Promise<number> {
-  let elapsedMs = 0;
-  let count = 0;
-  while (elapsedMs < seconds * 1000) {
-    const keys = Array.from({ length: CHUNK_KEYS }, () => keySpace.key(pick()));
-    elapsedMs += await durationMs(() => work(keys));
-    count += keys.length;
-    await nextTurn();
-  }
-  return (count / elapsedMs) * 1000;
-}
-
 /** @returns the sum of the values' lengths */
 async function readChunk(engine: Engine, keys: readonly string[]): Promise<number> {
-  const { getSync, getAsync } = engine;
-  if (getSync !== undefined) {
-    let bytes = 0;
-    for (const key of keys) bytes += getSync(key)?.length ?? 0;
-    return bytes;
-  }
-  if (getAsync === undefined) throw new Error("the store has no read method");
-  return readConcurrently(getAsync, keys);
+  const { getSync } = engine;
+  if (getSync === undefined) return readConcurrently(engine, keys);
+  let bytes = 0;
+  for (const key of keys) bytes += getSync(key)?.length ?? 0;
+  return bytes;
 }
 
 async function awaitEach({ get }: Engine, keys: readonly string[]): Promise<number> {
@@ -122,27 +90,14 @@ async function awaitEach({ get }: Engine, keys: readonly string[]): Promise<numb
   return bytes;
 }
 
-function readConcurrently(
-  get: NonNullable<Engine["getAsync"]>,
-  keys: readonly string[],
-): Promise<number> {
-  return new Promise((resolve) => {
-    let bytes = 0;
-    let asked = 0;
-    let answered = 0;
-    const ask = (): void => {
-      const key = keys[asked];
-      if (key === undefined) return;
-      asked += 1;
-      get(key, (value) => {
-        bytes += value?.length ?? 0;
-        answered += 1;
-        if (answered === keys.length) resolve(bytes);
-        else ask();
-      });
-    };
-    for (let reader = 0; reader < ASYNC_READS; reader += 1) ask();
-  });
+async function readConcurrently({ get }: Engine, keys: readonly string[]): Promise<number> {
+  let bytes = 0;
+  const read = async (at: number): Promise<void> => {
+    const value = await get?.(pick(keys, at));
+    bytes += value?.length ?? 0;
+  };
+  await repeat(read, ASYNC_READS, keys.length);
+  return bytes;
 }
 
 const ROWS = 100;
@@ -159,20 +114,9 @@ export const runScan: PhaseRun = async (context) => {
   const scan = async () => assertCount(await engine.scan(start(), ROWS), ROWS, "rows");
   const firstMs = await durationMs(scan);
   await readAll(context, engine);
-  const run = async (seconds: number): Promise<number> => {
-    const startedAt = performance.now();
-    let rows = 0;
-    let now = startedAt;
-    for (; now - startedAt < seconds * 1000; now = performance.now()) {
-      await scan();
-      rows += ROWS;
-    }
-    return (rows / (now - startedAt)) * 1000;
-  };
-  await run(job.seconds * WARM_UP_SHARE);
-  const rowsPerSecond = await run(job.seconds);
-  await engine.close();
-  return { firstMs, rowsPerSecond };
+  await measure(scan, 1, job.seconds * WARM_UP_SHARE * 1000);
+  const { opsPerSecond } = await measure(scan, 1, job.seconds * 1000);
+  return { firstMs, rowsPerSecond: opsPerSecond * ROWS };
 };
 
 /** A record of Titan has this much beside its key and value. */
@@ -191,26 +135,17 @@ export const runReadFloor: PhaseRun = async (context) => {
     .map((path) => ({ descriptor: openSync(path, "r"), slots: statSync(path).size / size - 1 }))
     .filter(({ slots }) => slots >= 1);
   const into = Buffer.alloc(size);
-  const run = (seconds: number): number => {
-    let elapsedMs = 0;
-    let count = 0;
-    while (elapsedMs < seconds * 1000) {
-      const places = Array.from({ length: CHUNK_KEYS }, () => {
-        const file = files[random.nextInt(files.length)];
-        if (file === undefined) throw new Error("no data files to read");
-        return { descriptor: file.descriptor, at: size * random.nextInt(Math.floor(file.slots)) };
-      });
-      let bytes = 0;
-      const startedAt = performance.now();
-      for (const { descriptor, at } of places) bytes += readSync(descriptor, into, 0, size, at);
-      elapsedMs += performance.now() - startedAt;
-      assertCount(bytes, CHUNK_KEYS * size, "bytes read");
-      count += CHUNK_KEYS;
-    }
-    return (count / elapsedMs) * 1000;
-  };
-  run(job.seconds * WARM_UP_SHARE);
-  const opsPerSecond = run(job.seconds);
+  const nextPlaces = () =>
+    Array.from({ length: CHUNK_KEYS }, () => {
+      const file = files[random.nextInt(files.length)];
+      if (file === undefined) throw new Error("no data files to read");
+      return { descriptor: file.descriptor, at: size * random.nextInt(Math.floor(file.slots)) };
+    });
+  const opsPerSecond = await chunkRate(job, WARM_UP_SHARE, nextPlaces, (places) => {
+    let bytes = 0;
+    for (const { descriptor, at } of places) bytes += readSync(descriptor, into, 0, size, at);
+    assertCount(bytes, CHUNK_KEYS * size, "bytes read");
+  });
   for (const { descriptor } of files) closeSync(descriptor);
   return { opsPerSecond };
 };

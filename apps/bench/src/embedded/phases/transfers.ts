@@ -1,20 +1,17 @@
-import { Bank, type Contention, OPENING_BALANCE } from "../../bank.js";
-import { measure } from "../../cluster/load.js";
+import { Bank, OPENING_BALANCE } from "../../bank.js";
+import { measure } from "../../load.js";
 import type { PhaseRun } from "./phase.js";
 
 /** Callers that each make a transfer, wait until it is durable, and make the next. */
-export function transfers(callers: number, contention: Contention): PhaseRun {
-  return async ({ job, open }) => {
-    const engine = await open({ isDurable: true, callers, valueCacheBytes: undefined });
-    const { transfer } = engine;
-    if (transfer === undefined) throw new Error(`${job.store} has no transactions`);
-    const bank = new Bank(contention);
-    await engine.load(bank.keys.map((key) => ({ key, value: OPENING_BALANCE })));
-    const run = () => measure(() => bank.run(transfer), callers, job.seconds * 1000, 16);
-    await run();
-    const { opsPerSecond } = await run();
-    for (const [account, key] of bank.keys.entries()) bank.check(account, engine.getSync?.(key));
-    await engine.close();
-    return { opsPerSecond };
-  };
-}
+export const runTransfer: PhaseRun<"transfer"> = async ({ job, open }, { callers, contention }) => {
+  const engine = await open({ isDurable: true, callers, valueCacheBytes: undefined });
+  const { transfer } = engine;
+  if (transfer === undefined) throw new Error(`${job.store} has no transactions`);
+  const bank = new Bank(contention);
+  await engine.load(bank.keys.map((key) => ({ key, value: OPENING_BALANCE })));
+  const run = () => measure(() => bank.run(transfer), callers, job.seconds * 1000, 16);
+  await run();
+  const { opsPerSecond } = await run();
+  for (const [account, key] of bank.keys.entries()) bank.check(account, engine.getSync?.(key));
+  return { opsPerSecond };
+};

@@ -1,5 +1,6 @@
 /** Bulk loads, durable puts, removals, and the space that overwriting leaves. */
 
+import { measure, pick } from "../../load.js";
 import { allocatedBytes } from "../disk.js";
 import { type Engine, isPeer } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
@@ -16,7 +17,6 @@ export const runLoad: PhaseRun = async (context) => {
   const engine = await context.open();
   const elapsedMs = await loadKeys(context, engine, (number) => number);
   const syncMs = await durationMs(() => engine.sync());
-  await engine.close();
   return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000 };
 };
 
@@ -25,7 +25,7 @@ export const runLoad: PhaseRun = async (context) => {
  * @param order a permutation of [0, keys)
  * @returns the time that the store took, in ms
  */
-export async function loadKeys(
+async function loadKeys(
   { job, keySpace }: PhaseContext,
   engine: Engine,
   order: (index: number) => number,
@@ -37,55 +37,42 @@ export async function loadKeys(
   for (let first = 0; first < job.keys; first += step) {
     const puts = Array.from({ length: Math.min(step, job.keys - first) }, (_, index) => {
       const number = order(first + index);
-      return {
-        key: keySpace.key(number),
-        value: values[number % values.length] ?? Buffer.alloc(0),
-      };
+      return { key: keySpace.key(number), value: pick(values, number) };
     });
     elapsedMs += await durationMs(() => engine.load(puts));
   }
   return elapsedMs;
 }
 
+/** Writes all keys `passes` times, each time in another order, which leaves garbage to collect. */
+export async function overwrite(context: PhaseContext, engine: Engine, passes: number) {
+  const { keys } = context.job;
+  const stride = coprimeTo(keys);
+  for (let pass = 0; pass < passes; pass += 1) {
+    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % keys);
+  }
+}
+
 /** Keys made before the clock starts; more are made as needed. */
 const READY_KEYS = 500_000;
 
 /** Callers that each put a fresh key, wait until it is durable, and put the next. */
-export function durablePut(callers: number): PhaseRun {
-  return async (context) => {
-    const { job } = context;
-    const engine = await context.open({ isDurable: true, callers });
-    const nextKey = keySource(context);
-    const values = createValues(job.seed, job.valueBytes);
-    const empty = Buffer.alloc(0);
-    const run = async (seconds: number): Promise<number> => {
-      const startedAt = performance.now();
-      const end = startedAt + seconds * 1000;
-      let puts = 0;
-      const caller = async (): Promise<void> => {
-        while (performance.now() < end) {
-          await engine.put(nextKey(), values[puts % values.length] ?? empty);
-          puts += 1;
-        }
-      };
-      await Promise.all(Array.from({ length: callers }, caller));
-      return (puts / (performance.now() - startedAt)) * 1000;
-    };
-    await run(job.seconds / 4);
-    const opsPerSecond = await run(job.seconds);
-    await engine.close();
-    return { opsPerSecond };
-  };
-}
-
-function keySource({ keySpace }: PhaseContext): () => string {
+export const runDurablePut: PhaseRun<"durable-put"> = async (
+  { job, keySpace, open },
+  { callers },
+) => {
+  const engine = await open({ isDurable: true, callers });
   const ready = keySpace.keys(0, READY_KEYS);
+  const values = createValues(job.seed, job.valueBytes);
   let next = 0;
-  return () => {
+  const put = (sequence: number) => {
     const number = next++;
-    return ready[number] ?? keySpace.key(number);
+    return engine.put(ready[number] ?? keySpace.key(number), pick(values, sequence));
   };
-}
+  await measure(put, callers, (job.seconds * 1000) / 4, 16);
+  const { opsPerSecond } = await measure(put, callers, job.seconds * 1000, 16);
+  return { opsPerSecond };
+};
 
 /** Slow stores need not remove everything: measurements last at most so many times `seconds`. */
 const LIMIT_FACTOR = 4;
@@ -106,7 +93,6 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
     removed += count;
   }
   elapsedMs += await durationMs(() => engine.sync());
-  await engine.close();
   return { opsPerSecond: (removed / elapsedMs) * 1000 };
 };
 
@@ -119,10 +105,7 @@ const OVERWRITES = 5;
 export const runSpace: PhaseRun = async (context) => {
   const { job } = context;
   const engine = await context.open();
-  const stride = coprimeTo(job.keys);
-  for (let pass = 0; pass <= OVERWRITES; pass += 1) {
-    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
-  }
+  await overwrite(context, engine, 1 + OVERWRITES);
   await engine.compact();
   await engine.close();
   const closedBytes = await allocatedBytes(job.directory);

@@ -1,13 +1,20 @@
 /** Child processes that end with the benchmark, and workers that answer its orders. */
-import { type ChildProcess, fork } from "node:child_process";
+
+import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
+import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
-import { ROOT } from "../../checkout.js";
+import { text } from "node:stream/consumers";
+import { ROOT } from "./checkout.js";
+
+/** The slowest peer takes minutes to load ten million keys. */
+const JOB_TIMEOUT_MS = 60 * 60_000;
 
 /** Makes sure that `child` does not outlive this process. `close` kills it and waits for its end. */
 export function adopt(child: ChildProcess): { close: () => Promise<unknown> } {
   const kill = (): unknown => child.kill("SIGKILL");
-  process.setMaxListeners(0).once("exit", kill);
+  // The child must stop writing before its data directory is removed.
+  process.setMaxListeners(0).prependOnceListener("exit", kill);
   const ended = once(child, "exit").finally(() => process.off("exit", kill));
   return {
     close: () => {
@@ -15,6 +22,19 @@ export function adopt(child: ChildProcess): { close: () => Promise<unknown> } {
       return ended;
     },
   };
+}
+
+/** Runs a script with `job` as its argument, and returns the lines of JSON that it printed. */
+export async function runJob(script: string, job: object, nodeFlags: string[] = []) {
+  const child = spawn(process.execPath, [...nodeFlags, script, JSON.stringify(job)], {
+    stdio: ["ignore", "pipe", "inherit"],
+    timeout: JOB_TIMEOUT_MS,
+  });
+  adopt(child);
+  const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  const lines = output.split("\n").slice(0, -1);
+  const results = lines.map((line): unknown => JSON.parse(line));
+  return { results, ending: `the process exited with ${signal ?? code}` };
 }
 
 /** A worker sets itself up by its start function, which returns how it answers orders. */
@@ -63,4 +83,10 @@ export function serve(start: Start): void {
       (error: Error) => process.send?.({ error: error.stack }),
     );
   });
+}
+
+/** Listens on a free loopback port, and returns it. */
+export async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
 }

@@ -1,6 +1,6 @@
 /** Ways to put load on a store, and the keys that it is made of. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ascending, quantile } from "../figures.js";
+import { ascending, quantile } from "./figures.js";
 
 export const VALUE = Buffer.alloc(100, "v");
 export const KEYS: readonly Buffer[] = Array.from({ length: 3_000 }, (_, at) => keyOf(at, 3_000));
@@ -36,6 +36,13 @@ export function worksOf(store: Store): Readonly<Record<"put" | "get" | "mix", Ca
   const put: Call = (sequence) => store.put(pick(KEYS, sequence), VALUE);
   const get: Call = (sequence) => store.get(pick(KEYS, sequence));
   return { put, get, mix: (sequence) => (sequence % 20 === 0 ? put : get)(sequence) };
+}
+
+/** Each kind of work with each number of callers. */
+export function loadsOf<Work extends string>(works: readonly Work[], callerCounts: number[]) {
+  return works.flatMap((work) =>
+    callerCounts.map((callers) => ({ work, callers, name: `${work} ${callers}` })),
+  );
 }
 
 /** Makes `count` calls, `callers` at a time. */
