@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import type { FileSystem } from "@titan/platform";
+import type { FileHandle } from "@titan/platform";
 import type { FileCipher } from "./encryption/file-cipher.js";
 import { openContents, type ReadableFile } from "./encryption/sealed-file.js";
 import type { DataFileHeader } from "./format/data-file-header.js";
@@ -11,7 +11,6 @@ import {
   readHintEntry,
 } from "./format/hint-format.js";
 import { BLOCK_HEADER_BYTES, packedBytes, unpackBlock } from "./format/hint-packing.js";
-import { openIfPresent } from "./unreadable-blocks.js";
 
 const CHUNK_BYTES = 256 * 1024;
 
@@ -47,16 +46,14 @@ export class HintCursor {
   }
 
   /**
-   * Checks the file's checksums and moves to its first entry.
+   * Checks the file's checksums and moves to its first entry. It takes over the handle.
    * @returns a string saying why the hint is of no use; `undefined` when there is none
    */
   static async open(
-    fileSystem: FileSystem,
-    path: string,
+    file: FileHandle | undefined,
     about: HintedFile,
     dataFileBytes: number,
   ): Promise<HintCursor | string | undefined> {
-    const file = await openIfPresent(fileSystem, path);
     if (file === undefined) return undefined;
     let isKeptOpen = false;
     try {
@@ -80,6 +77,11 @@ export class HintCursor {
     } finally {
       if (!isKeptOpen) await file.close();
     }
+  }
+
+  /** The memory that the entry lies in. It begins with an entry, and is never changed. */
+  get chunk(): Buffer {
+    return this.#buffer;
   }
 
   /** The key of the entry; valid until {@link HintCursor.next}. */

@@ -8,7 +8,7 @@ interface Releasable {
 }
 
 /** A snapshot's state. It must not refer to the snapshot, or that would never be collected. */
-interface Entry {
+export interface Entry {
   readonly sequence: number;
   isOfScan: boolean;
   isOpen: boolean;
@@ -43,7 +43,7 @@ export class SnapshotRegistry {
   }
 
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` when no open scan can be ended instead */
-  open(sequence: number): KeydirSnapshot {
+  open<T extends KeydirSnapshot>(sequence: number, create: (entry: Entry) => T): T {
     if (this.size >= this.#maxSnapshots && !this.#giveUpIdlest()) {
       throw new BitcaskError({
         code: "BITCASK_TOO_MANY_SNAPSHOTS",
@@ -64,7 +64,7 @@ export class SnapshotRegistry {
     this.#last = entry;
     this.size += 1;
     this.#refresh();
-    const snapshot = new KeydirSnapshot(entry, this);
+    const snapshot = create(entry);
     this.#leaked.register(snapshot, entry, entry);
     return snapshot;
   }

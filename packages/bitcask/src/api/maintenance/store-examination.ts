@@ -212,7 +212,7 @@ async function examineFile(
     const secrets = await secretsOf(context, handle, member, storeId, keys);
     const { salt, cipher } = secrets;
     const about = { fileId: member.id, storeId, salt, cipher };
-    hint = await HintCursor.open(fileSystem, hintPath, about, member.size);
+    hint = await HintCursor.open(await openIfPresent(fileSystem, hintPath), about, member.size);
     // A writer in another process may have written a newer hint, of a file that is longer by now.
     if (hint === COVERS_MORE && member.listed?.isSealed === false) hint = undefined;
     const cursor = typeof hint === "object" ? hint : undefined;

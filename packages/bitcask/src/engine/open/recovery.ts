@@ -15,7 +15,6 @@ import type { FileSet } from "../../files/file-set.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
-import { readHintFile } from "../../files/hint-file.js";
 import { endOfContent } from "../../files/record-scanner.js";
 import {
   createKeyIndex,
@@ -23,13 +22,18 @@ import {
   loadDiskIndex,
 } from "../../index/create-key-index.js";
 import type { KeyIndex } from "../../index/key-index.js";
-import { type FileScan, type HintReceiver, loadHint } from "../../index/load/file-loader.js";
+import {
+  type FileScan,
+  type HintReceiver,
+  loadHint,
+  readHint,
+} from "../../index/load/file-loader.js";
 import { IndexLoader } from "../../index/load/index-loader.js";
 import type { LoadTarget, RecordSink } from "../../index/load/record-sink.js";
 import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IgnoredFile, OpenReport } from "../../model/stats.js";
-import { readFailure, writeFailure } from "../../model/system/io-errors.js";
+import { readFailure, readFault, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { canReplay, ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
@@ -272,14 +276,11 @@ export class Recovery {
   async #loadHintOf(loader: RecordSink & HintReceiver, file: DataFile): Promise<number> {
     const path = this.#fileSystem.join(this.#target.directory, hintFileName(file.id));
     const { storeId } = this.#manifest;
-    const hint = await readHintFile(this.#fileSystem, path, file, storeId, this.#slices);
-    if (hint === undefined) return DATA_HEADER_BYTES;
-    const fault =
-      typeof hint === "string" ? hint : await this.#slices.run(loadHint(loader, file, hint));
-    if (fault !== undefined || typeof hint === "string") {
-      this.#ignoreHint(path, fault ?? "unusable");
-      return DATA_HEADER_BYTES;
-    }
+    const reading = readHint(this.#fileSystem, path, file, storeId, this.#slices);
+    const hint = await reading.catch(readFault);
+    if (typeof hint === "string") this.#ignoreHint(path, hint);
+    if (typeof hint !== "object") return DATA_HEADER_BYTES;
+    await this.#slices.run(loadHint(loader, file, hint));
     loader.hintEntriesLoaded += hint.entryCount;
     file.hintedBytes = hint.coveredBytes;
     return hint.coveredBytes;

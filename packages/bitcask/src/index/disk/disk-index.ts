@@ -266,10 +266,11 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   }
 
   snapshot(): DiskSnapshot {
-    const registered = this.#snapshots.open(this.#highestSequence);
-    const { active, frozen, changes } = this;
-    const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
-    return new DiskSnapshot(registered, layers, this.pinned);
+    return this.#snapshots.open(this.#highestSequence, (entry) => {
+      const { active, frozen, changes } = this;
+      const layers = { active, epoch: active.endEpoch(), frozen, runs: this.tree.current, changes };
+      return new DiskSnapshot(entry, this.#snapshots, layers, this.pinned);
+    });
   }
 
   assertOrdered(): void {

@@ -1,5 +1,9 @@
-import type { IndexSnapshot } from "../key-index.js";
-import { snapshotGone } from "../snapshot-registry.js";
+import {
+  type Entry,
+  KeydirSnapshot,
+  type SnapshotRegistry,
+  snapshotGone,
+} from "../snapshot-registry.js";
 import { Memtable } from "./memtable.js";
 import type { Layers, PinnedLayers, View } from "./pinned-layers.js";
 
@@ -26,14 +30,13 @@ class Pins {
   }
 }
 
-export class DiskSnapshot implements IndexSnapshot {
-  readonly #registered: IndexSnapshot;
+export class DiskSnapshot extends KeydirSnapshot {
   readonly #pins: Pins;
 
-  constructor(registered: IndexSnapshot, layers: Layers, pinned: PinnedLayers) {
-    this.#registered = registered;
+  constructor(entry: Entry, registry: SnapshotRegistry, layers: Layers, pinned: PinnedLayers) {
+    super(entry, registry);
     this.#pins = new Pins(layers, pinned);
-    registered.releaseWith(this.#pins);
+    super.releaseWith(this.#pins);
   }
 
   /** @throws BitcaskError `BITCASK_SNAPSHOT_GONE` */
@@ -48,27 +51,7 @@ export class DiskSnapshot implements IndexSnapshot {
     return this.view().layers as Layers;
   }
 
-  get sequence(): number {
-    return this.#registered.sequence;
-  }
-
-  get isOpen(): boolean {
-    return this.#registered.isOpen;
-  }
-
-  markAsScan(): void {
-    this.#registered.markAsScan();
-  }
-
-  releaseWith(companion: { release(): void }): void {
+  override releaseWith(companion: { release(): void }): void {
     this.#pins.companion = companion;
-  }
-
-  touch(): void {
-    this.#registered.touch();
-  }
-
-  release(): void {
-    this.#registered.release();
   }
 }

@@ -6,6 +6,7 @@ import { hintedRecordSize } from "../../files/format/hint-format.js";
 import { TOMBSTONE } from "../../files/format/record-format.js";
 import type { RunLayout } from "../../files/format/run-format.js";
 import { HintCursor } from "../../files/hint-cursor.js";
+import { openIfPresent } from "../../files/unreadable-blocks.js";
 import type { IgnoredFile } from "../../model/stats.js";
 import { readFault } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
@@ -34,7 +35,7 @@ interface RebuiltIndex extends RecordSink {
 }
 
 /** The last rebuild of each memory budget. Stores that share a budget take turns. */
-const lastRebuilds = new WeakMap<object, Promise<unknown>>();
+const lastRebuilds = new WeakMap<object, Promise<void>>();
 
 /** Also recomputes the counters of each data file. After a failure, it removes what it wrote. */
 export function rebuildIndex(
@@ -46,8 +47,10 @@ export function rebuildIndex(
   const run = (): Promise<RebuiltIndex> =>
     new Rebuild(target, storeId, runFiles, sortLimits(runFiles, memory.maxBytes)).run();
   if (target.files.totalBytes === 0) return run();
-  const rebuilt = lastRebuilds.get(memory)?.then(run, run) ?? run();
-  lastRebuilds.set(memory, rebuilt);
+  const rebuilt = lastRebuilds.get(memory)?.then(run) ?? run();
+  // The budget may outlive the store, so it must keep neither the result nor the error.
+  const ignore = (): void => undefined;
+  lastRebuilds.set(memory, rebuilt.then(ignore, ignore));
   return rebuilt;
 }
 
@@ -129,7 +132,8 @@ class Rebuild extends RecordSink implements RebuiltIndex {
   /** @returns why the hint cannot be used, if there is one */
   async #readHint(file: DataFile, path: string): Promise<string | undefined> {
     const about = { fileId: file.id, storeId: this.#storeId, salt: file.salt, cipher: file.cipher };
-    const hint = await HintCursor.open(this.#target.options.fileSystem, path, about, file.size);
+    const handle = await openIfPresent(this.#target.options.fileSystem, path);
+    const hint = await HintCursor.open(handle, about, file.size);
     if (typeof hint !== "object") return hint;
     const { entry, header } = hint;
     try {

@@ -8,12 +8,13 @@
  * first bad checksum can cut acknowledged data).
  */
 
-import type { FileHandle } from "@titan/platform";
+import type { FileHandle, FileSystem } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import {
   createHintEntry,
   type HintEntry,
+  type HintHeader,
   hintedRecordSize,
   readHintEntry,
 } from "../../files/format/hint-format.js";
@@ -25,7 +26,7 @@ import {
   syncedBefore,
   TIME_FLOOR_BYTES,
 } from "../../files/format/record-format.js";
-import type { LoadedHint } from "../../files/hint-file.js";
+import { HintCursor } from "../../files/hint-cursor.js";
 import {
   type ByteRange,
   findWitness,
@@ -74,21 +75,53 @@ const ENTRIES_PER_STEP = 512;
 /** Bytes scanned between two checks whether the event loop needs a turn. */
 const SCANNED_PER_STEP = 16 * 1024;
 
-/** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
+interface CheckedHint extends HintHeader {
+  /** The entries. One that a chunk cuts off begins the next chunk. */
+  readonly chunks: readonly Buffer[];
+}
+
+/**
+ * A hint is used whole or not at all, so it is looked through before the first entry counts.
+ * @returns a string saying why it is of no use; `undefined` when there is none
+ */
+export async function readHint(
+  fileSystem: FileSystem,
+  path: string,
+  file: DataFile,
+  storeId: string,
+  slices: WorkSlices,
+): Promise<CheckedHint | string | undefined> {
+  if ((await fileSystem.stat(path)) === undefined) return undefined;
+  const about = { fileId: file.id, storeId, salt: file.salt, cipher: file.cipher };
+  const hint = await HintCursor.open(await fileSystem.open(path, "read"), about, file.size);
+  if (typeof hint !== "object") return hint;
+  return slices.run(checkEntries(hint, file)).finally(() => hint.close());
+}
+
+function* checkEntries(hint: HintCursor, file: DataFile): Generator<void, CheckedHint | string> {
+  const { entry, header } = hint;
+  const chunks: Buffer[] = [];
+  for (let count = 1; !hint.isAtEnd; hint.next(), count++) {
+    const fault = hintEntryFault(entry, header.coveredBytes, file);
+    if (fault !== undefined) return fault;
+    if (hint.chunk !== chunks[chunks.length - 1]) chunks.push(hint.chunk);
+    if (count % ENTRIES_PER_STEP === 0) yield;
+  }
+  return hint.fault ?? { ...header, chunks };
+}
+
+/** Loads every entry of a hint, in steps. */
 export function* loadHint(
   loader: HintReceiver,
   file: DataFile,
-  hint: LoadedHint,
-): Generator<void, string | undefined> {
-  const fault = yield* checkEntries(hint, file);
-  if (fault !== undefined) return fault;
+  hint: CheckedHint,
+): Generator<void> {
   const entry = createHintEntry();
   const key = new KeySlice();
   let count = 0;
   if (loader.keys !== undefined) yield* loader.keys.expecting(hint.entryCount);
   for (const entries of hint.chunks) {
-    for (let at = 0; at < entries.length; at = entry.end) {
-      readHintEntry(entries, at, entry);
+    for (let at = 0; readHintEntry(entries, at, entry); at = entry.end) {
       const { flags, sequence, expiresAt, position } = entry;
       const recordSize = hintedRecordSize(entry);
       key.set(entries, entry.keyStart, entry.keySize);
@@ -98,25 +131,6 @@ export function* loadHint(
     loader.flush?.();
     if (loader.applying !== undefined) yield* loader.applying();
   }
-  return undefined;
-}
-
-/** A hint is used whole or not at all, so it is looked through before the first entry counts. */
-function* checkEntries(
-  { chunks, entryCount, coveredBytes }: LoadedHint,
-  file: DataFile,
-): Generator<void, string | undefined> {
-  const entry = createHintEntry();
-  let count = 0;
-  for (const entries of chunks) {
-    for (let at = 0; at < entries.length; at = entry.end) {
-      if (!readHintEntry(entries, at, entry)) return "an entry is truncated";
-      const fault = hintEntryFault(entry, coveredBytes, file);
-      if (fault !== undefined) return fault;
-      if (++count % ENTRIES_PER_STEP === 0) yield;
-    }
-  }
-  return count === entryCount ? undefined : "wrong number of entries";
 }
 
 /** Why an entry cannot describe a record of `file`; `undefined` if it can. */

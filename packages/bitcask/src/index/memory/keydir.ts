@@ -28,7 +28,7 @@ import {
   type Location,
   type RecordPlace,
 } from "../location.js";
-import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "../snapshot-registry.js";
+import { KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "../snapshot-registry.js";
 import { FrozenTables } from "../tables/frozen-tables.js";
 import type { HashIndex } from "../tables/hash-index.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
@@ -258,7 +258,10 @@ export class Keydir implements MemoryIndex {
 
   snapshot(): KeydirSnapshot {
     this.#refuseWhileLoading();
-    return this.#snapshots.open(this.#highest);
+    return this.#snapshots.open(
+      this.#highest,
+      (entry) => new KeydirSnapshot(entry, this.#snapshots),
+    );
   }
 
   assertOrdered(): KeyOrder {
