@@ -25,7 +25,7 @@ export class DiskError extends Error {
 /** Calls fail with a {@link DiskError}. Directories are never moved or removed. */
 export class MemoryDisk {
   readonly #tree = new DirectoryTree({
-    createFile: (inode) => new MemoryFile(inode),
+    createFile: (inode) => new DiskFile(inode),
     createError: (code, path) => new DiskError(code, path),
   });
 
@@ -83,7 +83,13 @@ export class MemoryDisk {
   }
 }
 
-export class MemoryFile extends SharedFile {
+/** What users see of a file. The rest of the platform's class is not part of this package's API. */
+export type MemoryFile = Pick<
+  DiskFile,
+  "size" | "isDirty" | "read" | "write" | "beginSync" | "endSync" | "failSync" | "rot" | "cutPower"
+>;
+
+export class DiskFile extends SharedFile {
   /** @returns the number of the last write that a sync which begins now covers */
   beginSync(): number {
     return this.ordinal;

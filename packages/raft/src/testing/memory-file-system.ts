@@ -16,7 +16,7 @@ import {
   SECTOR_BYTES,
 } from "@titan/platform/testing";
 import type { Clock, FileHandle, FileStat, FileSystem, OpenMode } from "../wal/ports.js";
-import { DiskError, MemoryDisk, type MemoryFile } from "./memory-disk.js";
+import { DiskError, type DiskFile, MemoryDisk } from "./memory-disk.js";
 
 /** A call of the file system. */
 export interface DiskOperation {
@@ -162,17 +162,17 @@ export class MemoryFileSystem implements FileSystem {
   #open(path: string, mode: OpenMode): FileHandle {
     const isNew = mode === "create-exclusive";
     const file = isNew ? this.disk.create(path) : this.disk.file(path);
-    return new FatedHandle(this, file, path, mode !== "read");
+    return new FatedHandle(this, file as DiskFile, path, mode !== "read");
   }
 }
 
 /** The platform's handle, but a sync ends well after a close, and fails sector by sector. */
 class FatedHandle extends MemoryFileHandle {
   readonly #fileSystem: MemoryFileSystem;
-  readonly #file: MemoryFile;
+  readonly #file: DiskFile;
   readonly #sync: DiskOperation;
 
-  constructor(fileSystem: MemoryFileSystem, file: MemoryFile, path: string, isWritable: boolean) {
+  constructor(fileSystem: MemoryFileSystem, file: DiskFile, path: string, isWritable: boolean) {
     super(ownerOf(fileSystem), file, path, isWritable);
     this.#fileSystem = fileSystem;
     this.#file = file;
