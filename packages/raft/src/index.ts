@@ -39,7 +39,6 @@ export type { HostStatus, RaftHostDeps } from "./host/raft-host.js";
 export { RaftHost } from "./host/raft-host.js";
 export type {
   ApplyResults,
-  AsyncSnapshotMachine,
   Command,
   InMemoryStateMachine,
   OnDiskStateMachine,

@@ -3,7 +3,7 @@
  * same result and hold the same records, and all maps must be of one cluster.
  */
 import { crc32 } from "node:zlib";
-import type { ApplyResults, AsyncSnapshotMachine, Command, StateMachine } from "@titan/raft";
+import type { ApplyResults, Command, StateMachine } from "@titan/raft";
 import type { SimCluster } from "./sim-cluster.js";
 import type { SimNode } from "./sim-node.js";
 
@@ -49,7 +49,7 @@ export class ReplicaChecker {
     this.#cluster = cluster;
   }
 
-  watch(node: SimNode, group: number, machine: StateMachine | AsyncSnapshotMachine): void {
+  watch(node: SimNode, group: number, machine: StateMachine): void {
     node.stateMachines.set(group, machine);
     const apply = machine.apply.bind(machine);
     machine.apply = (commands: readonly Command[]) => {

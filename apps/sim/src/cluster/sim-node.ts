@@ -1,7 +1,7 @@
 /** A node on its machine, under a supervisor that starts it again whenever it ends by itself. */
 import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
-import type { AsyncSnapshotMachine, RaftHost, StateMachine } from "@titan/raft";
+import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
 import { renderDetails } from "../history.js";
 import { NODES } from "./release.js";
@@ -43,7 +43,7 @@ export class SimNode {
   startedMs = 0;
   running: RunningNode | undefined;
   raft: RaftHost | undefined;
-  readonly stateMachines = new Map<number, StateMachine | AsyncSnapshotMachine>();
+  readonly stateMachines = new Map<number, StateMachine>();
   #stopping = new AbortController();
   #holds = 0;
 

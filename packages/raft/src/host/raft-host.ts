@@ -17,7 +17,6 @@ import { assertFits, type RaftHostOptions, resolveHostOptions } from "./options.
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { RaftGroup } from "./raft-group.js";
 import { SnapshotFiles } from "./snapshot/snapshot-files.js";
-import type { AsyncSnapshotMachine, StateMachine } from "./state-machine.js";
 
 export interface RaftHostDeps {
   /** This host's id in all of its groups: unique for the life of the cluster, never reused. */
@@ -110,14 +109,9 @@ export class RaftHost {
    *   `RAFT_HOST_FILES_FAILED`, `RAFT_HOST_APPLY_FAILED`; RaftError `RAFT_INVARIANT` if the stored
    *   state contradicts itself; TypeError or RangeError for a wrong argument
    */
-  async openGroup(
-    given: Omit<GroupInit, "stateMachine"> & {
-      readonly stateMachine: StateMachine | AsyncSnapshotMachine;
-    },
-  ): Promise<RaftGroup> {
+  async openGroup(given: GroupInit): Promise<RaftGroup> {
     this.#assertUsable();
-    // `StateCapture` awaits the result of `snapshot`.
-    const init = checkGroupInit(given as GroupInit, this.#engine.log);
+    const init = checkGroupInit(given, this.#engine.log);
     const { group: id } = init;
     if (this.#handles.has(id) || this.#changing.has(id)) {
       const message = `group ${id} is already open`;

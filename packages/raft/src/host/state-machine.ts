@@ -46,11 +46,6 @@ export interface InMemoryStateMachine {
   close?(): Promise<void>;
 }
 
-/** An {@link InMemoryStateMachine} whose `snapshot` is an async function. Commands wait for it. */
-export interface AsyncSnapshotMachine extends Omit<InMemoryStateMachine, "snapshot"> {
-  snapshot(): Promise<SnapshotChunks>;
-}
-
 /** A snapshot of a state machine on disk. */
 export interface TakenSnapshot {
   /** Every command up to here is in it, and none after. */
