@@ -1,5 +1,5 @@
 /** What routing sees of the cluster, and whom it asks about a shard in which order. */
-import type { ClusterMap } from "../model/map/cluster-map.js";
+import { type ClusterMap, holdersOf } from "../model/map/cluster-map.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
 import { LeaderlessWaits } from "./leaderless-waits.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
@@ -81,9 +81,7 @@ export class ShardRoutes {
     const place = this.#view.map.shards[shard];
     if (place === undefined) return undefined;
     const isHere = this.#view.replica(shard) !== undefined;
-    const holders =
-      place.move?.add === undefined ? place.replicas : [...place.replicas, place.move.add];
-    const askable = holders.filter((node) => !tried.nodes.has(node));
+    const askable = holdersOf(place).filter((node) => !tried.nodes.has(node));
     const reachable = askable.find((node) => this.#isAskable(node, isHere, tried));
     return reachable ?? askable.find((node) => node !== this.#view.nodeNumber);
   }

@@ -94,30 +94,20 @@ interface NodeDeps {
   readonly signal: AbortSignal;
 }
 
-/** What was opened so far, in the order in which it is closed. */
-class Opened {
-  readonly #closers: (() => Promise<unknown>)[] = [];
-
-  add(close: () => Promise<unknown>): void {
-    this.#closers.unshift(close);
-  }
-
-  /** Undoes a failed start. Errors are ignored, so that the reason of the failure is reported. */
-  async close(): Promise<void> {
-    for (const close of this.#closers) await close().catch(() => undefined);
-  }
-}
+/** What was opened so far, as the functions that close it. */
+type Opened = (() => Promise<unknown>)[];
 
 /**
  * Makes the node part of a cluster, and serves.
  * @throws NodeError
  */
 export async function runNode(settings: Settings, deps: NodeDeps): Promise<RunningNode> {
-  const opened = new Opened();
+  const opened: Opened = [];
   try {
     return await holdProcess(start(settings, deps, opened));
   } catch (error) {
-    await holdProcess(opened.close());
+    // Errors in closing are ignored, so that the reason of the failure is reported.
+    for (const close of opened.toReversed()) await holdProcess(close()).catch(() => undefined);
     throw toNodeError(error, settings.dataDir) ?? error;
   }
 }
@@ -145,7 +135,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   };
   const node = new RunningNode({ ...local, logger, cluster, gate, left, closeLog });
   // The node may lead by now, so from here on a stop has to be a graceful one.
-  opened.add(() => node.close());
+  opened.push(() => node.close());
   await whenReady(cluster, guard, local.failure, signal);
   front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
@@ -162,12 +152,12 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const { logger } = deps;
   const { clock, random } = deps.ports;
   const tls = await openTls(given, { clock, logger: logger.of("tls") });
-  opened.add(async () => tls?.close());
+  opened.push(async () => tls?.close());
   const monitoring = await openMonitoring(given, { clock, logger, tls });
-  opened.add(async () => monitoring?.close());
+  opened.push(async () => monitoring?.close());
   const dialer = createDialer(tls);
   const data = await openData(given, loggingAs("store", deps));
-  opened.add(() => data.close());
+  opened.push(() => data.close());
   const { path: dataDir, directory, log, ports } = data;
   // The identity is read again, since only now the lock keeps other writers out.
   const found = await directory.read();
@@ -178,13 +168,13 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
   const raftPort = await reservePort(raftListenAddress(settings));
-  opened.add(() => raftPort.release());
+  opened.push(() => raftPort.release());
   const parts = { access, failure, identity, dialer, tls, raftPort };
   const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
   await front.listen();
-  opened.add(() => front.server.close(0));
+  opened.push(() => front.server.close(0));
   await front.openConsole();
-  opened.add(async () => front.webConsole?.close());
+  opened.push(async () => front.webConsole?.close());
   const { self } = front;
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
@@ -212,7 +202,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
   };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
   const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));
-  opened.add(() => sync.close());
+  opened.push(() => sync.close());
   const { left, onLeft } = departure(directory, logger);
   const guard = new IdentityGuard({ ...outside, directory, failure, self });
   const cluster = await openCluster({
@@ -229,7 +219,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
     onLeft,
     onForeignCaller: () => guard.noteForeignCaller(),
   });
-  opened.add(() => cluster.close());
+  opened.push(() => cluster.close());
   guard.start(cluster, entered.holding);
   front.onHello = (request) => guard.hear(request);
   return { cluster, sync, left, guard };

@@ -51,23 +51,16 @@ export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
   }
 }
 
-class BatchMeter {
-  readonly #limits: KvLimits;
-  #bytes = 0;
+/** Counts bytes towards the limit of one batch. @throws KvError `BATCH_TOO_LARGE` */
+type BatchMeter = (bytes: number) => void;
 
-  constructor(limits: KvLimits, operations: number) {
-    this.#limits = limits;
-    if (operations > limits.batchOperations) {
-      throw batchTooLarge("operations", operations, limits.batchOperations);
-    }
-  }
-
-  add(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes > this.#limits.batchBytes) {
-      throw batchTooLarge("bytes", this.#bytes, this.#limits.batchBytes);
-    }
-  }
+function batchMeter({ batchOperations, batchBytes }: KvLimits, operations: number): BatchMeter {
+  if (operations > batchOperations) throw batchTooLarge("operations", operations, batchOperations);
+  let total = 0;
+  return (bytes) => {
+    total += bytes;
+    if (total > batchBytes) throw batchTooLarge("bytes", total, batchBytes);
+  };
 }
 
 function tooLarge(
@@ -119,7 +112,7 @@ export function checkPut(
 }
 
 export function checkBatch(operations: readonly WriteOperation[], limits: KvLimits): void {
-  checkWrites(operations, limits, new BatchMeter(limits, operations.length));
+  checkWrites(operations, limits, batchMeter(limits, operations.length));
 }
 
 export function checkCommit({ reads, ranges, operations }: Commit, limits: KvLimits): void {
@@ -128,13 +121,13 @@ export function checkCommit({ reads, ranges, operations }: Commit, limits: KvLim
     throw invalidField("ranges.entries", "has a revision of 0");
   }
   const keys = [...reads, ...entries].map(({ key }) => key);
-  const meter = new BatchMeter(limits, keys.length + ranges.length + operations.length);
+  const meter = batchMeter(limits, keys.length + ranges.length + operations.length);
   checkReads(keys, ranges, limits, meter);
   checkWrites(operations, limits, meter);
 }
 
 export function checkConsistentRead({ keys, ranges }: ConsistentRead, limits: KvLimits): void {
-  checkReads(keys, ranges, limits, new BatchMeter(limits, keys.length + ranges.length));
+  checkReads(keys, ranges, limits, batchMeter(limits, keys.length + ranges.length));
 }
 
 /** Ranges are copied to each of their shards and may overlap, which multiplies a request's size. */
@@ -152,11 +145,11 @@ function checkReads(
 ): void {
   for (const key of keys) {
     checkKey(key, limits);
-    meter.add(key.length);
+    meter(key.length);
   }
   for (const { prefix, start, end } of ranges) {
     // A prefix becomes two bounds.
-    meter.add(2 * prefix.length + start.length + end.length);
+    meter(2 * prefix.length + start.length + end.length);
   }
 }
 
@@ -168,26 +161,26 @@ function checkWrites(
   for (const operation of operations) {
     if (operation.type === "put") {
       checkPut(operation, limits);
-      meter.add(operation.key.length + operation.value.length);
+      meter(operation.key.length + operation.value.length);
     } else {
       checkKey(operation.key, limits);
-      meter.add(operation.key.length);
+      meter(operation.key.length);
     }
   }
 }
 
 export function checkTxn({ compares, then, otherwise }: Txn, limits: KvLimits): void {
-  const meter = new BatchMeter(limits, compares.length + then.length + otherwise.length);
+  const meter = batchMeter(limits, compares.length + then.length + otherwise.length);
   for (const compare of compares) {
     checkKey(compare.key, limits);
-    meter.add(compare.key.length + (compare.type === "value" ? compare.value.length : 0));
+    meter(compare.key.length + (compare.type === "value" ? compare.value.length : 0));
   }
   for (const operation of [...then, ...otherwise]) {
     checkKey(operation.key, limits);
-    meter.add(operation.key.length);
+    meter(operation.key.length);
     if (operation.type !== "put") continue;
     checkPut(operation, limits);
-    meter.add(operation.value.length);
+    meter(operation.value.length);
   }
 }
 

@@ -9,14 +9,12 @@
  * which succeeds because they then accept few transactions.
  */
 
-import { type Random, randomHex } from "@titan/platform";
+import { randomHex } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import type { Timers } from "../../model/waiting.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
 import { ShardRequests } from "../../routing/shard-requests.js";
-import type { ClusterView } from "../../routing/shard-routes.js";
 
 /** For each shard, its last cross-shard commit that the backup includes, or 0. */
 export type Cut = readonly number[];
@@ -36,16 +34,12 @@ const MAX_ATTEMPTS = 3;
 const MAX_POLL_MS = 100;
 
 export class BackupCuts {
-  readonly #view: ClusterView;
+  readonly #deps: RoutingDeps;
   readonly #requests: ShardRequests;
-  readonly #clock: Timers;
-  readonly #random: Random;
 
   constructor(deps: RoutingDeps) {
-    this.#view = deps.view;
+    this.#deps = deps;
     this.#requests = new ShardRequests(deps);
-    this.#clock = deps.clock;
-    this.#random = deps.random;
   }
 
   /** @returns an empty cut if none is recorded */
@@ -57,11 +51,11 @@ export class BackupCuts {
     }
   }
 
-  /** Writes nothing. @returns undefined if transactions are under way */
+  /** Writes nothing. @returns undefined if transactions are in progress */
   async observe(probe: Probe, limits: RequestScope): Promise<Cut | undefined> {
-    const deadline = new Deadline(this.#clock, limits);
+    const deadline = new Deadline(this.#deps.clock, limits);
     const round = () =>
-      Promise.all(this.#view.map.shards.map(({ shard }) => probe(shard, deadline.limits())));
+      Promise.all(this.#deps.view.map.shards.map(({ shard }) => probe(shard, deadline.limits())));
     const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
     const isQuiet = (one: ShardPin) =>
       one.hasPrepared === false && one.lastCommit === cut[one.shard];
@@ -70,10 +64,10 @@ export class BackupCuts {
 
   /** @returns the recorded cut, which is another one if a retry of this call was faster */
   async take(backupId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
-    const deadline = new Deadline(this.#clock, limits);
+    const deadline = new Deadline(this.#deps.clock, limits);
     // A retry of this call must not open its gates.
-    const gateId = randomHex(this.#random, 32);
-    let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#view.electionMs ?? 0));
+    const gateId = randomHex(this.#deps.random, 32);
+    let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#deps.view.electionMs ?? 0));
     for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
       await Promise.all(this.#setGates(gateId, 0, deadline.limits()));
@@ -94,7 +88,7 @@ export class BackupCuts {
   }
 
   async #pinBehindGates(gateId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
-    const hold = new Deadline(this.#clock, limits);
+    const hold = new Deadline(this.#deps.clock, limits);
     try {
       const cut = await this.#drain(gateId, hold);
       await pinAll(cut, hold.limits());
@@ -125,7 +119,7 @@ export class BackupCuts {
       id: Buffer.from(gateId, "hex"),
       closeMs: Math.min(holdMs, MAX_CLOSE_MS),
     } as const;
-    const { shards } = this.#view.map;
+    const { shards } = this.#deps.view.map;
     return shards.map(({ shard }) => this.#requests.write(shard, body, undefined, limits));
   }
 

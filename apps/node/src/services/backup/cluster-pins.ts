@@ -67,18 +67,10 @@ export function servePins(
 }
 
 export class ClusterPins {
-  readonly #view: ClusterView;
-  readonly #local: LocalPins;
-  readonly #read: PageReader;
-  readonly #cuts: BackupCuts;
-  readonly #clock: Timers;
+  readonly #deps: ClusterPinsDeps;
 
-  constructor({ view, local, read, cuts, clock }: ClusterPinsDeps) {
-    this.#view = view;
-    this.#local = local;
-    this.#read = read;
-    this.#cuts = cuts;
-    this.#clock = clock;
+  constructor(deps: ClusterPinsDeps) {
+    this.#deps = deps;
   }
 
   async pin(
@@ -91,31 +83,31 @@ export class ClusterPins {
       const pins = shards.map((shard) => this.#pinNewest(shard, request, limits.timeoutMs));
       return (await Promise.all(pins)).filter((pin) => pin !== undefined);
     }
-    const deadline = new Deadline(this.#clock, limits);
+    const deadline = new Deadline(this.#deps.clock, limits);
     const pinAt = (cut: Cut): Promise<ShardPin[]> =>
       Promise.all(
         shards.map((shard) =>
           this.#pinCurrent({ shard, lastCommit: cut[shard] }, request, deadline.leftMs),
         ),
       );
-    if (!this.#hasTransactions || shards.length < this.#view.map.shards.length) {
+    if (!this.#hasTransactions || shards.length < this.#deps.view.map.shards.length) {
       return pinAt(await this.#findCut(request.backupId, limits));
     }
-    const canProbe = featureLevelOf(this.#view.map) >= FEATURE_LEVELS.corrections;
+    const canProbe = featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.corrections;
     if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
       const probe = (shard: number, { timeoutMs }: RequestScope) =>
         this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
-      const cut = await this.#cuts.observe(probe, deadline.limits());
+      const cut = await this.#deps.cuts.observe(probe, deadline.limits());
       if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
     }
     return pinAt(await this.#takeCut(request, deadline.limits()));
   }
 
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
-    const { map, peers, nodeNumber } = this.#view;
+    const { map, peers, nodeNumber } = this.#deps.view;
     const limits = { timeoutMs: Math.min(timeoutMs / 2, RENEW_MS) };
     const body = RenewPinsRequest.encode(request).finish();
-    const own = this.#local.renew(request.backupId, request.fromShard);
+    const own = this.#deps.local.renew(request.backupId, request.fromShard);
     const others = map.nodes.filter((node) => node.number !== nodeNumber && node.state !== "left");
     const answers = await Promise.allSettled(
       others.map(({ number }) => peers.call(number, "renewPins", body, limits)),
@@ -131,12 +123,12 @@ export class ClusterPins {
   }
 
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
-    const { map, peers, nodeNumber } = this.#view;
+    const { map, peers, nodeNumber } = this.#deps.view;
     const node = map.nodes.find(({ number }) => number === request.pin?.node);
     if (node === undefined) throw invalidField("pin", "does not name a node of this cluster");
     try {
       const limits = { timeoutMs: timeoutMs / 2 };
-      if (node.number === nodeNumber) return await this.#read(request, limits);
+      if (node.number === nodeNumber) return await this.#deps.read(request, limits);
       const body = ReadPinRequest.encode(request).finish();
       return ReadPinResponse.decode(await peers.call(node.number, "readPin", body, limits));
     } catch (error) {
@@ -145,12 +137,12 @@ export class ClusterPins {
   }
 
   get #hasTransactions(): boolean {
-    return featureLevelOf(this.#view.map) >= FEATURE_LEVELS.transactions;
+    return featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.transactions;
   }
 
   /** The empty cut admits only snapshots without any cross-shard transaction. */
   async #findCut(backupId: string, limits: RequestScope): Promise<Cut> {
-    return this.#hasTransactions ? this.#cuts.find(backupId, limits) : [];
+    return this.#hasTransactions ? this.#deps.cuts.find(backupId, limits) : [];
   }
 
   /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
@@ -158,13 +150,13 @@ export class ClusterPins {
     const started: Promise<ShardPin>[] = [];
     const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
       const pins = this.#holders(wanted.shard, 0)
-        .filter((node, rank) => rank === 0 || this.#view.peers.isReachable(node))
+        .filter((node, rank) => rank === 0 || this.#deps.view.peers.isReachable(node))
         .map((node) => this.#pinAt(node, wanted, request, left));
       started.push(...pins);
       await Promise.any(pins).catch(({ errors }: AggregateError) => {
         throw pinFailure(wanted.shard, errors);
       });
-      await waitFor(this.#clock, SPARE_MS, left.signal, (wake) => {
+      await waitFor(this.#deps.clock, SPARE_MS, left.signal, (wake) => {
         void Promise.allSettled(pins).then(wake);
       });
     };
@@ -172,7 +164,7 @@ export class ClusterPins {
       await Promise.all(cut.map((lastCommit, shard) => pinReplicas({ shard, lastCommit }, left)));
     };
     try {
-      return await this.#cuts.take(request.backupId, pinAll, limits);
+      return await this.#deps.cuts.take(request.backupId, pinAll, limits);
     } finally {
       // A pin that arrived after the backup's release would stay until its lease ends.
       await Promise.allSettled(started);
@@ -203,7 +195,7 @@ export class ClusterPins {
       ),
     );
     // A replica that was just being added must not pass for an empty shard.
-    const added = this.#view.map.shards[shard]?.move?.add;
+    const added = this.#deps.view.map.shards[shard]?.move?.add;
     const pins = (await Promise.all(asked))
       .filter((pin) => pin !== undefined)
       .filter(({ node, revision }) => node !== added || revision > 0);
@@ -212,16 +204,16 @@ export class ClusterPins {
   }
 
   async #pinAt(node: number, wanted: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
-    const { nodeNumber, peers } = this.#view;
+    const { nodeNumber, peers } = this.#deps.view;
     if (node === nodeNumber)
-      return this.#local.pin(request.backupId, wanted, request.stale, limits);
+      return this.#deps.local.pin(request.backupId, wanted, request.stale, limits);
     const body = PinShardsRequest.encode({ ...request, shards: [wanted] }).finish();
     return ShardPin.decode(await peers.call(node, "pinShard", body, limits));
   }
 
   /** The nodes that keep a shard, best first. This node is best, because its pages save a hop. */
   #holders(shard: number, avoidNode: number): number[] {
-    const { map, nodeNumber, peers } = this.#view;
+    const { map, nodeNumber, peers } = this.#deps.view;
     const place = map.shards[shard];
     if (place === undefined) throw invalidField("shards", `there is no shard ${shard}`);
     const rank = (node: number): number => {

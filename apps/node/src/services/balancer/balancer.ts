@@ -42,7 +42,7 @@ export const BALANCER_DEFAULTS = {
 type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
 /** A step that comes too early this many times in a row is reported as a failure. */
-const MOST_EARLY_STEPS = 5;
+const MAX_EARLY_STEPS = 5;
 
 export interface BalancerStatus {
   readonly isInCharge: boolean;
@@ -148,7 +148,7 @@ export class Balancer {
       const isEarly = this.#port.isPassing?.(error) === true;
       this.#stalledMoves.failed(step, reasonOf(error), isEarly, this.#port.monotonicMs());
       this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
-      const isFailure = !isEarly || this.#earlySteps >= MOST_EARLY_STEPS;
+      const isFailure = !isEarly || this.#earlySteps >= MAX_EARLY_STEPS;
       this.#failure = isFailure ? reasonOf(error) : undefined;
       this.#port.onStep?.(step, error);
       return failureMs;

@@ -41,7 +41,7 @@ export interface MembershipDeps {
 
 const CLUSTER_ID_DIGITS = 32;
 const RETRY_MS = { least: 100, spread: 100 };
-const MOST_PAUSES = 8;
+const MAX_PAUSES = 8;
 const REPORT_MS = 10_000;
 
 /**
@@ -155,7 +155,7 @@ export async function joinCluster(
     }
     reportWaiting(problems);
     // Each refusal may be an entry in the meta group's log.
-    await pause(deps, Math.min(round, MOST_PAUSES));
+    await pause(deps, Math.min(round, MAX_PAUSES));
   }
 }
 
@@ -223,7 +223,7 @@ export function stopped(): NodeError {
   return new NodeError("NODE_STOPPED", "the node was stopped before it joined a cluster");
 }
 
-function refused(message: string, cause?: unknown): NodeError {
+export function refused(message: string, cause?: unknown): NodeError {
   return new NodeError("NODE_CLUSTER_REFUSED", message, cause === undefined ? {} : { cause });
 }
 

@@ -13,11 +13,10 @@ import {
 } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
-import { NodeError } from "../../model/node-error.js";
 import { endOf, waitFor } from "../../model/waiting.js";
 import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
 import { type Holding, isSuperseded, outdatedCopy } from "./identity-claim.js";
-import { type MembershipDeps, pause, stopped, waitingLog } from "./membership.js";
+import { type MembershipDeps, pause, refused, stopped, waitingLog } from "./membership.js";
 import type { NodeDirectory } from "./node-identity.js";
 
 type Addresses = Pick<MapNode, "grpcAddr" | "raftAddr">;
@@ -206,8 +205,4 @@ function stillRunning(id: string, address: string): string {
     "and then copy its directory again. To add a node, use an empty --data-dir, another --node-id and --join. To " +
     "inspect the data, restore a backup into a new cluster"
   );
-}
-
-function refused(message: string): NodeError {
-  return new NodeError("NODE_CLUSTER_REFUSED", message);
 }

@@ -53,16 +53,10 @@ export class Collector {
   }
 
   async run(): Promise<void> {
-    const {
-      meta,
-      clock,
-      map: { current: map },
-    } = this.#deps;
+    const { meta } = this.#deps;
+    const map = this.#deps.map.current;
     if (meta().isLeader && (await this.#hasTombstones(map))) {
-      if (map.shards.some(({ move }) => move !== undefined)) {
-        this.#stall = { sinceMs: this.#stall?.sinceMs ?? clock.monotonicMs(), nodes: [] };
-        return;
-      }
+      if (map.shards.some(({ move }) => move !== undefined)) return this.#noteStall([]);
       await this.#round(map);
     }
     this.#stall = undefined;
@@ -118,7 +112,7 @@ export class Collector {
   }
 
   async #onEveryNode(step: (node: number) => Promise<unknown>): Promise<void> {
-    const { map, clock } = this.#deps;
+    const { map } = this.#deps;
     const failures = new Map<number, string>();
     await Promise.all(
       presentNodes(map.current).map(({ number, id }) =>
@@ -126,10 +120,11 @@ export class Collector {
       ),
     );
     if (failures.size === 0) return;
-    this.#stall = {
-      sinceMs: this.#stall?.sinceMs ?? clock.monotonicMs(),
-      nodes: [...failures.keys()],
-    };
+    this.#noteStall([...failures.keys()]);
     throw new KvError({ code: "CLUSTER_STATE", message: [...failures.values()].join("; ") });
+  }
+
+  #noteStall(nodes: readonly number[]): void {
+    this.#stall = { sinceMs: this.#stall?.sinceMs ?? this.#deps.clock.monotonicMs(), nodes };
   }
 }

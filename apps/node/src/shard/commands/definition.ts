@@ -61,6 +61,11 @@ export interface PhasedCommand<Body, Result> extends StoreCommand<Body, Result> 
   resume(recorded: Result, body: Body): { readonly repeat: Result } | { readonly run: Body };
 }
 
+/** Infers the types of a command from its layouts. */
+export function storeCommand<Body, Result>(definition: StoreCommand<Body, Result>) {
+  return definition;
+}
+
 export type BodyIn<Table> = {
   [Type in keyof Table]: Table[Type] extends { body: Layout<infer Body> } ? Body : never;
 }[keyof Table];

@@ -13,9 +13,9 @@ import {
   oneOf,
   sizedBytes,
   struct,
+  type ValueOf,
   varint,
 } from "../../model/layout.js";
-import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";
 import { beforeOverdueLock } from "../state/lock-cut.js";
@@ -25,60 +25,56 @@ import {
   checkUserKeyspace,
   type PhasedCommand,
   type ShardParts,
-  type StoreCommand,
+  storeCommand,
 } from "./definition.js";
 import { lastFlag, OPTIONAL_ENTRY, RANGE } from "./fields.js";
 
 /** The phases of a take, in order; see `routing/take.ts`. */
 const TAKE_PHASES = ["plan", "share", "whole"] as const;
 
-/** What one shard is to give to a take over several. */
-export interface TakeShare {
-  readonly shard: number;
-  readonly limit: number;
-  readonly maxBytes: number;
-}
-
-interface TakeStage {
-  readonly phase: (typeof TAKE_PHASES)[number];
-  /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
-  readonly plan: readonly TakeShare[];
-}
-
-/** Removes or holds the first keys of a range that are not held. */
-export interface ShardTake extends TakeStage {
-  readonly type: "take";
-  readonly range: ShardRange;
-  readonly limit: number;
-  /** Only the first entry of the phase "whole" may exceed it. */
-  readonly maxBytes: number;
-  /** 0 removes the keys. */
-  readonly holdMs: number;
-  /** It takes the keys before an overdue lock instead of waiting. Needs feature level 7. */
-  readonly stopsAtLock?: boolean | undefined;
-}
-
-export interface TakeResult extends TakeStage {
-  readonly type: "take";
-  readonly entries: readonly ScanEntry[];
-  readonly nowMs: number;
-  /** The command met only expired keys within its bound, and has to be proposed again. */
-  readonly isUnfinished: boolean;
-  /** The answer comes from the session's memory. */
-  readonly isRepeated: boolean;
-}
-
 const NOTHING = new Uint8Array(0);
+
+/** What one shard is to give to a take over several. */
+const SHARE = struct({ shard: varint, limit: varint, maxBytes: varint });
+export type TakeShare = ValueOf<typeof SHARE>;
 
 const STAGE_FIELDS = {
   phase: oneOf(TAKE_PHASES, "an unknown phase of a take"),
-  plan: list(struct({ shard: varint, limit: varint, maxBytes: varint }), 3),
+  /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
+  plan: list(SHARE, 3),
 };
+
+/** Removes or holds the first keys of a range that are not held. */
+const TAKE_BODY = struct({
+  type: "take",
+  range: RANGE,
+  limit: varint,
+  /** Only the first entry of the phase "whole" may exceed it. */
+  maxBytes: varint,
+  /** 0 removes the keys. */
+  holdMs: varint,
+  ...STAGE_FIELDS,
+  /** It takes the keys before an overdue lock instead of waiting. Needs feature level 7. */
+  stopsAtLock: lastFlag(),
+});
+export type ShardTake = ValueOf<typeof TAKE_BODY>;
 
 const TAKEN = join(
   struct({ key: sizedBytes }),
   checked(OPTIONAL_ENTRY, (entry) => entry ?? malformed("a taken key without an entry")),
 );
+
+const TAKE_RESULT = struct({
+  type: "take",
+  ...STAGE_FIELDS,
+  nowMs: varint,
+  /** The command met only expired keys within its bound, and has to be proposed again. */
+  isUnfinished: flag,
+  /** The answer comes from the session's memory. */
+  isRepeated: flag,
+  entries: list(TAKEN, 1),
+});
+export type TakeResult = ValueOf<typeof TAKE_RESULT>;
 
 export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
   type: "take",
@@ -86,44 +82,27 @@ export const TAKE: PhasedCommand<ShardTake, TakeResult> = {
   freesSpace: false,
   walksKeys: true,
   startsTimer: ({ holdMs }) => holdMs > 0,
-  body: struct({
-    type: "take",
-    range: RANGE,
-    limit: varint,
-    maxBytes: varint,
-    holdMs: varint,
-    ...STAGE_FIELDS,
-    stopsAtLock: lastFlag(),
-  }),
+  body: TAKE_BODY,
   apply: take,
   resume(recorded, body) {
     const repeat = repeatTake(recorded, body);
     return repeat === undefined ? { run: { ...body, plan: recorded.plan } } : { repeat };
   },
-  result: struct({
-    type: "take",
-    ...STAGE_FIELDS,
-    nowMs: varint,
-    isUnfinished: flag,
-    isRepeated: flag,
-    entries: list(TAKEN, 1),
-  }),
+  result: TAKE_RESULT,
 };
 
 /**
  * Removes the first keys of a range, held or not. Expired keys go too, but are not counted.
  * `resumeAfter` is the last key removed, or empty when the range has no more.
  */
-const DELETE_RANGE: StoreCommand<
-  { readonly type: "delete-range"; readonly range: ShardRange },
-  { readonly type: "delete-range"; readonly deleted: number; readonly resumeAfter: Uint8Array }
-> = {
+const DELETE_RANGE = storeCommand({
   kind: 9,
   freesSpace: true,
   walksKeys: true,
-  startsTimer: () => false,
   body: struct({ type: "delete-range", range: RANGE }),
-  apply({ db, state }, { range }) {
+  result: struct({ type: "delete-range", deleted: varint, resumeAfter: sizedBytes }),
+  startsTimer: () => false,
+  apply({ db, state }, { type, range }) {
     checkUserKeyspace(range.keyspace);
     const removals: Removal[] = [];
     let bytes = 0;
@@ -138,10 +117,9 @@ const DELETE_RANGE: StoreCommand<
     }
     removeAll(state, removals);
     const deleted = removals.filter(({ kind }) => kind === "delete").length;
-    return { type: "delete-range", deleted, resumeAfter };
+    return { type, deleted, resumeAfter };
   },
-  result: struct({ type: "delete-range", deleted: varint, resumeAfter: sizedBytes }),
-};
+});
 
 export const RANGE_COMMANDS = { take: TAKE, "delete-range": DELETE_RANGE };
 

@@ -2,19 +2,14 @@
 
 import { list, struct, varint } from "../../model/layout.js";
 import * as messages from "../transaction-types.js";
-import type { StoreCommand } from "./definition.js";
+import { storeCommand } from "./definition.js";
 import { decide, finish, prepare, resolve } from "./transaction-steps.js";
 
 const MAX_GATE_MS = 60_000;
 /** These commands end waits, so nothing may refuse or delay them. */
 const ALWAYS_ADMITTED = { freesSpace: true, isIdempotent: true, startsTimer: () => false } as const;
 
-/** Infers the types of a command from its layouts. */
-function command<Body, Result>(definition: StoreCommand<Body, Result>): StoreCommand<Body, Result> {
-  return definition;
-}
-
-const PREPARE = command<messages.Prepare, messages.PrepareResult>({
+const PREPARE = storeCommand<messages.Prepare, messages.PrepareResult>({
   kind: 10,
   freesSpace: false,
   takesLocks: true,
@@ -25,7 +20,7 @@ const PREPARE = command<messages.Prepare, messages.PrepareResult>({
   result: messages.PREPARE_RESULT,
 });
 
-const DECIDE = command<messages.Decide, messages.DecideResult>({
+const DECIDE = storeCommand<messages.Decide, messages.DecideResult>({
   kind: 11,
   freesSpace: false,
   startsTimer: hasTtl,
@@ -34,7 +29,7 @@ const DECIDE = command<messages.Decide, messages.DecideResult>({
   result: messages.DECIDE_RESULT,
 });
 
-const FINISH = command<messages.Finish, messages.FinishResult>({
+const FINISH = storeCommand<messages.Finish, messages.FinishResult>({
   kind: 12,
   ...ALWAYS_ADMITTED,
   body: messages.FINISH,
@@ -42,7 +37,7 @@ const FINISH = command<messages.Finish, messages.FinishResult>({
   result: messages.FINISH_RESULT,
 });
 
-const RESOLVE = command({
+const RESOLVE = storeCommand({
   kind: 13,
   ...ALWAYS_ADMITTED,
   body: messages.RESOLVE,
@@ -50,7 +45,7 @@ const RESOLVE = command({
   apply: (shard, { type, parts }) => ({ type, verdicts: parts.map((one) => resolve(shard, one)) }),
 });
 
-const GATE = command({
+const GATE = storeCommand({
   kind: 14,
   ...ALWAYS_ADMITTED,
   body: messages.GATE,
@@ -65,7 +60,7 @@ const GATE = command({
 });
 
 /** A write-once register for each shard's `lastCommit` in a backup. An empty list only reads it. */
-const BACKUP_CUT = command({
+const BACKUP_CUT = storeCommand({
   kind: 15,
   ...ALWAYS_ADMITTED,
   body: struct({ type: "backup-cut", id: messages.ID, commits: list(varint, 1) }),

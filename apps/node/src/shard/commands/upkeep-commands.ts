@@ -1,50 +1,44 @@
-/** The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums. */
+/**
+ * The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums.
+ * Some do a bounded step, and have to be proposed again while their result has `isMore`.
+ */
 
 import { keyspacePrefix } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { isStepFull } from "../../model/kv/limits.js";
-import type { Revision } from "../../model/kv/requests.js";
 import { flag, sizedBytes, struct, varint } from "../../model/layout.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
-import { type BodyIn, checkUserKeyspace, type StoreCommand } from "./definition.js";
+import { type BodyIn, checkUserKeyspace, storeCommand } from "./definition.js";
 import { KEYSPACE, REVISION } from "./fields.js";
-
-/** The result of a bounded step: while `isMore` is true, the command has to be proposed again. */
-type Step<Type> = {
-  readonly type: Type;
-  readonly isMore: boolean;
-};
 
 /** It leaves 10^15 revisions that are safe integers. */
 const MAX_REVISION_FLOOR = 8e15;
 
 /** Advances the shard's clock, and ends the holds, keys and sessions that are due. */
-const EXPIRE: StoreCommand<{ readonly type: "expire" }, Step<"expire">> = {
+const EXPIRE = storeCommand({
   kind: 16,
   freesSpace: true,
   walksKeys: true,
-  startsTimer: () => false,
   body: struct({ type: "expire" }),
-  apply({ db, state, sessions }) {
+  result: struct({ type: "expire", isMore: flag }),
+  startsTimer: () => false,
+  apply({ db, state, sessions }, { type }) {
     const hasMoreHolds = state.holds.endLapsed(state.nowMs());
     const hasMoreKeys = expireKeys(db, state);
     const hasMoreSessions = sessions.endIdle(state);
-    return { type: "expire", isMore: hasMoreHolds || hasMoreKeys || hasMoreSessions };
+    return { type, isMore: hasMoreHolds || hasMoreKeys || hasMoreSessions };
   },
-  result: struct({ type: "expire", isMore: flag }),
-};
+});
 
-const DROP_KEYSPACE: StoreCommand<
-  { readonly type: "drop-keyspace"; readonly keyspace: number },
-  Step<"drop-keyspace">
-> = {
+const DROP_KEYSPACE = storeCommand({
   kind: 17,
   freesSpace: true,
   walksKeys: true,
-  startsTimer: () => false,
   body: struct({ type: "drop-keyspace", keyspace: KEYSPACE }),
+  result: struct({ type: "drop-keyspace", isMore: flag }),
+  startsTimer: () => false,
   apply({ db, state }, { type, keyspace }) {
     checkUserKeyspace(keyspace);
     let removed = 0;
@@ -57,64 +51,52 @@ const DROP_KEYSPACE: StoreCommand<
     }
     return { type, isMore: false };
   },
-  result: struct({ type: "drop-keyspace", isMore: flag }),
-};
+});
 
-const OPEN_SESSION: StoreCommand<
-  { readonly type: "open-session"; readonly sessionId: Uint8Array; readonly idleTimeoutMs: number },
-  { readonly type: "open-session" }
-> = {
+const OPEN_SESSION = storeCommand({
   kind: 18,
   freesSpace: false,
   isIdempotent: true,
-  startsTimer: () => true,
   body: struct({ type: "open-session", sessionId: sizedBytes, idleTimeoutMs: varint }),
+  result: struct({ type: "open-session" }),
+  startsTimer: () => true,
   apply({ state, sessions }, { type, sessionId, idleTimeoutMs }) {
     sessions.open(state, sessionId, idleTimeoutMs);
     return { type };
   },
-  result: struct({ type: "open-session" }),
-};
+});
 
-const CLOSE_SESSION: StoreCommand<
-  { readonly type: "close-session"; readonly sessionId: Uint8Array },
-  { readonly type: "close-session" }
-> = {
+const CLOSE_SESSION = storeCommand({
   kind: 19,
   freesSpace: true,
   isIdempotent: true,
-  startsTimer: () => false,
   body: struct({ type: "close-session", sessionId: sizedBytes }),
+  result: struct({ type: "close-session" }),
+  startsTimer: () => false,
   apply({ state, sessions }, { type, sessionId }) {
     sessions.close(state, sessionId);
     return { type };
   },
-  result: struct({ type: "close-session" }),
-};
+});
 
 /** Changes nothing. Each replica works out a digest of its state as of this command. */
-const CHECKSUM: StoreCommand<
-  { readonly type: "checksum" },
-  { readonly type: "checksum"; readonly revision: Revision }
-> = {
+const CHECKSUM = storeCommand({
   kind: 20,
   freesSpace: false,
-  startsTimer: () => false,
   body: struct({ type: "checksum" }),
-  apply: ({ state }) => ({ type: "checksum", revision: state.revision }),
   result: struct({ type: "checksum", revision: REVISION }),
-};
+  startsTimer: () => false,
+  apply: ({ state }, { type }) => ({ type, revision: state.revision }),
+});
 
 /** Moves revisions past those of the cluster that a backup came from. It never lowers them. */
-const RAISE_REVISION: StoreCommand<
-  { readonly type: "raise-revision"; readonly floor: number },
-  { readonly type: "raise-revision" }
-> = {
+const RAISE_REVISION = storeCommand({
   kind: 21,
   freesSpace: false,
   isIdempotent: true,
-  startsTimer: () => false,
   body: struct({ type: "raise-revision", floor: varint }),
+  result: struct({ type: "raise-revision" }),
+  startsTimer: () => false,
   apply({ state }, { type, floor }) {
     if (floor > MAX_REVISION_FLOOR) {
       throw invalidField("revision_floor", `${floor} is more than ${MAX_REVISION_FLOOR}`);
@@ -122,8 +104,7 @@ const RAISE_REVISION: StoreCommand<
     state.raiseRevision(floor);
     return { type };
   },
-  result: struct({ type: "raise-revision" }),
-};
+});
 
 export const UPKEEP_COMMANDS = {
   expire: EXPIRE,

@@ -12,29 +12,13 @@ import { ConfigError, type Environment } from "../config/sources.js";
 import { freeConsoleAddress } from "./dev-ports.js";
 import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
 
-interface DevOptions {
-  /** Undefined means as many as there are, or three for a new cluster. */
-  readonly nodes: number | undefined;
-  readonly dataDir: string;
-  /** Where the first node listens. Undefined means where it did, or the default. */
-  readonly grpcAddr: string | undefined;
-  /** The HTTP address of the first node. */
-  readonly httpAddr: string | undefined;
-  /** The console of the first node. */
-  readonly consoleAddr: string | undefined;
-  /** Choose addresses for the consoles, unless the settings have one. */
-  readonly wantsConsole: boolean;
-  /** Settings that all nodes get, as flags. */
-  readonly forAll: readonly string[];
-  /** Only say how each node would be started. */
-  readonly isPlanOnly: boolean;
-}
+type DevOptions = Readonly<ReturnType<typeof parseDevOptions>>;
 
 const MAX_DEV_NODES = 9;
 const DEFAULT_DATA_DIR = ".titan/cluster";
 
 /** @throws ConfigError; settings for all nodes are not checked yet */
-export function parseDevOptions(args: readonly string[]): DevOptions {
+export function parseDevOptions(args: readonly string[]) {
   const own = new Map<string, string>();
   const forAll: string[] = [];
   for (let at = 0; at < args.length; at += 1) {
@@ -62,13 +46,20 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     throw new ConfigError(`--nodes: "${nodes}": expected 1 to ${MAX_DEV_NODES}`);
   }
   return {
+    /** Undefined means as many as there are, or three for a new cluster. */
     nodes: nodes === undefined ? undefined : Number(nodes),
     dataDir: own.get("--data-dir") ?? DEFAULT_DATA_DIR,
+    /** Where the first node listens. Undefined means where it did, or the default. */
     grpcAddr: addressIn(own, "--grpc-addr"),
+    /** The HTTP address of the first node. */
     httpAddr: addressIn(own, "--http-addr"),
+    /** The console of the first node. */
     consoleAddr: addressIn(own, "--console-addr"),
+    /** Settings that all nodes get, as flags. */
     forAll,
+    /** Choose addresses for the consoles, unless the settings have one. */
     wantsConsole: own.has("--console"),
+    /** Only say how each node would be started. */
     isPlanOnly: own.has("--plan"),
   };
 }

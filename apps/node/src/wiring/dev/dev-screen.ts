@@ -28,11 +28,7 @@ export class DevScreen {
   }
 
   say(text: string): void {
-    if (!this.isLive || this.#status === "") {
-      this.#terminal.write(text);
-      return;
-    }
-    this.#terminal.write(`${BEGIN_OF_LINE}${text}${this.#status}`);
+    this.#terminal.write(this.#status === "" ? text : `${BEGIN_OF_LINE}${text}${this.#status}`);
   }
 
   /** Returns a function that prints a node's output, in whatever pieces. `at` picks the colour. */
