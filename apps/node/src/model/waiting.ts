@@ -74,9 +74,13 @@ export class BackgroundLoop<Result> {
     this.#pauseAfter = pauseAfter;
   }
 
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
   /** Moves the next run to `delayMs` from now. It does nothing while the task runs. */
   runIn(delayMs: number | undefined): void {
-    if (delayMs === undefined || this.isStopped || this.#running !== undefined) return;
+    if (delayMs === undefined || this.isStopped || this.isRunning) return;
     this.#cancel?.();
     this.#cancel = this.#clock.schedule(delayMs, () => {
       this.#running = this.#task().then((result) => {

@@ -1,6 +1,6 @@
 /** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
 import { countBefore } from "../model/collections.js";
-import type { ScanEntry, ScanPage } from "../model/kv/requests.js";
+import type { ScanEntry } from "../model/kv/requests.js";
 import type { Versions } from "../model/kv/versions.js";
 import type { Reservation } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
@@ -17,7 +17,9 @@ export interface MergedEntry extends ScanEntry {
   readonly versions?: Versions;
 }
 
-export interface MergedPage extends ScanPage {
+export interface MergedPage {
+  /** Empty when the range holds no further key. */
+  readonly cursor: Uint8Array;
   readonly entries: readonly MergedEntry[];
 }
 

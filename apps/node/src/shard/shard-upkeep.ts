@@ -2,7 +2,9 @@
  * A shard's leader proposes to expire what is due and to clear dropped keyspaces, one bounded
  * command at a time. The other replicas only watch the time, in case they come to lead.
  */
+
 import type { Clock } from "@titan/platform";
+import { BackgroundLoop } from "../model/waiting.js";
 import { decodeResult, encodeCommand } from "./commands/command-codec.js";
 import type { ShardUpkeep } from "./commands/upkeep-commands.js";
 
@@ -30,36 +32,35 @@ const MIN_POLL_MS = 20;
 
 export class ShardUpkeeper {
   readonly #deps: UpkeepDeps;
-  #cancel: () => void = () => undefined;
-  #isBusy = false;
-  #isStopped = false;
+  readonly #loop: BackgroundLoop<number>;
   /** The next poll finds whatever is due by this monotonic time. */
   #coveredMs = Infinity;
 
   constructor(deps: UpkeepDeps) {
     this.#deps = deps;
-    this.#arm();
+    const poll = () => this.#poll();
+    this.#loop = new BackgroundLoop(deps.clock, poll, (minMs) => this.#planPoll(minMs));
+    this.#loop.runIn(this.#planPoll());
   }
 
   /** Called after commands were applied, since something may be due earlier now. */
   poke(): void {
-    if (this.#isBusy) return;
+    if (this.#loop.isRunning) return;
     const dueMs = this.#deps.earliestDueMs();
     if (dueMs === Infinity) return;
     const leftMs = this.#coveredMs - this.#deps.clock.monotonicMs();
     const isStuck = leftMs < -STUCK_MS;
-    if (isStuck || dueMs - this.#deps.now() < leftMs - MIN_POLL_MS) this.#arm();
+    if (isStuck || dueMs - this.#deps.now() < leftMs - MIN_POLL_MS)
+      this.#loop.runIn(this.#planPoll());
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#cancel();
+    void this.#loop.stop();
   }
 
-  /** @param minMs the least time until the next poll, whatever is due */
-  #arm(minMs = MIN_POLL_MS): void {
-    this.#cancel();
-    if (this.#isStopped) return;
+  /** @param minMs the least time until the next poll, whatever is due @returns that poll's delay */
+  #planPoll(minMs = MIN_POLL_MS): number | undefined {
+    if (this.#loop.isStopped) return undefined;
     const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
     const leftMs = Math.max(minMs, this.#deps.earliestDueMs() - this.#deps.now());
     const nowMs = this.#deps.clock.monotonicMs();
@@ -67,24 +68,18 @@ export class ShardUpkeeper {
     const commonMs = POLL_MS - ((nowMs + minMs) % POLL_MS) + minMs;
     const delayMs = Math.min(commonMs, leftMs + patienceMs);
     this.#coveredMs = nowMs + delayMs - patienceMs;
-    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
-      void this.#poll();
-    });
+    return delayMs;
   }
 
-  /** Never rejects. */
-  async #poll(): Promise<void> {
-    if (this.#isBusy || this.#isStopped) return;
-    this.#isBusy = true;
-    let minMs = MIN_POLL_MS;
+  /** Never rejects. @returns the least time until the next poll */
+  async #poll(): Promise<number> {
     try {
-      while (!this.#isStopped && this.#deps.isLeader() && (await this.#step()));
+      while (!this.#loop.isStopped && this.#deps.isLeader() && (await this.#step()));
+      return MIN_POLL_MS;
     } catch {
       // Leadership was lost, or the shard is overloaded. The next poll or leader tries again.
-      minMs = RETRY_MS;
+      return RETRY_MS;
     }
-    this.#isBusy = false;
-    this.#arm(minMs);
   }
 
   /** @returns whether there may be more to do now */

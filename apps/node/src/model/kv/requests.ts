@@ -1,6 +1,6 @@
 /** What a key holds, what may be asked of it, and the answers. */
 
-import type { Condition, KeyBounds, TxnStepResult } from "@titan/kv-common";
+import type { Condition, KeyBounds } from "@titan/kv-common";
 
 declare const brand: unique symbol;
 
@@ -61,10 +61,6 @@ export interface CompareAndSet {
   readonly keepTtl?: boolean | undefined;
 }
 
-export type CompareAndSetResult =
-  | { readonly applied: true; readonly revision: Revision }
-  | { readonly applied: false; readonly current: Entry | undefined };
-
 /** Adds to a counter. `ttlMs` 0 leaves its expiry as it is. */
 export interface Increment {
   readonly keyspace: number;
@@ -84,13 +80,6 @@ export interface Txn {
   readonly otherwise: readonly TxnOperation[];
 }
 
-export interface TxnResult {
-  readonly succeeded: boolean;
-  readonly results: readonly TxnStepResult<Entry>[];
-  /** The revision of the writes, or of the state that was read if there were none. */
-  readonly revision: Revision;
-}
-
 /** Which keys, and how. Empty byte strings and zeros mean "not set". */
 export interface ScanRequest extends KeyBounds {
   readonly keyspace: number;
@@ -107,10 +96,4 @@ export interface ScanRequest extends KeyBounds {
 /** One key of a page. The value is empty when only keys were asked for. */
 export interface ScanEntry extends Entry {
   readonly key: Uint8Array;
-}
-
-/** One page. `cursor` is empty when the range holds no further key. */
-export interface ScanPage {
-  readonly entries: readonly ScanEntry[];
-  readonly cursor: Uint8Array;
 }

@@ -1,6 +1,7 @@
 /** The memory settings, and how `--max-memory` is divided (docs/operate/sizing.md). */
 
 import { memoryLimit } from "@titan/platform";
+import type { z } from "zod";
 import { byteSize, choice, MiB, setting } from "./value-types.js";
 
 export const MIN_MEMORY_BYTES = 384 * MiB;
@@ -35,11 +36,7 @@ export const MEMORY_SETTINGS = {
   ),
 };
 
-type MemorySettings = {
-  readonly [Name in "maxMemory" | "maxKeyMemory" | "cacheBytes" | "maxRequestBytes"]?:
-    | number
-    | undefined;
-};
+type MemorySettings = z.output<z.ZodObject<typeof MEMORY_SETTINGS>>;
 
 export type MemoryPlan = Readonly<ReturnType<typeof memoryPlanOf>>;
 

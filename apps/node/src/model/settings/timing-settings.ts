@@ -1,4 +1,5 @@
 /** How long nodes wait for each other. */
+import type { z } from "zod";
 import { duration, setting, yesOrNo } from "./value-types.js";
 
 const TICK_MS = 50;
@@ -39,13 +40,9 @@ export const TIMING_SETTINGS = {
   ),
 };
 
-interface Timing {
-  readonly heartbeatInterval: number;
-  readonly electionTimeout: number;
+type Timing = Omit<z.output<z.ZodObject<typeof TIMING_SETTINGS>>, "trustClock"> & {
   readonly requestTimeout: number;
-  readonly probeInterval?: number | undefined;
-  readonly suspicionTimeout?: number | undefined;
-}
+};
 
 export function timingConflict(settings: Timing): string | undefined {
   const { heartbeatInterval, electionTimeout, requestTimeout } = settings;

@@ -159,12 +159,6 @@ export function nodeId() {
   return z.string(problem).regex(NODE_ID, problem);
 }
 
-export interface StaticPeer {
-  readonly id: string;
-  readonly grpcAddr: string;
-  readonly raftAddr: string;
-}
-
 const EXAMPLE = 'for example "node1@10.0.0.1:7420@10.0.0.1:7421"';
 /** Both are accepted, but shells take `|` for a pipe. */
 const SEPARATORS = /[@|]/;
@@ -175,6 +169,7 @@ const peerSchema = z.strictObject({
   grpcAddr: z.string(),
   raftAddr: z.string(),
 });
+export type StaticPeer = Readonly<z.output<typeof peerSchema>>;
 
 /**
  * Takes `id@grpc@raft` separated by commas, or a list of such texts or of objects.

@@ -5,12 +5,19 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import { toMapKey } from "../../model/kv/keyspace.js";
-import { decodeStart, encode, flag, list, struct, varint } from "../../model/layout.js";
+import {
+  decodeStart,
+  encode,
+  flag,
+  list,
+  struct,
+  type ValueOf,
+  varint,
+} from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { RANGE_FIELDS } from "../../shard/commands/fields.js";
-import type { PageSize, ShardRange } from "../../shard/shard-replica.js";
 import { MAX_CALL_BYTES } from "./batched-calls.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import {
@@ -30,12 +37,6 @@ import { acrossEpochs, limitToReachable, requirementsOf, Tally } from "./tally.j
 const MAX_EXAMINED_KEYS = 1024;
 const MAX_EXAMINED_BYTES = 16 * 1024 * 1024;
 
-interface ListRequest {
-  readonly range: ShardRange;
-  readonly page: PageSize;
-  readonly shards: readonly number[];
-}
-
 const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
@@ -50,7 +51,7 @@ interface RecordPage {
 
 export function listQuorum(
   parts: QuorumParts,
-  request: ListRequest,
+  request: ValueOf<typeof REQUEST>,
   { r, w, sloppy }: QuorumSettings,
   deadline: Deadline,
 ): Promise<RecordPage> {

@@ -1,18 +1,15 @@
 /** What the balancer decides on, and what it may decide. */
+
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { LeaderPlacement } from "../../model/map/leader-order.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { LeaderReport } from "../cluster/leader-report.js";
 import type { TransferFacts } from "./quorum-gates.js";
 
-/** A shard's group, as its leader sees it. */
-export interface ShardFacts {
+/** A shard's group, as its leader sees it. `votersOutgoing` is empty unless it is joint. */
+export interface ShardFacts
+  extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag"> {
   readonly leader: number;
-  /** The members in the applied configuration. `votersOutgoing` is empty unless it is joint. */
-  readonly voters: readonly number[];
-  readonly votersOutgoing: readonly number[];
-  readonly learners: readonly number[];
-  /** Entries that each member is behind, by node number. */
-  readonly lag: ReadonlyMap<number, number>;
 }
 
 /** The cluster at one moment, as the meta leader sees it. */

@@ -23,12 +23,6 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly random: Random;
 }
 
-/** `epoch` is that of the map which holds the change. */
-interface MapDone {
-  readonly epoch: number;
-  readonly number: number | undefined;
-}
-
 const RETRY_MS = { least: 25, spread: 75 };
 /** With these codes another node, or a later attempt, may succeed. */
 const PASSING: ReadonlySet<KvErrorCode> = new Set([
@@ -72,10 +66,10 @@ export class MetaGroup {
   }
 
   /**
-   * Resolves when this node has the map that holds the change.
+   * Resolves when this node has the map that holds the change, with that map's epoch.
    * @throws KvError the command's refusal, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, …
    */
-  async change(command: MapCommand, limits: RequestScope): Promise<MapDone> {
+  async change(command: MapCommand, limits: RequestScope) {
     const { clock, map } = this.#deps;
     const endMs = clock.monotonicMs() + limits.timeoutMs;
     const body = encodeJson(command);

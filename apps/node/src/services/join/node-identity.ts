@@ -52,16 +52,8 @@ type Marker =
   /** Created by an operator, to start once from a directory that may be outdated. */
   | "force-start";
 
-export interface Membership {
-  readonly clusterId: string;
-  readonly number: number;
-}
-
-export interface NodeIdentity {
-  readonly nodeId: string;
-  readonly joinToken: string;
-  readonly member: Membership | undefined;
-}
+export type NodeIdentity = Readonly<Omit<z.output<typeof identitySchema>, "format">>;
+export type Membership = Readonly<NonNullable<NodeIdentity["member"]>>;
 
 /** All writes are durable when they resolve. */
 export class NodeDirectory {

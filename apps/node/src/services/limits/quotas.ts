@@ -236,19 +236,16 @@ export class Quotas {
       exchange: () => this.refresh(this.#silent),
       refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
     });
-    const counts = {
-      rate: new KeyspaceRate(),
-      samples: new Map(),
-      peerSamples: new Map(),
-      demands: new Map(),
-    };
     const limited: Limited = {
       name,
       number,
       isQuorum: quorum !== undefined,
       quota,
       gate,
-      ...counts,
+      rate: new KeyspaceRate(),
+      samples: new Map(),
+      peerSamples: new Map(),
+      demands: new Map(),
     };
     return limited;
   }

@@ -17,7 +17,7 @@ import { LocalRecords } from "./local-records.js";
 import { RecordIndex } from "./record-index.js";
 import { recoverFromSalvage } from "./refill.js";
 import { type RepairAnswer, RepairCalls, type RepairMessage } from "./repair-calls.js";
-import { type RepairContext, RepairCounters } from "./repair-context.js";
+import { type RepairContext, ZERO_COUNTERS } from "./repair-context.js";
 import { repairService } from "./repair-service.js";
 import { Tasks } from "./tasks.js";
 import { pollTransfers } from "./transfers.js";
@@ -35,19 +35,6 @@ interface QuorumRepairDeps {
   readonly logger: Pick<Logger, "debug" | "warn">;
   readonly intervalMs: number;
   readonly maxMarkedBytes: number;
-}
-
-interface RepairStats extends Readonly<RepairCounters> {
-  readonly intervalMs: number;
-  /** Includes tombstones. */
-  readonly records: number;
-  readonly tombstones: number;
-  /** Records of shards that this node no longer holds. */
-  readonly misplacedRecords: number;
-  /** Whether all hash trees have been built since the start. */
-  readonly isIndexed: boolean;
-  /** The time since the last pass that reached every other holder. */
-  readonly sinceComparedMs: number;
 }
 
 const INTERVALS_PER_COLLECTION = 6;
@@ -72,7 +59,7 @@ export class QuorumRepair {
     const { self, map, quorum, clock, isReachable, intervalMs, maxMarkedBytes } = deps;
     const { epochs } = quorum;
     const { signal } = this.#stopping;
-    const counters = new RepairCounters();
+    const counters = { ...ZERO_COUNTERS };
     const records = new LocalRecords(quorum, clock, signal);
     const index = new RecordIndex(map, records);
     const handle = (message: RepairMessage): Promise<RepairAnswer> => serve(message);
@@ -90,19 +77,23 @@ export class QuorumRepair {
     this.#rounds = new BackgroundLoop(clock, collect, () => intervalMs * INTERVALS_PER_COLLECTION);
   }
 
-  get stats(): RepairStats {
+  get stats() {
     const { self, index, counters } = this.#context;
     const { shards } = this.#deps.map.current;
     const nowMs = this.#deps.clock.monotonicMs();
     return {
       ...counters,
       intervalMs: this.#deps.intervalMs,
+      /** Includes tombstones. */
       records: index.total("records"),
       tombstones: index.total("tombstones"),
+      /** Records of shards that this node no longer holds. */
       misplacedRecords: shards
         .filter((place) => !holdersOf(place).includes(self))
         .reduce((sum, { shard }) => sum + (index.tree(shard)?.get("").records ?? 0), 0),
+      /** Whether all hash trees have been built since the start. */
       isIndexed: shards.every(({ shard }) => index.tree(shard) !== undefined),
+      /** The time since the last pass that reached every other holder. */
       sinceComparedMs: Math.floor(nowMs - (this.#comparedAtMs ?? nowMs)),
     };
   }

@@ -24,12 +24,7 @@ export function repairService(
   const { quorum, tasks } = deps;
   const tombstones = new Tombstones(context);
 
-  async function handle({
-    epoch,
-    request,
-    records: bodies,
-    scope,
-  }: RepairMessage): Promise<RepairAnswer> {
+  return async ({ epoch, request, records: bodies, scope }) => {
     const { epochs, index, records, counters } = context;
     await quorum.store.open();
     if (request.type !== "hashes") await epochs.adopt(epoch, scope);
@@ -62,35 +57,39 @@ export function repairService(
       case "salvaged":
         return [...quorum.salvage.shards];
       case "task":
-        return tasks.poll(request.task, () => run(request.task));
+        return tasks.poll(request.task, () => runTask(context, deps, tombstones, request.task));
     }
-  }
+  };
+}
 
-  async function run({ kind, id, shard, node = 0 }: Task): Promise<void> {
-    const map = deps.map.current;
-    switch (kind) {
-      case "copy":
-        await keepLastCopies(context, quorum, map, shard);
-        return copyMovingShards(context, map, shard);
-      case "refill":
-        return refill(context, map, node, shard);
-      case "keep":
-        await resolveShard(context, quorum, map, shard ?? 0, true);
-        return;
-      case "mark":
-        // The fences of a round would interrupt the refill.
-        if (quorum.salvage.isActive)
-          throw new KvError({ code: "CLUSTER_STATE", message: "its store awaits a refill" });
-        return tombstones.mark(map, id);
-      case "sweep":
-        return tombstones.sweep(map, id);
-      case "flush":
-      case "leave":
-        for (const place of map.shards) await handOver(context, map, place);
-        if (await quorum.hints.flush()) return;
-        throw new KvError({ code: "PEER_UNREACHABLE", message: "some hints cannot be delivered" });
-    }
+async function runTask(
+  context: RepairContext,
+  deps: RepairServiceDeps,
+  tombstones: Tombstones,
+  { kind, id, shard, node = 0 }: Task,
+): Promise<void> {
+  const { quorum } = deps;
+  const map = deps.map.current;
+  switch (kind) {
+    case "copy":
+      await keepLastCopies(context, quorum, map, shard);
+      return copyMovingShards(context, map, shard);
+    case "refill":
+      return refill(context, map, node, shard);
+    case "keep":
+      await resolveShard(context, quorum, map, shard ?? 0, true);
+      return;
+    case "mark":
+      // The fences of a round would interrupt the refill.
+      if (quorum.salvage.isActive)
+        throw new KvError({ code: "CLUSTER_STATE", message: "its store awaits a refill" });
+      return tombstones.mark(map, id);
+    case "sweep":
+      return tombstones.sweep(map, id);
+    case "flush":
+    case "leave":
+      for (const place of map.shards) await handOver(context, map, place);
+      if (await quorum.hints.flush()) return;
+      throw new KvError({ code: "PEER_UNREACHABLE", message: "some hints cannot be delivered" });
   }
-
-  return handle;
 }

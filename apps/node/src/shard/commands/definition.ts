@@ -61,8 +61,19 @@ export interface PhasedCommand<Body, Result> extends StoreCommand<Body, Result> 
   resume(recorded: Result, body: Body): { readonly repeat: Result } | { readonly run: Body };
 }
 
+type Layouts<Body, Result> = Pick<CommandDefinition<Body, Result>, "body" | "result">;
+
 /** Infers the types of a command from its layouts. */
-export function storeCommand<Body, Result>(definition: StoreCommand<Body, Result>) {
+export function storeCommand<Body, Result>(
+  definition: Layouts<Body, Result> & NoInfer<StoreCommand<Body, Result>>,
+): StoreCommand<Body, Result> {
+  return definition;
+}
+
+/** As {@link storeCommand}, for a write. */
+export function keyWrite<Body, Result>(
+  definition: Layouts<Body, Result> & NoInfer<KeyWrite<Body, Result>>,
+): KeyWrite<Body, Result> {
   return definition;
 }
 

@@ -18,14 +18,12 @@ import {
 } from "../../model/kv/limits.js";
 import {
   type CompareAndSet,
-  type CompareAndSetResult,
   type Entry,
   type Expectation,
   type Increment,
   type PutOperation,
   type Revision,
   toRevision,
-  type WriteOperation,
 } from "../../model/kv/requests.js";
 import {
   checked,
@@ -49,6 +47,7 @@ import {
   growthBy,
   type KeyWrite,
   keysPutBy,
+  keyWrite,
   type ResultIn,
   type WritableState,
 } from "./definition.js";
@@ -127,20 +126,9 @@ export const DELETE: KeyWrite<OnKey<"delete">, Existed<"delete">> = {
   result: struct({ type: "delete", existed: flag, revision: REVISION }),
 };
 
-const BATCH: KeyWrite<
-  {
-    readonly type: "batch";
-    readonly keyspace: number;
-    readonly operations: readonly WriteOperation[];
-  },
-  Written<"batch">
-> = {
+const BATCH = keyWrite({
   kind: 3,
   freesSpace: false,
-  startsTimer: ({ operations }) => operations.some((step) => step.type === "put" && hasTtl(step)),
-  check: ({ operations }, limits) => checkBatch(operations, limits),
-  keysPut: ({ operations }) => keysPutBy(operations),
-  growth: ({ operations }, sizeOf) => growthBy(operations, sizeOf),
   body: struct({
     type: "batch",
     keyspace: KEYSPACE,
@@ -148,20 +136,29 @@ const BATCH: KeyWrite<
       steps.every((step) => step.type !== "get") ? steps : malformed("a batch that reads"),
     ),
   }),
-  apply(state, { keyspace, operations }) {
+  result: struct({ type: "batch", revision: REVISION }),
+  startsTimer: ({ operations }) => operations.some((step) => step.type === "put" && hasTtl(step)),
+  check: ({ operations }, limits) => checkBatch(operations, limits),
+  keysPut: ({ operations }) => keysPutBy(operations),
+  growth: ({ operations }, sizeOf) => growthBy(operations, sizeOf),
+  apply(state, { type, keyspace, operations }) {
     for (const step of operations) {
       const storeKey = toStoreKey(keyspace, step.key);
       if (step.type === "put") state.put(storeKey, step.value, expiryAfter(state, step.ttlMs));
       else if (state.exists(storeKey)) state.remove(storeKey, "delete");
     }
-    return { type: "batch", revision: state.revision };
+    return { type, revision: state.revision };
   },
-  result: struct({ type: "batch", revision: REVISION }),
-};
+});
+
+const COMPARE_AND_SET_RESULT = join(
+  struct({ type: "compare-and-set", nowMs: varint }),
+  either({ applied: false, current: OPTIONAL_ENTRY }, { applied: true, revision: REVISION }),
+);
 
 const COMPARE_AND_SET: KeyWrite<
   OnKey<"compare-and-set"> & CompareAndSet,
-  { readonly type: "compare-and-set"; readonly nowMs: number } & CompareAndSetResult
+  ReturnType<typeof COMPARE_AND_SET_RESULT.read>
 > = {
   kind: 4,
   freesSpace: false,
@@ -193,10 +190,7 @@ const COMPARE_AND_SET: KeyWrite<
     else if (current !== undefined) state.remove(storeKey, "delete");
     return { type, nowMs, applied: true, revision: state.revision };
   },
-  result: join(
-    struct({ type: "compare-and-set", nowMs: varint }),
-    either({ applied: false, current: OPTIONAL_ENTRY }, { applied: true, revision: REVISION }),
-  ),
+  result: COMPARE_AND_SET_RESULT,
 };
 
 const INCREMENT: KeyWrite<
@@ -230,22 +224,22 @@ const INCREMENT: KeyWrite<
 };
 
 /** Writes a key's value again with another expiry. A `ttlMs` of 0 removes the expiry. */
-const SET_TTL: KeyWrite<OnKey<"set-ttl"> & { readonly ttlMs: number }, Existed<"set-ttl">> = {
+const SET_TTL = keyWrite({
   kind: 7,
   freesSpace: false,
+  body: join(STORE_KEY, struct({ type: "set-ttl", ttlMs: varint })),
+  result: struct({ type: "set-ttl", existed: flag, revision: REVISION }),
   startsTimer: hasTtl,
   check: checkKeyAndTtl,
   keysPut: ({ key }) => [key],
   growth: () => NO_GROWTH,
-  body: join(STORE_KEY, struct({ type: "set-ttl", ttlMs: varint })),
-  apply(state, { keyspace, key, ttlMs }) {
+  apply(state, { type, keyspace, key, ttlMs }) {
     const storeKey = toStoreKey(keyspace, key);
     const entry = state.entry(storeKey);
     if (entry !== undefined) state.put(storeKey, entry.value, expiryAfter(state, ttlMs));
-    return { type: "set-ttl", existed: entry !== undefined, revision: state.revision };
+    return { type, existed: entry !== undefined, revision: state.revision };
   },
-  result: struct({ type: "set-ttl", existed: flag, revision: REVISION }),
-};
+});
 
 export const KEY_WRITES = {
   put: PUT,

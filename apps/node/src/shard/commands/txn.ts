@@ -3,20 +3,25 @@
 import { conditionHolds } from "@titan/kv-common";
 import { toStoreKey } from "../../model/kv/keyspace.js";
 import { checkTxn } from "../../model/kv/limits.js";
-import type { Txn, TxnResult } from "../../model/kv/requests.js";
 import { flag, struct, varint } from "../../model/layout.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { applyChanges, checkResponse, runBranch } from "./branch-run.js";
-import { growthBy, type KeyWrite, keysPutBy } from "./definition.js";
+import { growthBy, keysPutBy, keyWrite } from "./definition.js";
 import { REVISION, STEP_RESULTS, TXN_FIELDS } from "./fields.js";
 
 /** A transaction is refused if the values that it reads have more than `responseBytes` together. */
-export const TXN: KeyWrite<
-  { readonly type: "txn"; readonly responseBytes: number } & Txn,
-  { readonly type: "txn"; readonly nowMs: number } & TxnResult
-> = {
+export const TXN = keyWrite({
   kind: 6,
   freesSpace: false,
+  body: struct({ type: "txn", ...TXN_FIELDS }),
+  result: struct({
+    type: "txn",
+    succeeded: flag,
+    /** The revision of the writes, or of the state that was read if there were none. */
+    revision: REVISION,
+    nowMs: varint,
+    results: STEP_RESULTS,
+  }),
   levelOfFields: ({ compares }) =>
     compares.some((compare) => compare.type === "value" && compare.json)
       ? FEATURE_LEVELS.exactResults
@@ -29,22 +34,14 @@ export const TXN: KeyWrite<
     const [one, other] = [growthBy(then, sizeOf), growthBy(otherwise, sizeOf)];
     return { keys: Math.max(one.keys, other.keys), bytes: Math.max(one.bytes, other.bytes) };
   },
-  body: struct({ type: "txn", ...TXN_FIELDS }),
   apply(state, body) {
-    const { keyspace, compares, then, otherwise } = body;
+    const { type, keyspace, compares, then, otherwise } = body;
     const succeeded = compares.every((compare) =>
       conditionHolds(compare, state.entry(toStoreKey(keyspace, compare.key))),
     );
     const { bytes, results, changes } = runBranch(state, body, succeeded ? then : otherwise);
     checkResponse(bytes, body.responseBytes);
     applyChanges(state, changes);
-    return { type: "txn", succeeded, results, revision: state.revision, nowMs: state.nowMs() };
+    return { type, succeeded, results, revision: state.revision, nowMs: state.nowMs() };
   },
-  result: struct({
-    type: "txn",
-    succeeded: flag,
-    revision: REVISION,
-    nowMs: varint,
-    results: STEP_RESULTS,
-  }),
-};
+});

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freeAddresses, reasonOf } from "@titan/platform";
+import { freeAddresses, posixCode, reasonOf } from "@titan/platform";
 import { z } from "zod";
 import { splitAddress } from "../../model/settings/host-port.js";
 import { quote } from "../../model/settings/quote.js";
@@ -289,7 +289,7 @@ function readRecord(dataDir: string): DevRecord | undefined {
   try {
     text = readFileSync(path, "utf8");
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
+    if (posixCode(error) === "ENOENT") return undefined;
     throw new ConfigError(`${path} cannot be read: ${reasonOf(error)}`, { cause: error });
   }
   try {
