@@ -95,7 +95,11 @@ export async function readHint(
   const about = { fileId: file.id, storeId, salt: file.salt, cipher: file.cipher };
   const hint = await HintCursor.open(await fileSystem.open(path, "read"), about, file.size);
   if (typeof hint !== "object") return hint;
-  return slices.run(checkEntries(hint, file)).finally(() => hint.close());
+  try {
+    return await slices.run(checkEntries(hint, file));
+  } finally {
+    await hint.close();
+  }
 }
 
 function* checkEntries(hint: HintCursor, file: DataFile): Generator<void, CheckedHint | string> {
