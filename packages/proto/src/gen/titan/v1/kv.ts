@@ -642,7 +642,7 @@ export interface OpenSessionRequest {
   allowPartial?:
     | boolean
     | undefined;
-  /** Adds a shard that was left out. An older server opens a new session instead. */
+  /** Adds a shard that was left out. The server may open a new session instead, with another id. */
   extend?: SessionShard | undefined;
 }
 
