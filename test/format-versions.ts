@@ -17,7 +17,11 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
   "Raft service": [`${RAFT}/service/packet.ts`, "VERSION"],
   "commands and snapshots of a shard": [`${NODE}/shard/commands/command-codec.ts`, "VERSION"],
   "values in a shard": [`${NODE}/shard/state/stored-record.ts`, "VERSION"],
-  "applied index record of a shard": [`${NODE}/shard/state/system-keys.ts`, "HEAD_VERSIONS"],
+  "applied index record of a shard": [
+    `${NODE}/shard/state/system-keys.ts`,
+    "PLAIN_HEAD",
+    "OFFSET_HEAD",
+  ],
   "watch history": [`${NODE}/shard/state/change-history.ts`, "VERSION", "VERSION_WITH_REFERENCES"],
   "quorum records and contexts": [`${NODE}/routing/quorum/synced-store.ts`, "FORMAT"],
   "`node.json`": [`${NODE}/services/join/node-identity.ts`, "OLDEST_FORMAT", "FORMAT"],
@@ -33,7 +37,8 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
 function numbersOf([file, ...names]: readonly [string, ...string[]]): number[] {
   const source = readFileSync(join(ROOT, file), "utf8");
   return names.flatMap((name) => {
-    const numbers = new RegExp(`const ${name}\\b.* = (.*);`).exec(source)?.[1]?.match(/\d+/g);
+    const value = new RegExp(`const ${name}\\b.* = (versioned\\(\\s*\\d+|.*;)`).exec(source)?.[1];
+    const numbers = value?.match(/\d+/g);
     if (!numbers) throw new Error(`${file} has no constant ${name} with a number`);
     return numbers.map(Number);
   });
