@@ -27,7 +27,7 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
   "`node.json`": [`${NODE}/services/join/node-identity.ts`, "OLDEST_FORMAT", "FORMAT"],
   "data files": [STORE_VERSIONS, "DATA_FILE_VERSIONS", "FORMAT_VERSION"],
   manifest: [STORE_VERSIONS, "MANIFEST_VERSIONS"],
-  runs: [`${STORE}/index/disk/runs/run-format.ts`, "VERSION"],
+  runs: [`${STORE}/files/format/run-format.ts`, "VERSION"],
   hints: [`${STORE}/files/format/hint-format.ts`, "PLAIN_VERSION", "PACKED_VERSION"],
   "index image": [`${STORE}/files/format/image-format.ts`, "IMAGE_VERSION", "ONLINE_IMAGE_VERSION"],
   "backup of a store": [STORE_VERSIONS, "BACKUP_VERSIONS"],
