@@ -37,6 +37,7 @@ export default preset({
     "test/behaviour/compression.test.ts",
     "test/behaviour/moved-directory.test.ts",
     "test/behaviour/write-through.test.ts",
+    "test/disk-index/rebuild-memory.test.ts",
     "test/golden/later-release.test.ts",
   ],
 });
