@@ -1,15 +1,18 @@
 import { defineConfig } from "tsup";
 
-export default defineConfig({
-  entry: [
-    "src/index.ts",
-    "src/service/index.ts",
-    "src/core/index.ts",
-    "src/wal/index.ts",
-    "src/transport/index.ts",
-    "src/testing/index.ts",
-    "src/sim/index.ts",
-  ],
-  format: ["esm", "cjs"],
-  clean: true,
-});
+const entry = [
+  "src/index.ts",
+  "src/service/index.ts",
+  "src/core/index.ts",
+  "src/wal/index.ts",
+  "src/transport/index.ts",
+  "src/testing/index.ts",
+  "src/sim/index.ts",
+];
+
+// The two builds run at once; each leaves the other's files alone when it cleans.
+export default defineConfig([
+  { entry, format: "esm", clean: ["!**/*.cjs"] },
+  // Entry points share one copy of the host, as in the store's configuration.
+  { entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+]);
