@@ -1,7 +1,6 @@
 /** Fills the "Accepted" column of docs/formats/README.md from the constants in the source. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { FEATURE_LEVEL } from "../apps/node/src/model/map/feature-level.js";
 
 const ROOT = join(import.meta.dirname, "..");
 const NODE = "apps/node/src";
@@ -44,10 +43,17 @@ function numbersOf([file, ...names]: readonly [string, ...string[]]): number[] {
   });
 }
 
+/** A map without a feature level has level 0. */
+function featureLevels(): number[] {
+  const source = readFileSync(join(ROOT, NODE, "model/map/feature-level.ts"), "utf8");
+  const levels = /const FEATURE_LEVELS = \{$(.*?)^\}/ms.exec(source)?.[1] ?? "";
+  return [0, ...Array.from(levels.matchAll(/^ +\w+: (\d+),$/gm), ([, level]) => Number(level))];
+}
+
 export function formatsPage(): string {
   const versions = Object.entries(CONSTANTS).map(([name, at]) => [name, numbersOf(at)] as const);
   let page = readFileSync(join(ROOT, "docs/formats/README.md"), "utf8");
-  for (const [name, numbers] of [...versions, ["cluster map", [0, FEATURE_LEVEL]] as const]) {
+  for (const [name, numbers] of [...versions, ["cluster map", featureLevels()] as const]) {
     const accepted = [...new Set([Math.min(...numbers), Math.max(...numbers)])].join(" to ");
     const row = new RegExp(`^(\\| \\[?${name}[^|]*\\|[^|]*\\| )\\d+( to \\d+)?`, "m");
     if (!row.test(page)) throw new Error(`docs/formats/README.md has no row for ${name}`);

@@ -2,8 +2,8 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { turnOfEventLoop } from "@titan/platform";
 import { expect, test, vi } from "vitest";
-import { IndexMemory } from "../../src/index.js";
 import { ExternalSort } from "../../src/index/disk/external-sort.js";
+import { IndexMemory } from "../../src/index.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { DISK, fill } from "./stores.js";
 
