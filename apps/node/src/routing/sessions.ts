@@ -4,7 +4,7 @@ import { type BasicClock, type Random, randomBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
-import { RANDOM_ID_BYTES, stampOf, withStamp } from "../shard/commands/session-id.js";
+import { SESSION_ID_BYTES, STAMP_LIMIT, stampOf, withStamp } from "../shard/commands/session-id.js";
 import type { FeatureGate } from "./feature-gate.js";
 import type { ShardRequests } from "./shard-requests.js";
 import type { ShardTable } from "./shard-table.js";
@@ -111,7 +111,7 @@ export class Sessions {
   }
 
   #newId(): Uint8Array {
-    const random = randomBytes(this.#deps.random, RANDOM_ID_BYTES);
+    const random = randomBytes(this.#deps.random, SESSION_ID_BYTES);
     if (!this.#usesStamps) return random;
     this.#lastStamp = Math.max(this.#lastStamp + 1, this.#nowMs());
     return withStamp(random, this.#lastStamp);
@@ -122,7 +122,8 @@ export class Sessions {
   }
 
   #nowMs(): number {
-    return Math.floor(this.#deps.clock.wallMs()) + this.#offsetMs;
+    // A wall clock that is centuries ahead must not use up the stamps.
+    return Math.min(Math.floor(this.#deps.clock.wallMs()), STAMP_LIMIT / 2) + this.#offsetMs;
   }
 }
 

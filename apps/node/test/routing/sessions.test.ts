@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
+import { STAMP_LIMIT, stampOf, withStamp } from "../../src/shard/commands/session-id.js";
 import { openMachineRouter } from "../support/machine-router.js";
 
 const IDLE_MS = 1_000;
@@ -47,8 +48,8 @@ test("a session is extended to a shard, or replaced if a newer one has ended the
 
 test("sessions open after one from a node whose clock is ahead has ended", async () => {
   const { open, close, extend, add } = await setUp();
-  const ahead = Buffer.from(await open());
-  ahead.writeUIntBE(ahead.readUIntBE(16, 6) + 3_600_000, 16, 6);
+  const id = await open();
+  const ahead = withStamp(id, stampOf(id)! + 3_600_000);
   expect((await extend(ahead)).sessionId).toEqual(ahead);
   await close(ahead);
   expect(await add(await open())).toBe(1);
@@ -56,7 +57,7 @@ test("sessions open after one from a node whose clock is ahead has ended", async
 
 test("an ID with an impossible stamp is replaced, so that it cannot block later sessions", async () => {
   const { open, close, extend, add } = await setUp();
-  const damaged = Buffer.from(await open()).fill(0xff);
+  const damaged = withStamp(await open(), STAMP_LIMIT - 1);
   expect((await extend(damaged)).sessionId).not.toEqual(damaged);
   await close(damaged);
   expect(await add(await open())).toBe(1);
@@ -66,5 +67,6 @@ test("no stamped ID reaches a log that an older release applies", async () => {
   const { controls, open, extend } = await setUp();
   const stamped = await open();
   controls.level = FEATURE_LEVELS.transactions;
-  expect([(await open()).length, (await extend(stamped)).sessionId.length]).toEqual([16, 16]);
+  const ids = [stamped, await open(), (await extend(stamped)).sessionId];
+  expect(ids.map(stampOf)).toEqual([expect.any(Number), undefined, undefined]);
 });
