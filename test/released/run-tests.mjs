@@ -62,10 +62,14 @@ function unpack({ folders, tools, standIns, files }, root) {
   for (const part of ["apps", "scripts", "."]) linkMissing(join(root, part), join(ROOT, part));
 }
 
+/** Imports change when a source file moves, and the test stays the same. */
+const withoutImports = (text) => text.replaceAll(/^import [^;]* from "[^"]*";\n/gm, "");
+
 function isUnchanged(paths, files) {
   return paths.every(
     (path) =>
-      existsSync(join(ROOT, path)) && readFileSync(join(ROOT, path), "latin1") === files[path],
+      existsSync(join(ROOT, path)) &&
+      withoutImports(readFileSync(join(ROOT, path), "latin1")) === withoutImports(files[path]),
   );
 }
 

@@ -28,7 +28,7 @@ const TOOLS = ["packages/platform", "packages/testkit"];
 const CLI_SOURCES = ["apps/cli/src/cli.ts", "apps/cli/src/system/files.ts"];
 /** These examine the repository, or run other releases. */
 const NOT_API =
-  /^(apps\/node\/test\/(releases|chart|monitoring\/promtool)|packages\/raft\/test\/(mutants|purity))\b/;
+  /^(apps\/node\/test\/(releases|chart|monitoring\/promtool)|packages\/bitcask\/test\/planted|packages\/raft\/test\/(mutants|purity))\b/;
 
 const tracked = execFileSync("git", ["ls-files"], { cwd: checkout, encoding: "utf8" }).split("\n");
 const read = (path) => readFileSync(join(checkout, path));
