@@ -109,13 +109,13 @@ export class ByteWriter {
   }
 
   u8(value: number): void {
-    this.#reserve(1);
+    this.reserve(1);
     this.#buffer[this.#length] = value;
     this.#length += 1;
   }
 
   u32(value: number): void {
-    this.#reserve(4);
+    this.reserve(4);
     this.#buffer.writeUInt32LE(value, this.#length);
     this.#length += 4;
   }
@@ -125,7 +125,7 @@ export class ByteWriter {
   }
 
   varint(value: number): void {
-    this.#reserve(8);
+    this.reserve(8);
     this.#length = writeVarint(this.#buffer, this.#length, value);
   }
 
@@ -136,7 +136,7 @@ export class ByteWriter {
   }
 
   bytes(data: Uint8Array): void {
-    this.#reserve(data.length);
+    this.reserve(data.length);
     this.#buffer.set(data, this.#length);
     this.#length += data.length;
   }
@@ -167,7 +167,8 @@ export class ByteWriter {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  #reserve(bytes: number): void {
+  /** Makes room for this many more bytes, so that writing them in pieces copies nothing. */
+  reserve(bytes: number): void {
     const needed = this.#length + bytes;
     if (needed <= this.#buffer.length) return;
     const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));

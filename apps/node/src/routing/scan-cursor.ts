@@ -86,6 +86,8 @@ export class ShardCursor {
         continue;
       }
       memory?.release();
+      // A quorum replica reads the whole record to find its key, and drops it again.
+      memory?.budget.onTaken?.(memory.wanted);
       const [first] = (await this.#fetch(rest, { isPeek: true })).entries;
       if (first === undefined) this.#rest = undefined;
       else this.#keepKey(first, memory?.wanted ?? 0);

@@ -37,6 +37,9 @@ import { acrossEpochs, limitToReachable, requirementsOf, Tally } from "./tally.j
 const MAX_EXAMINED_KEYS = 1024;
 const MAX_EXAMINED_BYTES = 16 * 1024 * 1024;
 
+/** The flags and the key's length around a record. */
+const FRAMING_BYTES = 16;
+
 const REQUEST = struct({
   range: struct({ keyspace: varint, ...RANGE_FIELDS }),
   page: struct({ maxKeys: varint, maxBytes: varint, keysOnly: flag }),
@@ -124,7 +127,9 @@ export function serveLists(parts: QuorumParts): void {
       const record = page.keysOnly ? withoutValues(own) : own;
       checkRecordSize(record);
       const bytes = sizeOfRecord(record);
-      if (bytes > maxBytes) takeMemory(memory, bytes);
+      // The record that was read, and its copy in the page.
+      if (bytes > maxBytes) takeMemory(memory, 2 * bytes);
+      writer.reserve(bytes + 2 * key.length + FRAMING_BYTES);
       writer.flag(true);
       writer.sizedBytes(key);
       writeRecord(writer, record);
