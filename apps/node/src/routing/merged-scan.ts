@@ -71,7 +71,7 @@ export async function* mergeScan(
     else {
       const entry = cursor.entry as ScanEntry;
       entries.push({ ...entry, nowMs: cursor.nowMs });
-      bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
+      bytes += entry.key.length + valueBytesOf(entry) + ENTRY_OVERHEAD_BYTES;
       left -= 1;
       const memory = cursor.advance();
       if (memory !== undefined) used.push(memory);
@@ -80,6 +80,12 @@ export async function* mergeScan(
     enqueue(queue, cursor, reverse);
   }
   yield { entries, cursor: NOTHING };
+}
+
+/** An entry of a quorum keyspace holds all siblings, of which `value` is only the newest. */
+function valueBytesOf({ value, versions }: Pick<MergedEntry, "value" | "versions">): number {
+  if (versions === undefined) return value.length;
+  return versions.siblings.reduce((sum, sibling) => sum + sibling.value.length, 0);
 }
 
 /** Keeps `queue` sorted with the next entry last. A cursor at its end is left out. */
