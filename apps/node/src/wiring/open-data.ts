@@ -138,6 +138,9 @@ export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): 
     store: {
       ...cache,
       indexMemory: new IndexMemory(memory.indexBytes),
+      indexMemtableBytes: settings.indexMemtableBytes,
+      indexFilterBits: settings.indexFilterBits,
+      indexCompactionThreshold: settings.indexCompactionThreshold,
       // The node reads `stats()` right after opening, which would block.
       deferCounts: false,
       encryption: keys?.storeEncryption,

@@ -93,6 +93,14 @@ export interface BitcaskOptions {
   readonly indexMemoryBytes?: number | undefined;
   /** A resizable budget shared with other stores, instead of `indexMemoryBytes`. @default none */
   readonly indexMemory?: IndexMemory | undefined;
+  /** Size at which the memtable of a disk index is flushed, 64 KiB to 1 GiB. Whatever it is, the
+   *  memtables of all stores keep to 16% of their budget. @default 32,768 changes, at most 20 MiB */
+  readonly indexMemtableBytes?: number | undefined;
+  /** Bits per key in the Bloom filters of new index runs, 1 to 32. @default 11 */
+  readonly indexFilterBits?: number | undefined;
+  /** How many tiers of runs an upper level of a disk index collects before it is compacted, 2 to
+   *  16. More tiers mean less writing and slower lookups. @default 4 */
+  readonly indexCompactionThreshold?: number | undefined;
   /** Called once when a writable store finds its disk index damaged. Reopening rebuilds it. */
   readonly onIndexDamage?: ((error: BitcaskError) => void) | undefined;
   /** Keeps keys in order, for scans. Without it scans are refused, fresh keys and deletions are
@@ -261,6 +269,8 @@ export interface ResolvedOptions
 
 const MIB = 1024 * 1024;
 const MIN_KEYDIR_BYTES = 4 * MIB;
+/** What a short key takes in a memtable. */
+const MEMTABLE_ENTRY_BYTES = 80;
 
 const PUBLIC_DEFAULTS = {
   sync: "always" as SyncMode,
@@ -276,6 +286,9 @@ const PUBLIC_DEFAULTS = {
   maxQueuedWrites: 1_000_000,
   maxOpenFiles: 256,
   indexMemoryBytes: 128 * MIB,
+  indexMemtableBytes: 20 * MIB,
+  indexFilterBits: 11,
+  indexCompactionThreshold: 4,
   onIndexDamage: (_error: BitcaskError): void => undefined,
   ordered: true,
   maxKeydirBytes: Number.POSITIVE_INFINITY,
@@ -340,6 +353,9 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   maxWaitingBytes: [1, 2 ** 40],
   maxQueuedWrites: [1, 2 ** 31],
   maxOpenFiles: [1, 1_000_000],
+  indexMemtableBytes: [65_536, 1024 * MIB],
+  indexFilterBits: [1, 32],
+  indexCompactionThreshold: [2, 16],
   minImagedKeys: [0, 2 ** 31],
   imageTailRecords: [1, 2 ** 31],
   imageCheckMs: [1, 3_600_000],
@@ -376,6 +392,9 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const resolved = merged as typeof DEFAULTS;
   resolved.onOpenProgress = guardRejection("onOpenProgress", resolved.onOpenProgress);
   checkSyncMode(resolved.sync);
+  if (options.indexMemtableBytes !== undefined && options.memtableEntries === undefined) {
+    resolved.memtableEntries = Math.floor(options.indexMemtableBytes / MEMTABLE_ENTRY_BYTES);
+  }
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
     throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
   }

@@ -2,11 +2,13 @@
 
 import { memoryLimit } from "@titan/platform";
 import type { z } from "zod";
-import { byteSize, choice, MiB, setting } from "./value-types.js";
+import { byteSize, choice, MiB, setting, wholeNumber } from "./value-types.js";
 
 export const MIN_MEMORY_BYTES = 384 * MiB;
 /** The runtime, the code and an idle heap. */
 const PROCESS_BYTES = 128 * MiB;
+/** The share of a disk index's budget that the stores give to their active memtables. */
+const MEMTABLE_SHARE = 0.16;
 
 export const MEMORY_SETTINGS = {
   maxMemory: setting(
@@ -18,6 +20,21 @@ export const MEMORY_SETTINGS = {
     choice("memory", "disk").optional(),
     "MODE",
     "Where the key index is kept: memory is fastest, and disk holds more keys than fit in memory. A change converts the node's data at startup. [default: the node's previous mode, at first memory]",
+  ),
+  indexMemtableBytes: setting(
+    byteSize(64 * 1024, 1024 * MiB).optional(),
+    "SIZE",
+    "Size at which a shard's memtable is flushed with --index disk. All memtables together keep to their share of --max-memory. [default: 32768 changes, at most 20MiB]",
+  ),
+  indexFilterBits: setting(
+    wholeNumber(1, 32).optional(),
+    "COUNT",
+    "Bits per key in new Bloom filters with --index disk. More bits avoid more reads and take more cache. [default: 11]",
+  ),
+  indexCompactionThreshold: setting(
+    wholeNumber(2, 16).optional(),
+    "COUNT",
+    "Number of tiers at which an upper level is compacted with --index disk. More tiers mean less writing and slower lookups. [default: 4]",
   ),
   maxKeyMemory: setting(
     byteSize(MiB, 1024 ** 4).optional(),
@@ -84,7 +101,7 @@ export function memoryWarnings(
   machineBytes: number = memoryLimit(),
 ): string[] {
   const { maxMemory = 0, maxKeyMemory = 0, cacheBytes = 0, maxRequestBytes = 0 } = settings;
-  const { maxBytes } = memoryPlanOf(settings, machineBytes);
+  const { maxBytes, indexBytes } = memoryPlanOf(settings, machineBytes);
   const size = `${Math.floor(maxBytes / MiB)}MiB`;
   const warnings: string[] = [];
   if (maxMemory > machineBytes)
@@ -97,6 +114,21 @@ export function memoryWarnings(
     warnings.push(
       `--max-key-memory, --cache-bytes and --max-request-bytes leave the process too little of --max-memory (${size})`,
     );
+  }
+  const memtableBytes = indexBytes * MEMTABLE_SHARE;
+  if ((settings.indexMemtableBytes ?? 0) > memtableBytes) {
+    warnings.push(
+      `--index-memtable-bytes exceeds the ${(memtableBytes / MiB).toFixed(1)}MiB that --max-memory (${size}) leaves for all memtables, so they are flushed earlier`,
+    );
+  }
+  if (settings.index === "memory") {
+    const given = {
+      "--index-memtable-bytes": settings.indexMemtableBytes,
+      "--index-filter-bits": settings.indexFilterBits,
+      "--index-compaction-threshold": settings.indexCompactionThreshold,
+    };
+    for (const [flag, value] of Object.entries(given))
+      if (value !== undefined) warnings.push(`${flag} has no effect with --index memory`);
   }
   return warnings;
 }
