@@ -18,6 +18,8 @@ export class TransactionRecovery {
   readonly #deps: CommitDeps;
   /** The homes that are being asked. One without a majority must not delay the others. */
   readonly #asking = new Set<number>();
+  /** Parts that have a verdict and are still prepared. A slow delivery must not count twice. */
+  #counted = new Set<string>();
   #cancel: (() => void) | undefined;
 
   constructor(deps: CommitDeps) {
@@ -46,27 +48,36 @@ export class TransactionRecovery {
   async #poll(): Promise<void> {
     const { view } = this.#deps;
     const byHome = new Map<number, PartName[]>();
+    const counted = this.#counted;
+    this.#counted = new Set();
     for (const { shard } of view.map.shards) {
       const replica = view.replica(shard);
-      if (replica?.isLeader === true) this.#collect(replica, byHome);
+      if (replica?.isLeader === true) this.#collect(replica, byHome, counted);
     }
     await Promise.all([...byHome].map(([home, parts]) => this.#resolve(home, parts)));
   }
 
-  #collect(replica: ShardReplica, byHome: Map<number, PartName[]>): void {
+  #collect(replica: ShardReplica, byHome: Map<number, PartName[]>, counted: Set<string>): void {
     for (const { home, ticket, ageMs, patienceMs } of replica.preparedParts()) {
-      if (ageMs < patienceMs || this.#asking.has(home)) continue;
+      if (ageMs < patienceMs) continue;
+      const part = { shard: replica.shard, ticket };
+      if (counted.has(keyOf(part))) this.#counted.add(keyOf(part));
+      if (this.#asking.has(home)) continue;
       const parts = byHome.get(home) ?? [];
-      if (parts.length < MAX_PARTS_PER_COMMAND) parts.push({ shard: replica.shard, ticket });
+      if (parts.length < MAX_PARTS_PER_COMMAND) parts.push(part);
       byHome.set(home, parts);
     }
   }
 
   async #resolve(home: number, parts: readonly PartName[]): Promise<void> {
     const { finisher, stats } = this.#deps;
+    const newKeys = parts.map(keyOf).map((key) => (this.#counted.has(key) ? undefined : key));
     this.#asking.add(home);
     try {
-      for (const verdict of await finisher.resolve(home, parts, BACKGROUND)) {
+      for (const [at, verdict] of (await finisher.resolve(home, parts, BACKGROUND)).entries()) {
+        const key = newKeys[at];
+        if (key === undefined) continue;
+        this.#counted.add(key);
         if (verdict === "abort") stats.recoveredAborts += 1;
         else if (verdict !== "forgotten") stats.recoveredCommits += 1;
       }
@@ -77,4 +88,8 @@ export class TransactionRecovery {
       this.#asking.delete(home);
     }
   }
+}
+
+function keyOf({ shard, ticket }: PartName): string {
+  return `${shard}/${ticket}`;
 }
