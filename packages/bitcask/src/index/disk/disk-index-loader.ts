@@ -72,7 +72,7 @@ function openRunFiles(
   const { clock, random } = options;
   const { descriptors } = target.files;
   const { cache, flushEntries } = MemoryPool.of(options.indexMemory);
-  const sizes = runSizes(Math.min(options.memtableEntries, flushEntries), flushEntries);
+  const sizes = runSizes(Math.min(options.memtableEntries, flushEntries), flushEntries, options);
   const ports = { descriptors, clock, random };
   return RunFiles.open({ ...ports, directory, keys, storeId, cache, sizes }, layout);
 }

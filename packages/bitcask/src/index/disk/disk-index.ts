@@ -87,7 +87,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     });
     this.pool = MemoryPool.of(options.indexMemory);
     this.emptySpans = new EmptySpans(this.pool);
-    this.poolMember = this.pool.join(this);
+    this.poolMember = this.pool.join(this, options.indexMemtableBytes);
   }
 
   get active(): Memtable {

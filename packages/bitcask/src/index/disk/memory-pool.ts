@@ -5,8 +5,6 @@ import { BlockCache } from "./runs/block-cache.js";
 
 /** The share of all active memtables. Those being flushed take as much again. */
 const ACTIVE_SHARE = 0.16;
-/** Larger memtables would make opening after a crash slower. */
-const MAX_MEMTABLE_BYTES = 20 * 1024 * 1024;
 const BYTES_PER_ENTRY = 80;
 /** The share of flushed memtables that snapshots still read. */
 const PINNED_SHARE = 0.2;
@@ -20,6 +18,8 @@ const MIN_CACHE_SHARE = 0.125;
 export interface PoolMember {
   /** The size of its active memtable, as last reported. */
   activeBytes: number;
+  /** The size at which its active memtable is flushed, whatever the budget. */
+  readonly maxBytes: number;
   /** Has the size of all its memtables. */
   readonly index: { readonly usedBytes: number };
   /** Starts a flush. Absent in a read-only store. */
@@ -78,8 +78,8 @@ export class MemoryPool {
     return Math.floor((this.#memory.maxBytes * ACTIVE_SHARE) / BYTES_PER_ENTRY);
   }
 
-  join(index: PoolMember["index"]): PoolMember {
-    const member: PoolMember = { index, activeBytes: 0, onFlushWanted: undefined };
+  join(index: PoolMember["index"], maxBytes: number): PoolMember {
+    const member: PoolMember = { index, maxBytes, activeBytes: 0, onFlushWanted: undefined };
     this.#members.add(member);
     this.rebalance();
     return member;
@@ -142,7 +142,7 @@ export class MemoryPool {
 
   /** Whether `writer` must flush now. If another store has a larger memtable, that one is asked. */
   mustFlush(writer: PoolMember): boolean {
-    if (writer.activeBytes >= MAX_MEMTABLE_BYTES) return true;
+    if (writer.activeBytes >= writer.maxBytes) return true;
     if (this.#activeBytes < this.#activeLimit) return false;
     let largest = writer;
     for (const member of this.#members) {
@@ -156,7 +156,8 @@ export class MemoryPool {
 
   rebalance(): void {
     const share = this.#memory.maxBytes * ACTIVE_SHARE;
-    this.#activeLimit = Math.min(share, this.#members.size * MAX_MEMTABLE_BYTES);
+    const wanted = [...this.#members].reduce((sum, member) => sum + member.maxBytes, 0);
+    this.#activeLimit = Math.min(share, wanted);
     this.#parkScans();
     this.#peakReaderBytes = this.#scanBytes + this.#spanBytes;
     this.#resizeCache();

@@ -8,7 +8,6 @@ export const LINE_BYTES = 64;
 /** Large allocations start 16 bytes into a page of memory, so this aligns the lines. */
 export const FIRST_LINE = 48;
 export const MAX_LINES = 31;
-export const BITS_PER_KEY = 11;
 
 /** Part of the format. It is not keyed, because a collision costs only one block read. */
 export function filterHash({ words, wordCount, length }: KeyWords): number {

@@ -5,6 +5,8 @@ import { PAGE_BYTES, type RunInfo, type RunLayout } from "../../../files/format/
 export interface RunSizes {
   readonly memtableEntries: number;
   readonly blockBytes: number;
+  /** Bloom filter bits per key. */
+  readonly filterBits: number;
   /** A run ends when it reaches this or `runBytes`. */
   readonly runEntries: number;
   readonly runBytes: number;
@@ -22,7 +24,11 @@ export interface RunSizes {
  * Tests use memtables below 256 entries, with which a few entries fill several levels.
  * @param budgetEntries what a memtable could hold if memory were its only limit
  */
-export function runSizes(memtableEntries: number, budgetEntries = memtableEntries): RunSizes {
+export function runSizes(
+  memtableEntries: number,
+  budgetEntries = memtableEntries,
+  tuning = { indexFilterBits: 11, indexCompactionThreshold: 4 },
+): RunSizes {
   const isTiny = memtableEntries < 256;
   const entries = isTiny ? memtableEntries : Math.min(budgetEntries, 8 * memtableEntries);
   const runEntries = Math.min(entries * (isTiny ? 2 : 4), 2 ** 19);
@@ -31,11 +37,12 @@ export function runSizes(memtableEntries: number, budgetEntries = memtableEntrie
   return {
     memtableEntries,
     blockBytes: isTiny ? 96 : PAGE_BYTES - TAG_BYTES,
+    filterBits: tuning.indexFilterBits,
     runEntries,
     runBytes: Math.max(40 * runEntries, 2 ** 20),
     bufferBytes: isTiny ? 512 : Math.min(Math.max(4 * entries, 2 ** 15), 2 ** 19),
     tieredLevels: isTiny ? 2 : tieredLevels,
-    tiersPerLevel: isTiny ? 2 : 4,
+    tiersPerLevel: isTiny ? 2 : tuning.indexCompactionThreshold,
     growth: isTiny ? 2 : 10,
   };
 }

@@ -11,7 +11,6 @@ import {
 import { BlockBuilder } from "./block-builder.js";
 import {
   addToLine,
-  BITS_PER_KEY,
   FIRST_LINE,
   filterHash,
   LINE_BYTES,
@@ -163,7 +162,7 @@ export class RunWriter {
   }
 
   async #writeFilter(summary: Buffer): Promise<void> {
-    const allLines = Math.ceil((this.#entries * BITS_PER_KEY) / (8 * LINE_BYTES));
+    const allLines = Math.ceil((this.#entries * this.#sizes.filterBits) / (8 * LINE_BYTES));
     const pages = Math.ceil(allLines / MAX_LINES);
     const lines = Math.min(allLines, MAX_LINES);
     const pageBytes = FIRST_LINE + lines * LINE_BYTES;
