@@ -4,7 +4,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
 import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
 import { reasonOf } from "@titan/platform";
-import { HealthDefinition, type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
+import { HealthDefinition, type Methods, SERVICES } from "@titan/proto";
 import { type CallContext, createServer, type Server } from "nice-grpc";
 import { invalidField } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
@@ -13,13 +13,14 @@ import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { ContractHandlers, MethodName, StreamContext } from "../rpc/calls.js";
+import type { ExtraServices } from "../rpc/extra-services.js";
 import { CallError } from "../rpc/rpc-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
+import { addExtraServices } from "./extra-routes.js";
 import { GrpcCall, type GrpcCallDeps, OUTLET_HEADER, type Route } from "./grpc-call.js";
 import { toServerError } from "./grpc-status.js";
 import type { HealthState } from "./health-service.js";
 import { checkInternals, unwrapBindError } from "./internals.js";
-import { reflectionService } from "./reflection-service.js";
 import { requestBounds } from "./request-bounds.js";
 import { SecureGrpcPort } from "./secure-grpc-port.js";
 
@@ -46,6 +47,7 @@ export async function listenGrpc(
   health: HealthState,
   settings: Settings,
   { uploads, tls }: { readonly uploads: MemoryBudget; readonly tls: NodeTls | undefined },
+  extra?: ExtraServices,
 ): Promise<GrpcServer> {
   checkInternals();
   const messageBytes = maxMessageBytes(settings);
@@ -81,7 +83,7 @@ export async function listenGrpc(
     server.add({ ...service, methods } as never, streams as never);
   }
   server.add(HealthDefinition, health.service());
-  server.add(ServerReflectionDefinition, reflectionService);
+  addExtraServices(server, routes, extra);
   const sockets = new ServerSockets(address);
   let port: number;
   try {
