@@ -302,7 +302,7 @@ function toMessage({ id, timeoutMs, call }: Waiting): PipelineCall {
   return message;
 }
 
-function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): RpcFailure {
+export function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): RpcFailure {
   const { status, message, reason, metadata, retryAfterMs } = failure;
   const details = Object.fromEntries(metadata.map(({ name, value }) => [name, value]));
   // An older node sees a call that it does not know as an empty one.
