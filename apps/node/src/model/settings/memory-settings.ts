@@ -82,6 +82,8 @@ export function callPlanOf({ maxBytes }: MemoryPlan) {
     peerAnswerBytes: Math.floor(maxBytes / 20),
     /** The pages that all scans read ahead, without values that are larger than a page. */
     scanBytes: Math.floor(maxBytes / 16),
+    /** How many watches may be open. */
+    watches: Math.max(4096, Math.min(65_536, Math.floor(maxBytes / (256 * 1024)))),
   };
 }
 

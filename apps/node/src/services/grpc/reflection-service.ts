@@ -10,10 +10,13 @@ import {
 } from "@titan/proto";
 import { Status } from "nice-grpc";
 
-/** The services that a node lists by reflection and reports the health of. */
+/** The services that a node reports the health of. */
 export const SERVED_NAMES: readonly string[] = [
   ...new Set([...SERVICE_NAMES, ...Object.values(SERVICES).map(({ fullName }) => fullName)]),
 ];
+
+/** Reflection describes these by name, but its list stays as it was released. */
+const UNLISTED = new Set(["titan.v1.AlterService", "titan.v1.WatchService"]);
 
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;
@@ -30,7 +33,7 @@ export const reflectionService: ServerReflectionServiceImplementation = {
 function answer(question: Question): Answer {
   switch (question?.$case) {
     case "listServices": {
-      const service = SERVED_NAMES.map((name) => ({ name }));
+      const service = SERVED_NAMES.filter((name) => !UNLISTED.has(name)).map((name) => ({ name }));
       return { $case: "listServicesResponse", value: { service } };
     }
     case "fileByFilename":
