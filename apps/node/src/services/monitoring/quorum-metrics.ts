@@ -26,6 +26,12 @@ function declareQuorum(sampler: Sampler<QuorumFigures>): void {
   add("writes_total", "Quorum writes that clients sent to this node.", ({ calls }) => calls.writes);
   add("failures_total", "Operations that missed their quorum.", ({ calls }) => calls.failedQuorums);
   add("read_repairs_total", "Replicas repaired by reads.", ({ calls }) => calls.readRepairs);
+  add(
+    "conflicted_reads_total",
+    "Reads of a key that found several siblings.",
+    ({ calls }) => calls.conflictedReads,
+  );
+  add("siblings_total", "Siblings that those reads found.", ({ calls }) => calls.siblingsRead);
   add("damaged_records_total", "Damaged records discarded.", ({ calls }) => calls.damagedRecords);
   add("hints", "Hints waiting for delivery.", ({ hints }) => hints.count);
   add("hint_bytes", "Size of the waiting hints.", ({ hints }) => hints.bytes);
