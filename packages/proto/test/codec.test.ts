@@ -15,6 +15,7 @@ import * as referenceMonitoring from "./gen/titan/v1/monitoring.js";
 import * as referencePipeline from "./gen/titan/v1/pipeline.js";
 import * as referenceQuorum from "./gen/titan/v1/quorum.js";
 import * as referenceQuota from "./gen/titan/v1/quota.js";
+import * as referenceWatch from "./gen/titan/v1/watch.js";
 
 type Fields = Record<string, unknown>;
 type Codec = Pick<MessageType<Fields, Fields>, "encode" | "decode" | "fromPartial">;
@@ -34,6 +35,7 @@ const theirs = {
   ...referenceCluster,
   ...referenceKv,
   ...referencePipeline,
+  ...referenceWatch,
   ...referenceReflection,
 } as unknown as Record<string, Codec>;
 const cases = MESSAGE_TYPES.map((type) => ({

@@ -30,7 +30,7 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
     ...raftReads(deps, kvLimits),
     commit: (request, call) => transactions.commit(request, call),
     getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
-    watch: (request, signal) => new ShardWatch(watches, request, table).events(signal),
+    watch: (request) => new ShardWatch(watches, request, table),
     write: (body, call) => requests.write(table.shardOf(body.key), body, call.writeId, call.limits),
 
     async txn(body, call) {

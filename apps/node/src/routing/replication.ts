@@ -105,5 +105,5 @@ export interface Replication {
     level: ReadLevel,
     limits: RequestScope,
   ): AsyncGenerator<MergedPage, void>;
-  watch(request: WatchRequest, signal: AbortSignal): Watch;
+  watch(request: WatchRequest): Watch;
 }

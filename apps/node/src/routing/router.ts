@@ -259,8 +259,8 @@ export class Router {
     return this.#replicationOf(request.keyspace).scan(request, level, limits);
   }
 
-  watch(request: WatchRequest, signal: AbortSignal): Watch {
-    return this.#replicationOf(request.keyspace).watch(request, signal);
+  watch(request: WatchRequest): Watch {
+    return this.#replicationOf(request.keyspace).watch(request);
   }
 
   /** Opens a session on all shards. @returns its id */

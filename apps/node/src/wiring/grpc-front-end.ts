@@ -31,6 +31,7 @@ import { type GrpcServer, listenGrpc } from "../services/grpc/grpc-server.js";
 import { HealthState } from "../services/grpc/health-service.js";
 import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
 import { SERVED_NAMES } from "../services/grpc/reflection-service.js";
+import { createWatchService } from "../services/grpc/watch-service.js";
 import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { NodeIdentity } from "../services/join/node-identity.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
@@ -293,10 +294,12 @@ export class GrpcFrontEnd {
       const offered = this.isFounding ? founders : [];
       return answerHello(request, this.self, offered, this.#open?.map.current);
     };
+    const watches = { admission: this.#admission, calls, errors, monitor };
     const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
     return {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),
       ...createPipelineService(shards, calls, requestTimeout),
+      ...createWatchService(opened, watches, this.#settings.scanPageBytes),
       ...createBackupService(opened, calls, this.#settings),
       ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
       ...createQuotaService(opened, adminCalls),

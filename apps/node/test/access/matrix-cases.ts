@@ -64,7 +64,9 @@ const ADMIN = [{ request: {}, allowed: ADMINS }];
 const ANY_USER = [{ request: {}, allowed: USERS, succeeds: true }];
 
 export const CASES: {
-  readonly [Name in Exclude<MethodName, "pipeline">]: readonly Case<DeepPartial<RequestOf<Name>>>[];
+  readonly [Name in Exclude<MethodName, "pipeline" | "watchMany">]: readonly Case<
+    DeepPartial<RequestOf<Name>>
+  >[];
 } = {
   get: everywhere("read", (key) => ({ key })),
   put: everywhere("write", (key) => ({ key, value })),

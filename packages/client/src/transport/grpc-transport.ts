@@ -41,11 +41,12 @@ import {
   type PipelinedCall,
   UseUnaryCall,
 } from "./pipeline.js";
+import { WatchStream } from "./watch-stream.js";
 
 export interface GrpcTransportOptions {
   readonly maxMessageBytes: number;
   readonly keepaliveMs: number;
-  /** Whether calls on keys share a stream. */
+  /** Whether calls on keys share a stream, and watches another. */
   readonly pipelining: boolean;
   readonly credentials?: ResolvedCredentials | undefined;
 }
@@ -178,6 +179,10 @@ class GrpcConnection implements Connection {
   /** Set once the server has shown that it has no pipeline service. */
   #isUnaryOnly = false;
   #isServerStopping = false;
+  /** The stream that takes new watches, and the token with which it was opened. */
+  #watches:
+    | { readonly stream: WatchStream; readonly authorization: string | undefined }
+    | undefined;
   /** How many calls and streams there have been, and how many this side has reset. */
   #calls = 0;
   #resets = 0;
@@ -325,7 +330,24 @@ class GrpcConnection implements Connection {
     return this.#frames(request, (options) => this.#rpc.scan(request, options), signal);
   }
 
-  watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
+  watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse> {
+    const { authorization } = this.#credentials;
+    let stream = this.#watches?.stream;
+    if (!this.#options.pipelining || stream?.isUnusable) return this.#watchAlone(request, signal);
+    if (!stream?.takesWatches || authorization !== this.#watches?.authorization) {
+      stream = new WatchStream({
+        clock: this.#options.clock,
+        open: (requests, end) =>
+          this.#frames(requests, (call) => this.#rpc.watchMany(requests, call), end, true),
+        openAlone: (one, end) => this.#watchAlone(one, end),
+        fail: (failure, end) => this.#credentials.fail(failure, authorization, end),
+      });
+      this.#watches = { stream, authorization };
+    }
+    return stream.watch(request, signal);
+  }
+
+  #watchAlone(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
     return this.#frames(request, (options) => this.#rpc.watch(request, options), signal, true);
   }
 

@@ -402,44 +402,57 @@ export const DESCRIPTORS_BASE64 =
   "GAUgASgEUgl1c2VkQnl0ZXMSGwoJdXNlZF9rZXlzGAYgASgEUgh1c2VkS2V5cxIbCgl1c2VkX3JhdGUYByABKARSCHVzZWRS" +
   "YXRlEh0KCmlzX2NvdW50ZWQYCCABKAhSCWlzQ291bnRlZDKkAQoMUXVvdGFTZXJ2aWNlEkYKCFNldFF1b3RhEhkudGl0YW4u" +
   "djEuU2V0UXVvdGFSZXF1ZXN0GhoudGl0YW4udjEuU2V0UXVvdGFSZXNwb25zZSIDkAICEkwKCkxpc3RRdW90YXMSGy50aXRh" +
-  "bi52MS5MaXN0UXVvdGFzUmVxdWVzdBocLnRpdGFuLnYxLkxpc3RRdW90YXNSZXNwb25zZSIDkAIBYgZwcm90bzMK+wEKHmdv" +
-  "b2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90bxIPZ29vZ2xlLnByb3RvYnVmIjoKCER1cmF0aW9uEhgKB3NlY29uZHMYASAB" +
-  "KANSB3NlY29uZHMSFAoFbmFub3MYAiABKAVSBW5hbm9zQoMBChNjb20uZ29vZ2xlLnByb3RvYnVmQg1EdXJhdGlvblByb3Rv" +
-  "UAFaMWdvb2dsZS5nb2xhbmcub3JnL3Byb3RvYnVmL3R5cGVzL2tub3duL2R1cmF0aW9ucGL4AQGiAgNHUEKqAh5Hb29nbGUu" +
-  "UHJvdG9idWYuV2VsbEtub3duVHlwZXNiBnByb3RvMwrZAgoeZ29vZ2xlL3JwYy9lcnJvcl9kZXRhaWxzLnByb3RvEgpnb29n" +
-  "bGUucnBjGh5nb29nbGUvcHJvdG9idWYvZHVyYXRpb24ucHJvdG8iuQEKCUVycm9ySW5mbxIWCgZyZWFzb24YASABKAlSBnJl" +
-  "YXNvbhIWCgZkb21haW4YAiABKAlSBmRvbWFpbhI/CghtZXRhZGF0YRgDIAMoCzIjLmdvb2dsZS5ycGMuRXJyb3JJbmZvLk1l" +
-  "dGFkYXRhRW50cnlSCG1ldGFkYXRhGjsKDU1ldGFkYXRhRW50cnkSEAoDa2V5GAEgASgJUgNrZXkSFAoFdmFsdWUYAiABKAlS" +
-  "BXZhbHVlOgI4ASJHCglSZXRyeUluZm8SOgoLcmV0cnlfZGVsYXkYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25S" +
-  "CnJldHJ5RGVsYXliBnByb3RvMwrKAwobZ3JwYy9oZWFsdGgvdjEvaGVhbHRoLnByb3RvEg5ncnBjLmhlYWx0aC52MSIuChJI" +
-  "ZWFsdGhDaGVja1JlcXVlc3QSGAoHc2VydmljZRgBIAEoCVIHc2VydmljZSKxAQoTSGVhbHRoQ2hlY2tSZXNwb25zZRJJCgZz" +
-  "dGF0dXMYASABKA4yMS5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlLlNlcnZpbmdTdGF0dXNSBnN0YXR1cyJP" +
-  "Cg1TZXJ2aW5nU3RhdHVzEgsKB1VOS05PV04QABILCgdTRVJWSU5HEAESDwoLTk9UX1NFUlZJTkcQAhITCg9TRVJWSUNFX1VO" +
-  "S05PV04QAzKuAQoGSGVhbHRoElAKBUNoZWNrEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5o" +
-  "ZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZRJSCgVXYXRjaBIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVz" +
-  "dBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UwAWIGcHJvdG8zCr0MCiNncnBjL3JlZmxlY3Rpb24vdjEv" +
-  "cmVmbGVjdGlvbi5wcm90bxISZ3JwYy5yZWZsZWN0aW9uLnYxIvMCChdTZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdBISCgRob3N0" +
-  "GAEgASgJUgRob3N0EioKEGZpbGVfYnlfZmlsZW5hbWUYAyABKAlIAFIOZmlsZUJ5RmlsZW5hbWUSNgoWZmlsZV9jb250YWlu" +
-  "aW5nX3N5bWJvbBgEIAEoCUgAUhRmaWxlQ29udGFpbmluZ1N5bWJvbBJiChlmaWxlX2NvbnRhaW5pbmdfZXh0ZW5zaW9uGAUg" +
-  "ASgLMiQuZ3JwYy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvblJlcXVlc3RIAFIXZmlsZUNvbnRhaW5pbmdFeHRlbnNpb24SQgod" +
-  "YWxsX2V4dGVuc2lvbl9udW1iZXJzX29mX3R5cGUYBiABKAlIAFIZYWxsRXh0ZW5zaW9uTnVtYmVyc09mVHlwZRIlCg1saXN0" +
-  "X3NlcnZpY2VzGAcgASgJSABSDGxpc3RTZXJ2aWNlc0IRCg9tZXNzYWdlX3JlcXVlc3QiZgoQRXh0ZW5zaW9uUmVxdWVzdBIn" +
-  "Cg9jb250YWluaW5nX3R5cGUYASABKAlSDmNvbnRhaW5pbmdUeXBlEikKEGV4dGVuc2lvbl9udW1iZXIYAiABKAVSD2V4dGVu" +
-  "c2lvbk51bWJlciKuBAoYU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlEh0KCnZhbGlkX2hvc3QYASABKAlSCXZhbGlkSG9zdBJW" +
-  "ChBvcmlnaW5hbF9yZXF1ZXN0GAIgASgLMisuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0Ug9v" +
-  "cmlnaW5hbFJlcXVlc3QSZgoYZmlsZV9kZXNjcmlwdG9yX3Jlc3BvbnNlGAQgASgLMiouZ3JwYy5yZWZsZWN0aW9uLnYxLkZp" +
-  "bGVEZXNjcmlwdG9yUmVzcG9uc2VIAFIWZmlsZURlc2NyaXB0b3JSZXNwb25zZRJyCh5hbGxfZXh0ZW5zaW9uX251bWJlcnNf" +
-  "cmVzcG9uc2UYBSABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uTnVtYmVyUmVzcG9uc2VIAFIbYWxsRXh0ZW5z" +
-  "aW9uTnVtYmVyc1Jlc3BvbnNlEl8KFmxpc3Rfc2VydmljZXNfcmVzcG9uc2UYBiABKAsyJy5ncnBjLnJlZmxlY3Rpb24udjEu" +
-  "TGlzdFNlcnZpY2VSZXNwb25zZUgAUhRsaXN0U2VydmljZXNSZXNwb25zZRJKCg5lcnJvcl9yZXNwb25zZRgHIAEoCzIhLmdy" +
-  "cGMucmVmbGVjdGlvbi52MS5FcnJvclJlc3BvbnNlSABSDWVycm9yUmVzcG9uc2VCEgoQbWVzc2FnZV9yZXNwb25zZSJMChZG" +
-  "aWxlRGVzY3JpcHRvclJlc3BvbnNlEjIKFWZpbGVfZGVzY3JpcHRvcl9wcm90bxgBIAMoDFITZmlsZURlc2NyaXB0b3JQcm90" +
-  "byI/ChdFeHRlbnNpb25OdW1iZXJSZXNwb25zZRIkCg5iYXNlX3R5cGVfbmFtZRgBIAEoCVIMYmFzZVR5cGVOYW1lIlQKE0xp" +
-  "c3RTZXJ2aWNlUmVzcG9uc2USPQoHc2VydmljZRgBIAMoCzIjLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2aWNlUmVzcG9uc2VS" +
-  "B3NlcnZpY2UiJQoPU2VydmljZVJlc3BvbnNlEhIKBG5hbWUYASABKAlSBG5hbWUiUwoNRXJyb3JSZXNwb25zZRIdCgplcnJv" +
-  "cl9jb2RlGAEgASgFUgllcnJvckNvZGUSIwoNZXJyb3JfbWVzc2FnZRgCIAEoCVIMZXJyb3JNZXNzYWdlMokBChBTZXJ2ZXJS" +
-  "ZWZsZWN0aW9uEnUKFFNlcnZlclJlZmxlY3Rpb25JbmZvEisuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25S" +
-  "ZXF1ZXN0GiwuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXNwb25zZSgBMAFiBnByb3RvMw==";
+  "bi52MS5MaXN0UXVvdGFzUmVxdWVzdBocLnRpdGFuLnYxLkxpc3RRdW90YXNSZXNwb25zZSIDkAIBYgZwcm90bzMK7gYKFHRp" +
+  "dGFuL3YxL3dhdGNoLnByb3RvEgh0aXRhbi52MRoRdGl0YW4vdjEva3YucHJvdG8aF3RpdGFuL3YxL3BpcGVsaW5lLnByb3Rv" +
+  "IqIBChBXYXRjaE1hbnlSZXF1ZXN0Ei8KB2NhbmNlbHMYASADKAsyFS50aXRhbi52MS5XYXRjaENhbmNlbFIHY2FuY2VscxIs" +
+  "CgZzdGFydHMYAiADKAsyFC50aXRhbi52MS5XYXRjaFN0YXJ0UgZzdGFydHMSLwoHY3JlZGl0cxgDIAMoCzIVLnRpdGFuLnYx" +
+  "LldhdGNoQ3JlZGl0UgdjcmVkaXRzIh0KC1dhdGNoQ2FuY2VsEg4KAmlkGAEgASgEUgJpZCKoAQoKV2F0Y2hTdGFydBIOCgJp" +
+  "ZBgBIAEoBFICaWQSMAoHcmVxdWVzdBgCIAEoCzIWLnRpdGFuLnYxLldhdGNoUmVxdWVzdFIHcmVxdWVzdBIhCgxjcmVkaXRf" +
+  "Ynl0ZXMYAyABKA1SC2NyZWRpdEJ5dGVzEiUKC3RyYWNlcGFyZW50GAQgASgJSABSC3RyYWNlcGFyZW50iAEBQg4KDF90cmFj" +
+  "ZXBhcmVudCIzCgtXYXRjaENyZWRpdBIOCgJpZBgBIAEoBFICaWQSFAoFYnl0ZXMYAiABKA1SBWJ5dGVzIowBChFXYXRjaE1h" +
+  "bnlSZXNwb25zZRIWCgZmcmFtZXMYASADKAxSBmZyYW1lcxI3CgpkZWxpdmVyaWVzGAIgAygLMhcudGl0YW4udjEuV2F0Y2hE" +
+  "ZWxpdmVyeVIKZGVsaXZlcmllcxImCgRlbmRzGAMgAygLMhIudGl0YW4udjEuV2F0Y2hFbmRSBGVuZHMiNQoNV2F0Y2hEZWxp" +
+  "dmVyeRIOCgJpZBgBIAEoBFICaWQSFAoFZnJhbWUYAiABKA1SBWZyYW1lIk8KCFdhdGNoRW5kEg4KAmlkGAEgASgEUgJpZBIz" +
+  "CgdmYWlsdXJlGAIgASgLMhkudGl0YW4udjEuUGlwZWxpbmVGYWlsdXJlUgdmYWlsdXJlMl0KDFdhdGNoU2VydmljZRJNCglX" +
+  "YXRjaE1hbnkSGi50aXRhbi52MS5XYXRjaE1hbnlSZXF1ZXN0GhsudGl0YW4udjEuV2F0Y2hNYW55UmVzcG9uc2UiA5ACASgB" +
+  "MAFiBnByb3RvMwr7AQoeZ29vZ2xlL3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9nb29nbGUucHJvdG9idWYiOgoIRHVyYXRp" +
+  "b24SGAoHc2Vjb25kcxgBIAEoA1IHc2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFub3NCgwEKE2NvbS5nb29nbGUucHJvdG9i" +
+  "dWZCDUR1cmF0aW9uUHJvdG9QAVoxZ29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYvdHlwZXMva25vd24vZHVyYXRpb25wYvgB" +
+  "AaICA0dQQqoCHkdvb2dsZS5Qcm90b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8zCtkCCh5nb29nbGUvcnBjL2Vycm9yX2Rl" +
+  "dGFpbHMucHJvdG8SCmdvb2dsZS5ycGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90byK5AQoJRXJyb3JJbmZvEhYK" +
+  "BnJlYXNvbhgBIAEoCVIGcmVhc29uEhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8KCG1ldGFkYXRhGAMgAygLMiMuZ29vZ2xl" +
+  "LnJwYy5FcnJvckluZm8uTWV0YWRhdGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRhdGFFbnRyeRIQCgNrZXkYASABKAlSA2tl" +
+  "eRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRyeV9kZWxheRgBIAEoCzIZLmdvb2dsZS5w" +
+  "cm90b2J1Zi5EdXJhdGlvblIKcmV0cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hlYWx0aC92MS9oZWFsdGgucHJvdG8SDmdy" +
+  "cGMuaGVhbHRoLnYxIi4KEkhlYWx0aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEgASgJUgdzZXJ2aWNlIrEBChNIZWFsdGhD" +
+  "aGVja1Jlc3BvbnNlEkkKBnN0YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UuU2Vydmlu" +
+  "Z1N0YXR1c1IGc3RhdHVzIk8KDVNlcnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsKB1NFUlZJTkcQARIPCgtOT1RfU0VSVklO" +
+  "RxACEhMKD1NFUlZJQ0VfVU5LTk9XThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVj" +
+  "a1JlcXVlc3QaIy5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIKBVdhdGNoEiIuZ3JwYy5oZWFsdGgudjEu" +
+  "SGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZTABYgZwcm90bzMKvQwKI2dy" +
+  "cGMvcmVmbGVjdGlvbi92MS9yZWZsZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rpb24udjEi8wIKF1NlcnZlclJlZmxlY3Rp" +
+  "b25SZXF1ZXN0EhIKBGhvc3QYASABKAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFtZRgDIAEoCUgAUg5maWxlQnlGaWxlbmFt" +
+  "ZRI2ChZmaWxlX2NvbnRhaW5pbmdfc3ltYm9sGAQgASgJSABSFGZpbGVDb250YWluaW5nU3ltYm9sEmIKGWZpbGVfY29udGFp" +
+  "bmluZ19leHRlbnNpb24YBSABKAsyJC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uUmVxdWVzdEgAUhdmaWxlQ29udGFp" +
+  "bmluZ0V4dGVuc2lvbhJCCh1hbGxfZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgGIAEoCUgAUhlhbGxFeHRlbnNpb25OdW1i" +
+  "ZXJzT2ZUeXBlEiUKDWxpc3Rfc2VydmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2VzQhEKD21lc3NhZ2VfcmVxdWVzdCJmChBF" +
+  "eHRlbnNpb25SZXF1ZXN0EicKD2NvbnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFpbmluZ1R5cGUSKQoQZXh0ZW5zaW9uX251" +
+  "bWJlchgCIAEoBVIPZXh0ZW5zaW9uTnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2USHQoKdmFsaWRfaG9zdBgB" +
+  "IAEoCVIJdmFsaWRIb3N0ElYKEG9yaWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVm" +
+  "bGVjdGlvblJlcXVlc3RSD29yaWdpbmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0b3JfcmVzcG9uc2UYBCABKAsyKi5ncnBj" +
+  "LnJlZmxlY3Rpb24udjEuRmlsZURlc2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVzY3JpcHRvclJlc3BvbnNlEnIKHmFsbF9l" +
+  "eHRlbnNpb25fbnVtYmVyc19yZXNwb25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5FeHRlbnNpb25OdW1iZXJSZXNw" +
+  "b25zZUgAUhthbGxFeHRlbnNpb25OdW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2aWNlc19yZXNwb25zZRgGIAEoCzInLmdy" +
+  "cGMucmVmbGVjdGlvbi52MS5MaXN0U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2aWNlc1Jlc3BvbnNlEkoKDmVycm9yX3Jl" +
+  "c3BvbnNlGAcgASgLMiEuZ3JwYy5yZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VIAFINZXJyb3JSZXNwb25zZUISChBtZXNz" +
+  "YWdlX3Jlc3BvbnNlIkwKFkZpbGVEZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9kZXNjcmlwdG9yX3Byb3RvGAEgAygMUhNm" +
+  "aWxlRGVzY3JpcHRvclByb3RvIj8KF0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQKDmJhc2VfdHlwZV9uYW1lGAEgASgJUgxi" +
+  "YXNlVHlwZU5hbWUiVAoTTGlzdFNlcnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEgAygLMiMuZ3JwYy5yZWZsZWN0aW9uLnYx" +
+  "LlNlcnZpY2VSZXNwb25zZVIHc2VydmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoEbmFtZRgBIAEoCVIEbmFtZSJTCg1FcnJv" +
+  "clJlc3BvbnNlEh0KCmVycm9yX2NvZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJvcl9tZXNzYWdlGAIgASgJUgxlcnJvck1l" +
+  "c3NhZ2UyiQEKEFNlcnZlclJlZmxlY3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbkluZm8SKy5ncnBjLnJlZmxlY3Rpb24udjEu" +
+  "U2VydmVyUmVmbGVjdGlvblJlcXVlc3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlKAEw" +
+  "AWIGcHJvdG8z";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
@@ -452,10 +465,11 @@ export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE_
   ["titan/v1/pipeline.proto", [25871, 27809]],
   ["titan/v1/quorum.proto", [27812, 28108]],
   ["titan/v1/quota.proto", [28111, 28865]],
-  ["google/protobuf/duration.proto", [28868, 29119]],
-  ["google/rpc/error_details.proto", [29122, 29467]],
-  ["grpc/health/v1/health.proto", [29470, 29928]],
-  ["grpc/reflection/v1/reflection.proto", [29931, 31528]],
+  ["titan/v1/watch.proto", [28868, 29746]],
+  ["google/protobuf/duration.proto", [29749, 30000]],
+  ["google/rpc/error_details.proto", [30003, 30348]],
+  ["grpc/health/v1/health.proto", [30351, 30809]],
+  ["grpc/reflection/v1/reflection.proto", [30812, 32409]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -681,6 +695,15 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.QuotaService", "titan/v1/quota.proto"],
   ["titan.v1.QuotaService.SetQuota", "titan/v1/quota.proto"],
   ["titan.v1.QuotaService.ListQuotas", "titan/v1/quota.proto"],
+  ["titan.v1.WatchManyRequest", "titan/v1/watch.proto"],
+  ["titan.v1.WatchCancel", "titan/v1/watch.proto"],
+  ["titan.v1.WatchStart", "titan/v1/watch.proto"],
+  ["titan.v1.WatchCredit", "titan/v1/watch.proto"],
+  ["titan.v1.WatchManyResponse", "titan/v1/watch.proto"],
+  ["titan.v1.WatchDelivery", "titan/v1/watch.proto"],
+  ["titan.v1.WatchEnd", "titan/v1/watch.proto"],
+  ["titan.v1.WatchService", "titan/v1/watch.proto"],
+  ["titan.v1.WatchService.WatchMany", "titan/v1/watch.proto"],
   ["google.protobuf.Duration", "google/protobuf/duration.proto"],
   ["google.rpc.ErrorInfo", "google/rpc/error_details.proto"],
   ["google.rpc.RetryInfo", "google/rpc/error_details.proto"],

@@ -6,13 +6,14 @@
 
 import { isWithin, type KeyBounds } from "@titan/kv-common";
 import type { Reservation } from "../../model/memory-budget.js";
-import { endOf, type Timers, waitFor } from "../../model/waiting.js";
+import { sharedController, type Timers } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
 import { spanOf } from "../../shard/state/lock-index.js";
 import { toKeySpan } from "../scan-range.js";
 import type { ShardTable } from "../shard-table.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import { type HistoryReader, NO_KEYS } from "./history-reader.js";
+import type { Polled } from "./polled.js";
 import { ShardFollower } from "./shard-follower.js";
 
 export interface WatchRequest extends KeyBounds {
@@ -40,8 +41,8 @@ export type WatchEvent =
   /** The last event: history of these shards is gone; a watch can start from there. */
   | { readonly type: "compacted"; readonly oldest: ReadonlyMap<number, number> };
 
-/** Ends behind a `compacted`, when its signal aborts, or by throwing. */
-export type Watch = AsyncGenerator<WatchEvent, void, undefined>;
+/** Ends behind a `compacted`, or by throwing. */
+export type Watch = Polled<WatchEvent>;
 
 export interface WatchDeps {
   readonly reader: HistoryReader;
@@ -56,15 +57,21 @@ const MAX_BEGIN_MS = 2_000;
 /** A watch does not wait for a shard without any of its keys once that is silent for this long. */
 const BYSTANDER_MS = 1_000;
 
-export class ShardWatch {
+export class ShardWatch implements Watch {
+  onNews: () => void = () => undefined;
+  isOver = false;
   readonly #deps: WatchDeps;
   readonly #intervalMs: number;
   readonly #subscription: FeedSubscription;
   readonly #followers: readonly ShardFollower[];
   /** The followers that have something to take, the earliest first. */
-  readonly #ready = new Set<ShardFollower>();
+  readonly #ready: ShardFollower[] = [];
   #failure: { readonly error: unknown } | undefined;
-  #wake: () => void = () => undefined;
+  readonly #end = sharedController();
+  #startedMs: number | undefined;
+  /** Undefined until the first progress, which says that the watch has begun. */
+  #progressAtMs: number | undefined;
+  #cancelTimer: (() => void) | undefined;
 
   /** @throws KvError `FIELD_INVALID` */
   constructor(deps: WatchDeps, request: WatchRequest, table: ShardTable) {
@@ -83,8 +90,9 @@ export class ShardWatch {
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
       onNews: (follower: ShardFollower) => {
-        if (follower.held !== undefined) this.#ready.add(follower);
-        this.#wake();
+        const isNew = follower.held !== undefined && !this.#ready.includes(follower);
+        if (isNew) this.#ready.push(follower);
+        this.onNews();
       },
     };
     this.#followers = Array.from(
@@ -95,48 +103,47 @@ export class ShardWatch {
     this.#subscription = { span: span && spanOf(range), members: this.#followers };
   }
 
-  async *events(outer: AbortSignal): Watch {
-    const end = endOf(outer);
-    const { signal } = end;
-    this.#deps.feeds.subscribe(this.#subscription);
-    for (const follower of this.#followers) {
-      follower.run(signal).catch((error: unknown) => {
-        this.#failure ??= { error };
-        this.#wake();
-      });
+  poll(): WatchEvent | undefined {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const startedMs = this.#startedMs ?? this.#start(nowMs);
+    if (this.#failure !== undefined) throw this.#failure.error;
+    const oldest = this.#compacted();
+    if (oldest !== undefined) {
+      this.isOver = true;
+      return { type: "compacted", oldest };
     }
-    try {
-      yield* this.#merge(signal);
-    } finally {
-      end.abort();
-      this.#deps.feeds.unsubscribe(this.#subscription);
-      for (const follower of this.#followers) follower.stop();
+    const dueMs = this.#progressAtMs;
+    // Progress is due even while changes keep coming.
+    if (dueMs === undefined ? this.#begins(nowMs, startedMs) : dueMs <= nowMs) {
+      this.#progressAtMs = nowMs + this.#intervalMs;
+      this.#disarm();
+      return { type: "progress", progress: this.#progress() };
     }
+    const event = dueMs === undefined ? undefined : this.#next();
+    if (event === undefined && this.#cancelTimer === undefined) {
+      this.#arm((dueMs ?? nextBeginMs(nowMs, startedMs)) - nowMs);
+    }
+    return event;
   }
 
-  async *#merge(signal: AbortSignal): Watch {
-    const { clock } = this.#deps;
-    const startedMs = clock.monotonicMs();
-    // The first progress says that the watch has begun, and comes before any change.
-    let progressAtMs: number | undefined;
-    while (!signal.aborted) {
-      if (this.#failure !== undefined) throw this.#failure.error;
-      const compacted = this.#compacted();
-      if (compacted.size > 0) {
-        yield { type: "compacted", oldest: compacted };
-        return;
-      }
-      const nowMs = clock.monotonicMs();
-      // Progress is due even while changes keep coming.
-      if (progressAtMs === undefined ? this.#begins(nowMs, startedMs) : progressAtMs <= nowMs) {
-        progressAtMs = nowMs + this.#intervalMs;
-        yield { type: "progress", progress: this.#progress() };
-        continue;
-      }
-      const event = progressAtMs === undefined ? undefined : this.#next();
-      if (event !== undefined) yield event;
-      else await this.#sleep((progressAtMs ?? nextBeginMs(nowMs, startedMs)) - nowMs, signal);
-    }
+  stop(): void {
+    if (this.#end.signal.aborted) return;
+    this.#end.abort();
+    this.#disarm();
+    if (this.#startedMs === undefined) return;
+    this.#deps.feeds.unsubscribe(this.#subscription);
+    for (const follower of this.#followers) follower.stop();
+  }
+
+  #start(nowMs: number): number {
+    this.#startedMs = nowMs;
+    this.#deps.feeds.subscribe(this.#subscription);
+    const fail = (error: unknown): void => {
+      this.#failure ??= { error };
+      this.onNews();
+    };
+    for (const follower of this.#followers) follower.run(this.#end.signal).catch(fail);
+    return nowMs;
   }
 
   #begins(nowMs: number, startedMs: number): boolean {
@@ -153,30 +160,34 @@ export class ShardWatch {
     return new Map(this.#followers.map(({ shard, progress = 0 }) => [shard, progress]));
   }
 
-  #compacted(): ReadonlyMap<number, number> {
-    const oldest = new Map<number, number>();
+  #compacted(): ReadonlyMap<number, number> | undefined {
+    let oldest: Map<number, number> | undefined;
     for (const { shard, held } of this.#ready) {
-      if (held?.type === "compacted") oldest.set(shard, held.oldest);
+      if (held?.type === "compacted") (oldest ??= new Map()).set(shard, held.oldest);
     }
     return oldest;
   }
 
   /** Takes what has waited for longest. */
   #next(): WatchEvent | undefined {
-    const [follower] = this.#ready;
+    const follower = this.#ready.shift();
     if (follower === undefined) return undefined;
-    this.#ready.delete(follower);
     const { shard, held } = follower;
     if (held?.type !== "changes") throw new Error("assertion: a compacted answer comes first");
     follower.release();
     return { type: "changes", shard, changes: held.changes, progress: held.progress };
   }
 
-  /** Waits until something happens, `delayMs` at most. */
-  #sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-    return waitFor(this.#deps.clock, Math.max(0, delayMs), signal, (wake) => {
-      this.#wake = wake;
+  #arm(delayMs: number): void {
+    this.#cancelTimer = this.#deps.clock.schedule(Math.max(0, delayMs), () => {
+      this.#cancelTimer = undefined;
+      this.onNews();
     });
+  }
+
+  #disarm(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 }
 

@@ -121,8 +121,9 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   deleteRange: UPDATE_RANGE,
   openSession: SESSION,
   closeSession: SESSION,
-  // Each call in a pipeline is judged by its own rule.
+  // Each call in a pipeline, and each watch of a stream, is judged by its own rule.
   pipeline: { callers: "anybody" },
+  watchMany: { callers: "anybody" },
 
   getStatus: STATUS,
   getClusterMap: STATUS,

@@ -50,7 +50,10 @@ type KeyServices = Omit<
   "access" | "backup" | "cluster" | "monitoring" | "pipeline" | "quorum" | "quota"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
-export type KvMethod = Exclude<MethodsOf<KeyServices[keyof KeyServices]>, "scan" | "watch">;
+export type KvMethod = Exclude<
+  MethodsOf<KeyServices[keyof KeyServices]>,
+  "scan" | "watch" | "watchMany"
+>;
 type Call<Name extends KvMethod> = KvCall<RequestOf<Name>, ResponseOf<Name>>;
 export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
 

@@ -14,6 +14,7 @@ export const SERVICES = {
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
+  watch: codec.WatchServiceDefinition,
 } as const;
 
 /** The methods of all {@link SERVICES}, by their names in camel case. */
@@ -65,6 +66,7 @@ export type Methods = {
   readonly createQuorumKeyspace: codec.QuorumServiceDefinition["methods"]["createQuorumKeyspace"];
   readonly setQuota: codec.QuotaServiceDefinition["methods"]["setQuota"];
   readonly listQuotas: codec.QuotaServiceDefinition["methods"]["listQuotas"];
+  readonly watchMany: codec.WatchServiceDefinition["methods"]["watchMany"];
 };
 
 /** The definitions of the methods of all {@link SERVICES}. */
@@ -79,6 +81,7 @@ export const METHODS: Methods = {
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
+  ...codec.WatchServiceDefinition.methods,
 };
 
 /**
@@ -557,6 +560,16 @@ export const CALLS = {
     service: "quota",
     kind: "read",
     isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  watchMany: {
+    service: "watch",
+    kind: "read",
+    isUnary: false,
     isOnKeys: false,
     hasWriteId: false,
     isPipelined: false,

@@ -11,6 +11,7 @@ import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
+import type * as watch from "./watch.js";
 
 function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
   if ($m.permission != null && !($m.permission === "")) $w.string(10, $m.permission);
@@ -7744,6 +7745,315 @@ export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, qu
   readKeyspaceQuota,
 );
 
+function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
+  if ($m.cancels != null) {
+    checkCount($m.cancels);
+    for (const $element of $m.cancels) { $w.open(10); writeWatchCancel($w, $element); $w.close(); }
+  }
+  if ($m.starts != null) {
+    checkCount($m.starts);
+    for (const $element of $m.starts) { $w.open(18); writeWatchStart($w, $element); $w.close(); }
+  }
+  if ($m.credits != null) {
+    checkCount($m.credits);
+    for (const $element of $m.credits) { $w.open(26); writeWatchCredit($w, $element); $w.close(); }
+  }
+}
+
+function readWatchManyRequest($r: WireReader, $end: number): watch.WatchManyRequest {
+  let cancels: watch.WatchManyRequest["cancels"] = [];
+  let starts: watch.WatchManyRequest["starts"] = [];
+  let credits: watch.WatchManyRequest["credits"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(cancels, readWatchCancel($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(starts, readWatchStart($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(credits, readWatchCredit($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { cancels, starts, credits };
+}
+
+function completeWatchManyRequest($m: watch.DeepPartial<watch.WatchManyRequest>): watch.WatchManyRequest {
+  return {
+    cancels: $m.cancels?.map(completeWatchCancel) ?? [],
+    starts: $m.starts?.map(completeWatchStart) ?? [],
+    credits: $m.credits?.map(completeWatchCredit) ?? [],
+  };
+}
+
+export type WatchManyRequest = watch.WatchManyRequest;
+export const WatchManyRequest = /* @__PURE__ */ messageType<watch.WatchManyRequest, watch.DeepPartial<watch.WatchManyRequest>>(
+  completeWatchManyRequest,
+  writeWatchManyRequest,
+  readWatchManyRequest,
+);
+
+function writeWatchCancel($w: WireWriter, $m: watch.DeepPartial<watch.WatchCancel>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
+}
+
+function readWatchCancel($r: WireReader, $end: number): watch.WatchCancel {
+  let id: watch.WatchCancel["id"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id };
+}
+
+function completeWatchCancel($m: watch.DeepPartial<watch.WatchCancel>): watch.WatchCancel {
+  return {
+    id: $m.id ?? 0,
+  };
+}
+
+export type WatchCancel = watch.WatchCancel;
+export const WatchCancel = /* @__PURE__ */ messageType<watch.WatchCancel, watch.DeepPartial<watch.WatchCancel>>(
+  completeWatchCancel,
+  writeWatchCancel,
+  readWatchCancel,
+);
+
+function writeWatchStart($w: WireWriter, $m: watch.DeepPartial<watch.WatchStart>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
+  if ($m.request != null) { $w.open(18); writeWatchRequest($w, $m.request); $w.close(); }
+  if ($m.creditBytes != null && !($m.creditBytes === 0)) $w.uint32(24, $m.creditBytes);
+  if ($m.traceparent != null) { $w.string(34, $m.traceparent); }
+}
+
+function readWatchStart($r: WireReader, $end: number): watch.WatchStart {
+  let id: watch.WatchStart["id"] = 0;
+  let request: watch.WatchStart["request"] = undefined;
+  let creditBytes: watch.WatchStart["creditBytes"] = 0;
+  let traceparent: watch.WatchStart["traceparent"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.safeUint64();
+        break;
+      case 18:
+        request = readWatchRequest($r, $r.nestedEnd());
+        break;
+      case 24:
+        creditBytes = $r.uint32();
+        break;
+      case 34:
+        traceparent = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, request, creditBytes, traceparent };
+}
+
+function completeWatchStart($m: watch.DeepPartial<watch.WatchStart>): watch.WatchStart {
+  return {
+    id: $m.id ?? 0,
+    request: $m.request == null ? undefined : completeWatchRequest($m.request),
+    creditBytes: $m.creditBytes ?? 0,
+    traceparent: $m.traceparent ?? undefined,
+  };
+}
+
+export type WatchStart = watch.WatchStart;
+export const WatchStart = /* @__PURE__ */ messageType<watch.WatchStart, watch.DeepPartial<watch.WatchStart>>(
+  completeWatchStart,
+  writeWatchStart,
+  readWatchStart,
+);
+
+function writeWatchCredit($w: WireWriter, $m: watch.DeepPartial<watch.WatchCredit>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
+  if ($m.bytes != null && !($m.bytes === 0)) $w.uint32(16, $m.bytes);
+}
+
+function readWatchCredit($r: WireReader, $end: number): watch.WatchCredit {
+  let id: watch.WatchCredit["id"] = 0;
+  let bytes: watch.WatchCredit["bytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.safeUint64();
+        break;
+      case 16:
+        bytes = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, bytes };
+}
+
+function completeWatchCredit($m: watch.DeepPartial<watch.WatchCredit>): watch.WatchCredit {
+  return {
+    id: $m.id ?? 0,
+    bytes: $m.bytes ?? 0,
+  };
+}
+
+export type WatchCredit = watch.WatchCredit;
+export const WatchCredit = /* @__PURE__ */ messageType<watch.WatchCredit, watch.DeepPartial<watch.WatchCredit>>(
+  completeWatchCredit,
+  writeWatchCredit,
+  readWatchCredit,
+);
+
+function writeWatchManyResponse($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyResponse>): void {
+  if ($m.frames != null) {
+    checkCount($m.frames);
+    for (const $element of $m.frames) { $w.bytes(10, $element); }
+  }
+  if ($m.deliveries != null) {
+    checkCount($m.deliveries);
+    for (const $element of $m.deliveries) { $w.open(18); writeWatchDelivery($w, $element); $w.close(); }
+  }
+  if ($m.ends != null) {
+    checkCount($m.ends);
+    for (const $element of $m.ends) { $w.open(26); writeWatchEnd($w, $element); $w.close(); }
+  }
+}
+
+function readWatchManyResponse($r: WireReader, $end: number): watch.WatchManyResponse {
+  let frames: watch.WatchManyResponse["frames"] = [];
+  let deliveries: watch.WatchManyResponse["deliveries"] = [];
+  let ends: watch.WatchManyResponse["ends"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(frames, $r.bytes());
+        break;
+      case 18:
+        append(deliveries, readWatchDelivery($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(ends, readWatchEnd($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { frames, deliveries, ends };
+}
+
+function completeWatchManyResponse($m: watch.DeepPartial<watch.WatchManyResponse>): watch.WatchManyResponse {
+  return {
+    frames: $m.frames?.slice() ?? [],
+    deliveries: $m.deliveries?.map(completeWatchDelivery) ?? [],
+    ends: $m.ends?.map(completeWatchEnd) ?? [],
+  };
+}
+
+export type WatchManyResponse = watch.WatchManyResponse;
+export const WatchManyResponse = /* @__PURE__ */ messageType<watch.WatchManyResponse, watch.DeepPartial<watch.WatchManyResponse>>(
+  completeWatchManyResponse,
+  writeWatchManyResponse,
+  readWatchManyResponse,
+);
+
+function writeWatchDelivery($w: WireWriter, $m: watch.DeepPartial<watch.WatchDelivery>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
+  if ($m.frame != null && !($m.frame === 0)) $w.uint32(16, $m.frame);
+}
+
+function readWatchDelivery($r: WireReader, $end: number): watch.WatchDelivery {
+  let id: watch.WatchDelivery["id"] = 0;
+  let frame: watch.WatchDelivery["frame"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.safeUint64();
+        break;
+      case 16:
+        frame = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, frame };
+}
+
+function completeWatchDelivery($m: watch.DeepPartial<watch.WatchDelivery>): watch.WatchDelivery {
+  return {
+    id: $m.id ?? 0,
+    frame: $m.frame ?? 0,
+  };
+}
+
+export type WatchDelivery = watch.WatchDelivery;
+export const WatchDelivery = /* @__PURE__ */ messageType<watch.WatchDelivery, watch.DeepPartial<watch.WatchDelivery>>(
+  completeWatchDelivery,
+  writeWatchDelivery,
+  readWatchDelivery,
+);
+
+function writeWatchEnd($w: WireWriter, $m: watch.DeepPartial<watch.WatchEnd>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
+  if ($m.failure != null) { $w.open(18); writePipelineFailure($w, $m.failure); $w.close(); }
+}
+
+function readWatchEnd($r: WireReader, $end: number): watch.WatchEnd {
+  let id: watch.WatchEnd["id"] = 0;
+  let failure: watch.WatchEnd["failure"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.safeUint64();
+        break;
+      case 18:
+        failure = readPipelineFailure($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, failure };
+}
+
+function completeWatchEnd($m: watch.DeepPartial<watch.WatchEnd>): watch.WatchEnd {
+  return {
+    id: $m.id ?? 0,
+    failure: $m.failure == null ? undefined : completePipelineFailure($m.failure),
+  };
+}
+
+export type WatchEnd = watch.WatchEnd;
+export const WatchEnd = /* @__PURE__ */ messageType<watch.WatchEnd, watch.DeepPartial<watch.WatchEnd>>(
+  completeWatchEnd,
+  writeWatchEnd,
+  readWatchEnd,
+);
+
 export const AccessServiceDefinition = {
   name: "AccessService",
   fullName: "titan.v1.AccessService",
@@ -8199,3 +8509,19 @@ export const QuotaServiceDefinition = {
   },
 } as const;
 export type QuotaServiceDefinition = typeof QuotaServiceDefinition;
+
+export const WatchServiceDefinition = {
+  name: "WatchService",
+  fullName: "titan.v1.WatchService",
+  methods: {
+    watchMany: {
+      name: "WatchMany",
+      requestType: /* @__PURE__ */ onTheWire(WatchManyRequest),
+      requestStream: true,
+      responseType: /* @__PURE__ */ onTheWire(WatchManyResponse),
+      responseStream: true,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type WatchServiceDefinition = typeof WatchServiceDefinition;

@@ -18,3 +18,4 @@ export type { MonitoringServiceClient, MonitoringServiceImplementation } from ".
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";
+export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";

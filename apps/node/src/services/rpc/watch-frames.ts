@@ -1,0 +1,192 @@
+/** Turns the events of a watch into frames, and encodes a frame once for all its receivers. */
+
+import { fromEntry } from "@titan/kv-common";
+import { turnOfEventLoop } from "@titan/platform";
+import { ChangeKind, type ShardRevision, type WatchRequest, WatchResponse } from "@titan/proto";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { Reservation } from "../../model/memory-budget.js";
+import { itemsOf, type Polled } from "../../routing/watch/polled.js";
+import type { Watch, WatchEvent } from "../../routing/watch/watch.js";
+import type { ShardChange } from "../../shard/shard-replica.js";
+import type { Shards } from "./kv-calls.js";
+import { toBounds, toPositions } from "./kv-codec.js";
+
+type Changes = Extract<WatchEvent, { readonly type: "changes" }>;
+
+/** Changes stay as the feed has read them, so that the frames of two watches can be compared. */
+interface ChangesFrame {
+  readonly shard: number;
+  readonly changes: readonly ShardChange[];
+  /** Only the last frame of an event has it, since before that some changes are still unsent. */
+  readonly progress: number | undefined;
+  readonly keysOnly: boolean;
+}
+
+export type WatchFrame = WatchResponse | ChangesFrame;
+
+const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
+  put: ChangeKind.PUT,
+  delete: ChangeKind.DELETE,
+  expire: ChangeKind.EXPIRE,
+};
+const MAX_PROGRESS_MS = 3_600_000;
+const NOTHING = new Uint8Array(0);
+/** How many different frames that begin with the same change are remembered. */
+const MAX_VARIANTS = 8;
+
+/** A watch ends when its keyspace is dropped, since a new one of that name has another history. */
+export class WatchFrames implements Polled<WatchFrame> {
+  onNews: () => void = () => undefined;
+  isOver = false;
+  readonly #router: Shards["router"];
+  readonly #request: WatchRequest;
+  readonly #frameBytes: number;
+  readonly #keyspaceNumber: number;
+  readonly #watch: Watch;
+  /** Holds the memory of an event until the poll after its last frame. */
+  readonly #taken: Reservation | undefined;
+  #told: ReadonlyMap<number, number>;
+  /** An event that takes several frames, and the first change that is left of it. */
+  #rest: { readonly event: Changes; readonly from: number } | undefined;
+
+  /** @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`; `poll` may throw the latter too */
+  constructor(
+    { router }: Shards,
+    request: WatchRequest,
+    frameBytes: number,
+    memory: Reservation | undefined,
+  ) {
+    const { progressIntervalMs, keysOnly } = request;
+    if (progressIntervalMs > MAX_PROGRESS_MS) {
+      throw invalidField("progress_interval_ms", `is more than ${MAX_PROGRESS_MS}`);
+    }
+    const { number: keyspace } = router.keyspace(request.keyspace);
+    this.#router = router;
+    this.#request = request;
+    this.#frameBytes = frameBytes;
+    this.#keyspaceNumber = request.keyspaceNumber ?? keyspace;
+    this.#taken = memory?.part();
+    const from = toPositions("from", request.from, router);
+    this.#told = from;
+    const bounds = toBounds(request.range);
+    this.#watch = router.watch({ keyspace, ...bounds, from, progressIntervalMs, keysOnly, memory });
+    this.#watch.onNews = () => this.onNews();
+  }
+
+  poll(): WatchFrame | undefined {
+    if (this.#rest !== undefined) return this.#frameOf(this.#rest.event, this.#rest.from);
+    this.#taken?.resize(0);
+    const event = this.#watch.poll();
+    if (event === undefined) return undefined;
+    const keyspaceNumber = this.#keyspaceNumber;
+    if (this.#router.keyspace(this.#request.keyspace).number !== keyspaceNumber) {
+      return this.#compactedTo(this.#told);
+    }
+    switch (event.type) {
+      case "progress": {
+        this.#told = event.progress;
+        const { clusterId } = this.#router;
+        const progress = toRevisions(event.progress);
+        return { changes: [], progress, compacted: undefined, keyspaceNumber, clusterId };
+      }
+      case "compacted":
+        return this.#compactedTo(event.oldest);
+      case "changes":
+        this.#taken?.resize(event.changes.reduce((bytes, { value }) => bytes + value.length, 0));
+        return this.#frameOf(event, 0);
+    }
+  }
+
+  stop(): void {
+    this.#watch.stop();
+  }
+
+  #compactedTo(oldest: ReadonlyMap<number, number>): WatchResponse {
+    this.isOver = true;
+    return { changes: [], progress: [], compacted: { oldest: toRevisions(oldest) } };
+  }
+
+  #frameOf(event: Changes, from: number): ChangesFrame {
+    const { shard, changes: all } = event;
+    const { keysOnly } = this.#request;
+    let to = from;
+    for (let bytes = 0; to < all.length && bytes < this.#frameBytes; to += 1) {
+      const { key, value } = all[to] as ShardChange;
+      bytes += key.length + (keysOnly ? 0 : value.length);
+    }
+    const isLast = to === all.length;
+    this.#rest = isLast ? undefined : { event, from: to };
+    const changes = isLast && from === 0 ? all : all.slice(from, to);
+    return { shard, changes, progress: isLast ? event.progress : undefined, keysOnly };
+  }
+}
+
+/** Serves a watch that has a stream of its own. */
+export async function* watchResponses(
+  shards: Shards,
+  request: WatchRequest,
+  signal: AbortSignal,
+  frameBytes: number,
+  memory: Reservation | undefined,
+): AsyncGenerator<WatchResponse, void, undefined> {
+  const frames = new WatchFrames(shards, request, frameBytes, memory);
+  for await (const frame of itemsOf(frames, signal)) {
+    yield toResponse(frame, shards.clusterClock.nowMs());
+  }
+}
+
+/** Remembers encoded frames for one turn of the event loop, in which a feed's members send them. */
+export class FrameEncoder {
+  readonly #nowMs: () => number;
+  /** By their first change. */
+  readonly #known = new Map<ShardChange, (readonly [ChangesFrame, Uint8Array])[]>();
+
+  /** @param nowMs the cluster's time */
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** The result of encoding an equal frame in this turn, if there is one. */
+  find(frame: WatchFrame): Uint8Array | undefined {
+    const variants = "shard" in frame && this.#known.get(frame.changes[0] as ShardChange);
+    if (!variants) return undefined;
+    for (const [known, bytes] of variants) if (isSame(known, frame)) return bytes;
+    return undefined;
+  }
+
+  encode(frame: WatchFrame): Uint8Array {
+    const bytes = WatchResponse.encode(toResponse(frame, this.#nowMs())).finish();
+    if (!("shard" in frame)) return bytes;
+    if (this.#known.size === 0) void turnOfEventLoop().then(() => this.#known.clear());
+    const first = frame.changes[0] as ShardChange;
+    const variants = this.#known.get(first) ?? [];
+    if (variants.length < MAX_VARIANTS) this.#known.set(first, [...variants, [frame, bytes]]);
+    return bytes;
+  }
+}
+
+function isSame(one: ChangesFrame, other: ChangesFrame): boolean {
+  return (
+    one.keysOnly === other.keysOnly &&
+    one.progress === other.progress &&
+    one.changes.length === other.changes.length &&
+    one.changes.every((change, at) => change === other.changes[at])
+  );
+}
+
+function toResponse(frame: WatchFrame, nowMs: number): WatchResponse {
+  if (!("shard" in frame)) return frame;
+  const { shard, keysOnly, progress } = frame;
+  return {
+    changes: frame.changes.map(({ kind, key, value, revision, expiresAtMs }) => {
+      const stored = { value: keysOnly ? NOTHING : value, revision, expiresAtMs };
+      return { kind: KINDS[kind], entry: fromEntry(key, stored, nowMs), shard };
+    }),
+    progress: progress === undefined ? [] : [{ shard, revision: progress }],
+    compacted: undefined,
+  };
+}
+
+function toRevisions(positions: ReadonlyMap<number, number>): ShardRevision[] {
+  return [...positions].map(([shard, revision]) => ({ shard, revision }));
+}

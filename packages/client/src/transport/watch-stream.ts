@@ -1,0 +1,264 @@
+/**
+ * Carries the watches of one connection over one stream (decision 19). The stream is always read,
+ * and each watch queues its own frames. The server sends a watch only as much as it has credit for,
+ * so a slow reader holds up nobody else and its queue stays bounded.
+ */
+
+import { nextTick, onAbort } from "@titan/platform";
+import {
+  type WatchManyRequest,
+  type WatchManyResponse,
+  type WatchRequest,
+  WatchResponse,
+} from "@titan/proto";
+import { traceparentOf } from "../call/interceptors.js";
+import { type Clock, RpcFailure } from "../ports.js";
+import { nothing } from "../retry/call-scope.js";
+import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { ANSWER_TOO_LARGE } from "./grpc-internals.js";
+import { failureOf } from "./pipeline.js";
+
+export interface WatchStreamDeps {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** Opens the stream. It fails with {@link RpcFailure}, or with anything once `signal` has fired. */
+  open(
+    requests: AsyncIterable<WatchManyRequest>,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchManyResponse>;
+  /** Opens a stream for one watch, when the server has no WatchService. */
+  openAlone(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse>;
+  /** Throws the failure of one watch, after renewing credentials that were refused. */
+  fail(failure: RpcFailure, signal: AbortSignal): Promise<never>;
+}
+
+type Result = IteratorResult<WatchResponse, undefined>;
+
+/** A watch queues this much, and one frame more. */
+const CREDIT_BYTES = 128 * 1024;
+/**
+ * To a proxy the stream is one request, which nginx by default cuts off at 1 MiB. It takes no new
+ * watches from `full` on, and ends at `max`, after which its watches resume on another.
+ */
+const REQUEST_BYTES = { full: 384 * 1024, max: 896 * 1024 } as const;
+/** Allowances for the encoded size of a start without its keys, and of any other element. */
+const START_BYTES = 192;
+const ELEMENT_BYTES = 20;
+/** nginx also ends a request whose body pauses for 60 s, so an empty one is sent this often. */
+const QUIET_MS = 15_000;
+const DONE: Result = { done: true, value: undefined };
+
+/** One stream. It ends with its last watch, and must be replaced once it takes no more. */
+export class WatchStream {
+  /** Set if the watches of this connection need streams of their own. */
+  isUnusable = false;
+  readonly #deps: WatchStreamDeps;
+  readonly #watches = new Map<number, CarriedWatch>();
+  readonly #end = new AbortController();
+  #lastId = 0;
+  #unsent: WatchManyRequest | undefined;
+  #requestBytes = 0;
+  #sentAtMs = 0;
+  #wake: () => void = nothing;
+
+  constructor(deps: WatchStreamDeps) {
+    this.#deps = deps;
+  }
+
+  get takesWatches(): boolean {
+    return !this.#end.signal.aborted && this.#requestBytes < REQUEST_BYTES.full;
+  }
+
+  /** The iteration ends without an error if the watch should be resumed. */
+  watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse> {
+    const id = (this.#lastId += 1);
+    const watch = new CarriedWatch(request, signal, {
+      credit: (bytes) => this.#send(ELEMENT_BYTES)?.credits.push({ id, bytes }),
+      cancel: () => this.#cancel(id),
+    });
+    if (signal.aborted) return watch;
+    if (this.#watches.set(id, watch).size === 1) void this.#read();
+    const start = { id, request, creditBytes: CREDIT_BYTES, traceparent: traceparentOf(request) };
+    this.#send(bytesOfStart(request))?.starts.push(start);
+    return watch;
+  }
+
+  #cancel(id: number): void {
+    if (!this.#remove(id)) return;
+    const starts = this.#unsent?.starts ?? [];
+    const at = starts.findIndex((start) => start.id === id);
+    if (at >= 0) starts.splice(at, 1);
+    else this.#send(ELEMENT_BYTES)?.cancels.push({ id });
+  }
+
+  #remove(id: number): boolean {
+    if (!this.#watches.delete(id)) return false;
+    if (this.#watches.size === 0) this.#close(nothing);
+    return true;
+  }
+
+  /** @returns the request of this tick, to add `bytes` to; undefined if the stream has ended */
+  #send(bytes: number): WatchManyRequest | undefined {
+    this.#requestBytes += bytes;
+    if (this.#requestBytes >= REQUEST_BYTES.max) this.#close((watch) => watch.end());
+    if (this.#end.signal.aborted) return undefined;
+    if (this.#unsent === undefined) nextTick(() => this.#wake());
+    return (this.#unsent ??= { cancels: [], starts: [], credits: [] });
+  }
+
+  async *#requests(): AsyncGenerator<WatchManyRequest, void> {
+    while (!this.#end.signal.aborted) {
+      const request = this.#unsent;
+      if (request === undefined) {
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+        continue;
+      }
+      this.#unsent = undefined;
+      this.#sentAtMs = this.#deps.clock.monotonicMs();
+      yield request;
+    }
+  }
+
+  async #read(): Promise<void> {
+    const deps = this.#deps;
+    let hasHeard = false;
+    try {
+      for await (const response of deps.open(this.#requests(), this.#end.signal)) {
+        hasHeard = true;
+        this.#deliver(response);
+        if (deps.clock.monotonicMs() - this.#sentAtMs >= QUIET_MS) this.#send(ELEMENT_BYTES);
+      }
+      throw connectionLost("the server ended the stream");
+    } catch (error) {
+      const failure = error instanceof RpcFailure ? error : undefined;
+      const isUnsupported = !hasHeard && failure?.status === STATUS.UNIMPLEMENTED;
+      // Only the watch whose frame is too large should fail.
+      const isTooLarge = ANSWER_TOO_LARGE.test(failure?.message ?? "");
+      this.isUnusable = isUnsupported || isTooLarge;
+      this.#close((watch) => {
+        if (isUnsupported) watch.moveTo(deps.openAlone(watch.request, watch.signal));
+        else watch.end(isTooLarge ? undefined : () => Promise.reject(error as Error));
+      });
+    }
+  }
+
+  #deliver({ frames, deliveries, ends }: WatchManyResponse): void {
+    for (const { id, frame } of deliveries) {
+      const bytes = frames[frame];
+      if (bytes === undefined) throw new Error("the server named a frame that it has not sent");
+      this.#watches.get(id)?.push(bytes);
+    }
+    for (const { id, failure } of ends) {
+      const watch = this.#watches.get(id);
+      watch?.end(failure && (() => this.#deps.fail(failureOf(failure), watch.signal)));
+      this.#remove(id);
+    }
+  }
+
+  #close(settle: (watch: CarriedWatch) => void): void {
+    const watches = [...this.#watches.values()];
+    this.#watches.clear();
+    this.#end.abort();
+    this.#wake();
+    for (const watch of watches) settle(watch);
+  }
+}
+
+interface WatchControl {
+  credit(bytes: number): void;
+  cancel(): void;
+}
+
+/** The frames of one watch, for one reader that awaits each before it asks for the next. */
+class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
+  readonly #control: WatchControl;
+  readonly #unlisten: () => void;
+  #queue: Uint8Array[] = [];
+  #takenBytes = 0;
+  /** What follows the queued frames, once the stream carries no more of them. */
+  #afterwards: (() => Promise<Result>) | undefined;
+  #alone: AsyncIterator<WatchResponse, undefined> | undefined;
+  #reader: ((result: Result | Promise<Result>) => void) | undefined;
+
+  constructor(
+    readonly request: WatchRequest,
+    readonly signal: AbortSignal,
+    control: WatchControl,
+  ) {
+    this.#control = control;
+    // The reader may never ask for the next frame, so the signal has to end the watch too.
+    this.#unlisten = onAbort(signal, () =>
+      this.#cancel(() => Promise.reject(signal.reason as Error)),
+    );
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<Result> {
+    const frame = this.#queue.shift();
+    if (frame !== undefined) return Promise.resolve(this.#take(frame));
+    if (this.#afterwards !== undefined) return this.#afterwards();
+    return new Promise((resolve) => {
+      this.#reader = resolve;
+    });
+  }
+
+  async return(): Promise<Result> {
+    this.#unlisten();
+    this.#cancel();
+    await this.#alone?.return?.();
+    return DONE;
+  }
+
+  /**
+   * Copies the frame, since readers may change the bytes that they get. A queued frame stays out of
+   * the buffer pool, of which it would keep a whole slab alive.
+   */
+  push(frame: Uint8Array): void {
+    const reader = this.#reader;
+    this.#reader = undefined;
+    if (reader === undefined) this.#queue.push(new Uint8Array(frame));
+    else reader(this.#take(Buffer.from(frame)));
+  }
+
+  /** @param afterwards by default the iteration is done */
+  end(afterwards: () => Promise<Result> = () => Promise.resolve(DONE)): void {
+    this.#afterwards = afterwards;
+    this.#reader?.(afterwards());
+    this.#reader = undefined;
+  }
+
+  moveTo(frames: AsyncIterable<WatchResponse>): void {
+    const alone: AsyncIterator<WatchResponse, undefined> = frames[Symbol.asyncIterator]();
+    this.#alone = alone;
+    this.end(() => alone.next());
+  }
+
+  #cancel(afterwards?: () => Promise<Result>): void {
+    this.#queue = [];
+    this.#control.cancel();
+    this.end(afterwards);
+  }
+
+  #take(frame: Uint8Array): Result | Promise<never> {
+    this.#takenBytes += frame.length;
+    if (2 * this.#takenBytes >= CREDIT_BYTES) {
+      const bytes = this.#takenBytes;
+      this.#takenBytes = 0;
+      this.#control.credit(bytes);
+    }
+    try {
+      return { done: false, value: WatchResponse.decode(frame) };
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
+  }
+}
+
+function bytesOfStart({ range, from }: WatchRequest): number {
+  const keyBytes = range ? range.prefix.length + range.start.length + range.end.length : 0;
+  return START_BYTES + keyBytes + ELEMENT_BYTES * from.length;
+}
