@@ -30,6 +30,8 @@ type StreamHandler = (request: unknown, context: StreamContext) => AsyncIterable
 export interface GrpcServer {
   /** `HOST:PORT` with the actual port. */
   readonly address: string;
+  /** Client connections that are open, and those accepted since the start. */
+  readonly connections: { readonly open: number; readonly accepted: number };
   /**
    * Refuses new connections, and cuts off the calls that are left after `timeoutMs`.
    * @returns whether all calls ended by themselves
@@ -96,6 +98,7 @@ export async function listenGrpc(
   sockets.listensAt(port);
   return {
     address: `${address.slice(0, address.lastIndexOf(":"))}:${port}`,
+    connections: sockets,
     close: async (timeoutMs) => {
       const isDrained = await stop(server, secure, timeoutMs);
       sockets.destroy();
@@ -173,6 +176,7 @@ const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
  * connections off only with channelz on, which costs every call something.
  */
 class ServerSockets {
+  accepted = 0;
   readonly #sockets = new Set<Socket>();
   readonly #host: string | undefined;
   #port: number;
@@ -184,6 +188,10 @@ class ServerSockets {
     this.#host = isIP(plain) > 0 && !ALL_ADDRESSES.has(plain) ? plain : undefined;
     this.#port = splitAddress(address).port;
     subscribe(ACCEPTED, this.#onAccepted);
+  }
+
+  get open(): number {
+    return this.#sockets.size;
   }
 
   /** Where the server listens, if the system chose the port. */
@@ -203,6 +211,7 @@ class ServerSockets {
       socket.localPort === this.#port &&
       (this.#host === undefined || socket.localAddress === this.#host);
     if (!isOurs) return;
+    this.accepted += 1;
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
   };
