@@ -18,6 +18,9 @@ catalogs:
     '@grpc/grpc-js':
       specifier: 1.14.7
       version: 1.14.7
+    '@grpc/proto-loader':
+      specifier: ^0.8.1
+      version: 0.8.1
     '@keyv/test-suite':
       specifier: 2.1.2
       version: 2.1.2
@@ -355,6 +358,9 @@ importers:
       '@grpc/grpc-js':
         specifier: 'catalog:'
         version: 1.14.7
+      '@grpc/proto-loader':
+        specifier: 'catalog:'
+        version: 0.8.1
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.10.0

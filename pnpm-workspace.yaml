@@ -10,6 +10,7 @@ catalog:
   "@fontsource-variable/inter": ^5.2.0
   # Exact, because the server and the SDK use some of its internals. Their tests check a new version.
   "@grpc/grpc-js": 1.14.7
+  "@grpc/proto-loader": ^0.8.1
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
   "@opentelemetry/exporter-trace-otlp-grpc": ^0.223.3

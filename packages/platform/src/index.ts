@@ -14,6 +14,7 @@ export {
   parseQuantity,
   SIZE_UNITS,
 } from "./format.js";
+export { parseGoBoolean, parseGoDuration, splitGoFlag } from "./go-flags.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export { isInsideCallback, outsideTransactions, runCallback, type Settled } from "./nesting.js";

@@ -19,7 +19,9 @@ import { NodeError, type NodeErrorCode } from "../model/node-error.js";
 import { VERSION } from "../model/version.js";
 import { sharedController } from "../model/waiting.js";
 import { logGrpcTo } from "../services/grpc/grpc-server.js";
+import type { OpenMode } from "./compat/open-mode.js";
 import { CONTAINER_VARIABLE, readVariable } from "./config/environment.js";
+import { selectMode } from "./config/foreign-settings.js";
 import { helpText } from "./config/help.js";
 import { settingsFixedByCluster } from "./config/ineffective-settings.js";
 import {
@@ -36,6 +38,7 @@ import { ConfigError, type Environment } from "./config/sources.js";
 import { waitInContainer } from "./container-start.js";
 import { idleAfterLeaving } from "./departed-node.js";
 import { runNode } from "./node.js";
+import type { NodeExtension } from "./node-extension.js";
 import { partsOf, type RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 
@@ -84,9 +87,16 @@ export async function runCommand(
   io: ProcessIo,
   ports: StorePorts = nodePorts(),
 ): Promise<number> {
-  const input = configInput(args, io.environment);
+  let input: ConfigInput;
+  let compat: OpenMode | undefined;
   let command: Command;
   try {
+    const { mode, rest } = selectMode(args, io.environment);
+    input = configInput(rest, io.environment);
+    if (mode !== undefined) {
+      compat = (await import("./compat/open-mode.js")).openMode(mode, input);
+      input = compat.input;
+    }
     command = loadConfig(input);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
@@ -95,7 +105,7 @@ export async function runCommand(
   }
   switch (command.type) {
     case "help":
-      io.stdout.write(helpText());
+      io.stdout.write(helpText() + (compat?.help ?? ""));
       return EXIT_OK;
     case "version":
       io.stdout.write(`${VERSION}\n`);
@@ -104,7 +114,7 @@ export async function runCommand(
       printConfig(command, io);
       return EXIT_OK;
     case "serve":
-      return serve(command, input, io, ports);
+      return serve(command, input, io, ports, compat?.extension);
   }
 }
 
@@ -127,6 +137,7 @@ async function serve(
   input: ConfigInput,
   io: ProcessIo,
   ports: StorePorts,
+  extension: NodeExtension | undefined,
 ): Promise<number> {
   const { settings, sources, warnings } = config;
   const output = createLogger({ level: "debug", format: settings.logFormat }, io.stdout);
@@ -147,11 +158,12 @@ async function serve(
   });
   const deps = { ports, logger, signal: stop.signal };
   try {
-    if (isContainer(io.environment) && !settings.autoJoin) {
+    const waits = isContainer(io.environment) || input.mode?.variables.includes("WAIT_FOR");
+    if (waits && !settings.autoJoin) {
       const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
       if (code !== undefined) return code;
     }
-    node = await runNode(settings, deps);
+    node = await runNode(settings, { ...deps, extension });
   } catch (error) {
     if (error instanceof NodeError && error.code === "NODE_STOPPED") {
       logger.info({}, error.message);

@@ -29,6 +29,7 @@ import { openTls } from "../services/tls/node-tls.js";
 import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { GrpcFrontEnd } from "./grpc-front-end.js";
 import { IdentityGuard } from "./identity-guard.js";
+import type { NodeExtension } from "./node-extension.js";
 import { openCluster } from "./open-cluster.js";
 import { openData } from "./open-data.js";
 import { withLogSync } from "./open-log.js";
@@ -92,6 +93,7 @@ interface NodeDeps {
   readonly logger: ComponentLogger;
   /** Ends a start that waits for other nodes. */
   readonly signal: AbortSignal;
+  readonly extension?: NodeExtension | undefined;
 }
 
 /** What was opened so far, as the functions that close it. */
@@ -137,6 +139,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.push(() => node.close());
   await whenReady(cluster, guard, local.failure, signal);
+  await deps.extension?.prepare(cluster, logger, signal);
   front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
@@ -169,7 +172,7 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const access = await AccessControl.load(settings, { clock, logger, tls, directory });
   const raftPort = await reservePort(raftListenAddress(settings));
   opened.push(() => raftPort.release());
-  const parts = { access, failure, identity, dialer, tls, raftPort };
+  const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
   const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
   await front.listen();
   opened.push(() => front.server.close(0));

@@ -5,6 +5,7 @@ import type { Environment, Given } from "./sources.js";
 import { didYouMean } from "./suggestions.js";
 
 export const CONFIG_VARIABLE = "TITAN_CONFIG";
+export const COMPAT_VARIABLE = "TITAN_COMPAT";
 /** Set by the image's entrypoint. It enables the container defaults. */
 export const CONTAINER_VARIABLE = "TITAN_CONTAINER_HOSTNAME";
 
@@ -33,7 +34,12 @@ export function readVariables(
 
 /** Unknown variables are not errors, since other programs share the environment. */
 export function unknownVariableWarnings(environment: Environment): string[] {
-  const known = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE, CONTAINER_VARIABLE];
+  const known = [
+    ...SETTING_NAMES.map(variableOf),
+    CONFIG_VARIABLE,
+    COMPAT_VARIABLE,
+    CONTAINER_VARIABLE,
+  ];
   return Object.entries(environment)
     .filter(([name, value = ""]) => value !== "" && /^\s*TITAN_/i.test(name))
     .filter(([name]) => !known.includes(name) && !OTHER_PROGRAMS.test(name))

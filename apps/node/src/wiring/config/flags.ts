@@ -3,6 +3,7 @@
 import { parseArgs } from "node:util";
 import { quote } from "../../model/settings/quote.js";
 import { flagOf, helpOf, SETTING_NAMES, type SettingName } from "../../model/settings/settings.js";
+import { foreignFlagAdvice } from "./foreign-settings.js";
 import { ConfigError } from "./sources.js";
 import { didYouMean } from "./suggestions.js";
 
@@ -27,7 +28,7 @@ const CONFIG_FLAG = "--config";
 const SETTINGS: ReadonlyMap<string, SettingName> = new Map(
   SETTING_NAMES.map((name) => [flagOf(name), name]),
 );
-const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG];
+const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG, "--compat"];
 const VALUE_OPTIONS = Object.fromEntries(
   [...SETTING_NAMES.filter((name) => helpOf(name).placeholder !== "").map(flagOf), CONFIG_FLAG].map(
     (flag) => [flag.slice(2), { type: "string" } as const],
@@ -64,7 +65,7 @@ export function parseFlags(args: readonly string[]): Flags {
     if (token.kind !== "option" || (name === undefined && flag !== CONFIG_FLAG)) {
       const advice = flag.includes(" ")
         ? "; a flag and its value must be separate arguments"
-        : didYouMean(flag, ALL_FLAGS);
+        : (foreignFlagAdvice(flag) ?? didYouMean(flag, ALL_FLAGS));
       throw new ConfigError(`unknown flag ${flag}${advice}`);
     }
     const value = token.value ?? (token.name in VALUE_OPTIONS ? undefined : "true");

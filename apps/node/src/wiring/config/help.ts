@@ -37,6 +37,10 @@ export function helpText(): string {
     ...wrap("JSON file of settings, with keys in camelCase. Comments are allowed."),
   );
   lines.push(
+    "  --compat MODE   (TITAN_COMPAT)",
+    ...wrap(
+      "Also accept the flags, variables and gRPC calls of another store: titan-kv, kvstore or distkv. With --help, it lists the mode's flags.",
+    ),
     "  --print-config",
     ...wrap(
       "Validate the settings, print the effective values as JSON, and exit. The source of each value and any warnings go to standard error.",

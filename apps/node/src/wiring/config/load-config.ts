@@ -4,13 +4,14 @@ import { quote } from "../../model/settings/quote.js";
 import {
   DEFAULT_GRPC_ADDR,
   flagOf,
+  type SettingName,
   type Settings,
   settingsConflict,
   settingsSchema,
 } from "../../model/settings/settings.js";
 import { decodeValidText, readSettingsFile } from "../../model/settings/text-file.js";
 import { readConfigFile } from "./config-file.js";
-import { containerDefaults, readShortVariables } from "./container-defaults.js";
+import { containerDefaults, readShortVariables, storedNodeId } from "./container-defaults.js";
 import {
   CONFIG_VARIABLE,
   CONTAINER_VARIABLE,
@@ -19,6 +20,7 @@ import {
   unknownVariableWarnings,
 } from "./environment.js";
 import { parseFlags } from "./flags.js";
+import { foreignVariableWarnings } from "./foreign-settings.js";
 import { ineffectiveSettings } from "./ineffective-settings.js";
 import { dataDirWarnings, overrideWarnings, valueWarnings } from "./source-warnings.js";
 import {
@@ -46,9 +48,20 @@ export interface ConfigInput {
   readonly arguments: readonly string[];
   readonly environment: Environment;
   readonly readFile: ReadFile;
+  readonly mode?: ModeInput;
+}
+
+/** What `--compat` adds. Its flags and variables rank just below Titan's of the same kind. */
+interface ModeInput {
+  readonly given: readonly Given[];
+  /** All variables that the mode reads. */
+  readonly variables: readonly string[];
+  /** Adds defaults and derived settings. @returns warnings @throws ConfigError */
+  complete(sources: Map<SettingName, Given>): string[];
 }
 
 const MAX_LIST_ENTRIES = 1_000;
+const LISTENERS: readonly SettingName[] = ["grpcAddr", "raftAddr", "httpAddr", "consoleAddr"];
 
 /** An input that reads the files of this machine. */
 export function configInput(args: readonly string[], environment: Environment): ConfigInput {
@@ -60,7 +73,8 @@ export function configInput(args: readonly string[], environment: Environment): 
 }
 
 /** @throws ConfigError that names each invalid setting and its source */
-export function loadConfig({ arguments: args, environment, readFile }: ConfigInput): Command {
+export function loadConfig(input: ConfigInput): Command {
+  const { arguments: args, environment, readFile, mode } = input;
   const flags = parseFlags(args);
   if (flags.switches.has("help")) return { type: "help" };
   if (flags.switches.has("version")) return { type: "version" };
@@ -69,26 +83,35 @@ export function loadConfig({ arguments: args, environment, readFile }: ConfigInp
   const path = flags.configFile ?? pathInVariable;
   const file = path === undefined || path === "" ? undefined : readConfigFile(path, readFile);
   const host = readVariable(environment, CONTAINER_VARIABLE);
+  const ofMode = (kind: Given["kind"]) => mode?.given.filter((one) => one.kind === kind) ?? [];
+  const short = host === undefined ? [] : readShortVariables(environment);
   // Later entries take precedence.
   const all = [
     ...(file?.values ?? []),
-    ...(host === undefined ? [] : readShortVariables(environment)),
+    ...short.filter(({ source }) => mode?.variables.includes(source) !== true),
+    ...ofMode("variable"),
     ...readVariables(environment),
+    ...ofMode("flag"),
     ...[...flags.values].map(
       ([name, value]): Given => ({ name, value, kind: "flag", source: flagOf(name) }),
     ),
-  ];
+  ].map(withListenHost);
   all.forEach(checkLength);
   const sources = new Map(all.map((given) => [given.name, given]));
+  const overrides = overrideWarnings(all, sources);
+  const modeWarnings = mode?.complete(sources) ?? [];
   if (host !== undefined) {
     for (const given of containerDefaults(host, sources, readFile)) sources.set(given.name, given);
   }
   const settings = validate(sources);
+  const isNew = (): boolean => storedNodeId(settings.dataDir, readFile) === undefined;
   const warnings = [
     ...unreadFileWarnings(path, pathInVariable),
     ...(file?.warnings ?? []),
     ...unknownVariableWarnings(environment),
-    ...overrideWarnings(all, sources),
+    ...foreignVariableWarnings(environment, { settings, sources }, mode?.variables ?? [], isNew),
+    ...overrides,
+    ...modeWarnings,
     ...[...sources.values()].flatMap((given) => valueWarnings(given, path)),
     ...dataDirWarnings(settings.dataDir, path, readFile),
     ...ineffectiveSettings(settings).map((warning) => withSources(warning, sources)),
@@ -102,7 +125,7 @@ export function loadConfig({ arguments: args, environment, readFile }: ConfigInp
 export function withSources(message: string, sources: Sources): string {
   const named = new Set(message.match(/--[a-z-]+/g));
   const notes = [...sources.values()]
-    .filter(({ name, kind }) => kind !== "flag" && named.has(flagOf(name)))
+    .filter(({ name, source }) => source !== flagOf(name) && named.has(flagOf(name)))
     .map(({ name, source }) => `${flagOf(name)} is set by ${source}`);
   return notes.length === 0 ? message : `${message} (${notes.join("; ")})`;
 }
@@ -128,6 +151,13 @@ function withDefaultAddress(settings: Settings): Settings {
   return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
 }
 
+/** `:PORT` listens on all interfaces. */
+function withListenHost(given: Given): Given {
+  const { name, value } = given;
+  const isPort = LISTENERS.includes(name) && typeof value === "string" && /^:\d+$/.test(value);
+  return isPort ? { ...given, value: `0.0.0.0${value}` } : given;
+}
+
 /** Validation keeps an issue for each invalid entry, so lists are bounded first. */
 function checkLength({ value, source }: Given): void {
   const entries = typeof value === "string" ? value.split(",") : Object.keys(value ?? {});
@@ -149,7 +179,7 @@ function validate(sources: Sources): Settings {
     // Only the invalid entry of a list is shown.
     const at = issue.path[1];
     const part: unknown = Array.isArray(value) && typeof at === "number" ? value[at] : value;
-    const subject = kind === "container" ? `${name} (${source})` : source;
+    const subject = kind === "container" || kind === "mode" ? `${name} (${source})` : source;
     return [`${subject}: ${quote(part)}: ${issue.message}${likelyCause(part)}`];
   });
   throw new ConfigError(problems.join("\n"));
@@ -161,7 +191,8 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/^["']/, "the quotes are part of the value"],
   [/\$[{(A-Z]/, "variables are not expanded"],
   [/:\/\//, "omit the URL scheme"],
-  [/^:\d+$/, "the host is missing (0.0.0.0 listens on all interfaces)"],
+  [/^:\d+$/, "the host is missing"],
+  [/^[\w.-]+=\S*:\d+/, "ID=ADDRESS is accepted with --compat kvstore"],
 ];
 
 function likelyCause(value: unknown): string {

@@ -13,7 +13,7 @@ export type ReadFile = (path: string) => string;
 export interface Given {
   readonly name: SettingName;
   readonly value: unknown;
-  readonly kind: "container" | "file" | "variable" | "flag";
+  readonly kind: "container" | "mode" | "file" | "variable" | "flag";
   /** For messages: `--sync`, `TITAN_SYNC` or `sync in titan.json`. */
   readonly source: string;
 }

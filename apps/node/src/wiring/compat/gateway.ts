@@ -1,0 +1,254 @@
+/**
+ * A mode's only way to data and to the cluster. Every call takes the ordinary path with its client's
+ * credentials, so access rules, limits, quotas, metrics and the audit log apply to it.
+ */
+
+import {
+  type DeepPartial,
+  DeleteRequest,
+  GetRequest,
+  type GetResponse,
+  type GetStatusResponse,
+  LeaveRequest,
+  PutRequest,
+  QuorumLevel,
+  QuorumOptions,
+  type Versions,
+} from "@titan/proto";
+import { EMPTY_CONTEXT, type VersionVector } from "@titan/versions";
+import { KvError } from "../../model/kv/kv-error.js";
+import { type MapNode, presentNodes } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { Contexts } from "../../routing/quorum/contexts.js";
+import { recordKey } from "../../routing/quorum/store-keys.js";
+import type { Unary, UnaryContext } from "../../services/rpc/calls.js";
+import type { KvCall } from "../../services/rpc/kv-calls.js";
+import type { CallPath } from "../node-extension.js";
+
+/** The values of the mode's flags for R and W. Without them, the keyspace's apply. */
+export interface Quorums {
+  readonly r?: number | undefined;
+  readonly w?: number | undefined;
+}
+
+export type Clock = Iterable<readonly [actor: string, counter: number]>;
+
+interface KeyRequest {
+  readonly key: string;
+  /** The request's own counts, which are never lowered. 0 selects the default. */
+  readonly r?: number;
+  readonly w?: number;
+  /** Asks all replicas, whatever the counts. */
+  readonly isAll?: boolean;
+}
+
+interface WriteRequest extends KeyRequest {
+  /** What the writer has read. Without it, the write replaces what R replicas hold. */
+  readonly clock?: Clock | undefined;
+}
+
+interface Member {
+  readonly id: string;
+  readonly address: string;
+  readonly status: "ALIVE" | "SUSPECT" | "DEAD";
+  readonly incarnation: number;
+  /** 0 if it has not been seen. */
+  readonly lastSeenMs: number;
+}
+
+type Written = { readonly versions?: Versions | undefined };
+type ContractWrite = PutRequest | DeleteRequest;
+/** A request of the contract, whose quorum options are made from `given` once it is admitted. */
+type Pending<Request> = Request & { readonly given: WriteRequest };
+
+const HEALTH = { alive: "ALIVE", suspect: "SUSPECT", dead: "DEAD" } as const;
+
+export class Gateway {
+  readonly path: CallPath;
+  readonly #keyspace: string;
+  readonly #quorums: Quorums | undefined;
+  readonly #startedMs: number;
+  readonly #put;
+  readonly #delete;
+  readonly #get;
+
+  /** @param quorums undefined for a Raft keyspace */
+  constructor(path: CallPath, keyspace: string, quorums: Quorums | undefined) {
+    const { calls, kvCalls, settings } = path;
+    this.path = path;
+    this.#keyspace = keyspace;
+    this.#quorums = quorums;
+    this.#startedMs = path.ports.clock.monotonicMs();
+    this.#put = this.#writer(kvCalls.put);
+    this.#delete = this.#writer(kvCalls.delete);
+    this.#get = calls.unary<Pending<GetRequest>, GetResponse>(
+      {
+        ...kvCalls.get,
+        serve: (request, scope) =>
+          kvCalls.get.serve(
+            { ...request, quorum: this.#options(request.key, request.given) },
+            scope,
+          ),
+      },
+      settings.requestTimeout,
+    );
+  }
+
+  get uptimeMs(): number {
+    return this.path.ports.clock.monotonicMs() - this.#startedMs;
+  }
+
+  /** @returns the concurrent values, newest first, and the clock that covers them */
+  async get(given: KeyRequest, context: UnaryContext) {
+    const request = GetRequest.fromPartial(this.#keyOf(given));
+    const { found, value, versions } = await this.#get(
+      { ...request, given },
+      { ...context, method: "get" },
+    );
+    const values = versions?.siblings.map((one) => one.value) ?? (found ? [value] : []);
+    return { values, clock: this.#open(request.key, versions?.context) };
+  }
+
+  async put(
+    given: WriteRequest & { readonly value: Uint8Array; readonly ttlMs?: number },
+    context: UnaryContext,
+  ): Promise<VersionVector> {
+    const { value, ttlMs = 0 } = given;
+    const request = { ...PutRequest.fromPartial(this.#keyOf(given)), value, ttlMs, given };
+    return (await this.#put(request, { ...context, method: "put" })).clock;
+  }
+
+  delete(
+    given: WriteRequest,
+    context: UnaryContext,
+  ): Promise<{ readonly existed: boolean; readonly clock: VersionVector }> {
+    const request = DeleteRequest.fromPartial(this.#keyOf(given));
+    return this.#delete({ ...request, given }, { ...context, method: "delete" });
+  }
+
+  /** The members as this node sees them, and those that store `key`. It asks no other node. */
+  members(context: UnaryContext, key = "") {
+    const view = () => {
+      const { map, detector, clock, self } = this.path.cluster();
+      const toMember = ({ number, id, grpcAddr }: MapNode): Member => {
+        const {
+          health = "suspect",
+          incarnation = 0,
+          lastSeenAgoMs,
+        } = detector.statusOf(number) ?? {};
+        const lastSeenMs =
+          lastSeenAgoMs === undefined ? 0 : Math.floor(clock.wallMs() - lastSeenAgoMs);
+        return { id, address: grpcAddr, status: HEALTH[health], incarnation, lastSeenMs };
+      };
+      const nodes = presentNodes(map.current);
+      const numbered = (number: number) => nodes.filter((node) => node.number === number);
+      const members = nodes.map(toMember);
+      return {
+        members,
+        alive: members.filter(({ status }) => status === "ALIVE").length,
+        selfId: numbered(self)[0]?.id ?? "",
+        replicas:
+          key === "" ? [] : this.#replicasOf(Buffer.from(key)).flatMap(numbered).map(toMember),
+        replicationFactor: map.current.replicationFactor,
+      };
+    };
+    return this.path.adminCalls.read(view)({}, { ...context, method: "getClusterMap" });
+  }
+
+  status(context: UnaryContext): Promise<DeepPartial<GetStatusResponse>> {
+    return this.path.handlers.getStatus({}, { ...context, method: "getStatus" });
+  }
+
+  async leave(nodeId: string, context: UnaryContext): Promise<void> {
+    const request = LeaveRequest.fromPartial({ nodeId });
+    await this.path.handlers.leave(request, { ...context, method: "leave" });
+  }
+
+  async resumeBalancer(context: UnaryContext): Promise<void> {
+    await this.path.handlers.setBalancer({ paused: false }, { ...context, method: "setBalancer" });
+  }
+
+  #keyOf({ key }: KeyRequest) {
+    return { key: Buffer.from(key), keyspace: this.#keyspace };
+  }
+
+  #writer<Request extends ContractWrite, Response extends Written>(
+    call: KvCall<Request, Response>,
+  ): Unary<Pending<Request>, Response & { readonly clock: VersionVector }> {
+    const serve = async (request: Pending<Request>, scope: RequestScope) => {
+      const { key, given } = request;
+      const quorum = this.#options(key, given);
+      if (quorum === undefined)
+        return { ...(await call.serve(request, scope)), clock: EMPTY_CONTEXT };
+      const deadline = new Deadline(this.path.ports.clock, scope);
+      const write = async (r: number) => {
+        const seen = given.clock && (await this.#clamp(key, given.clock, r, deadline.limits()));
+        const options = { ...quorum, r, context: seen && this.#seal(key, seen) };
+        const response = await call.serve({ ...request, quorum: options }, deadline.limits());
+        // A write that leaves siblings gets no context, because its client has not seen them.
+        const { context } = response.versions ?? {};
+        return { ...response, clock: context ? this.#open(key, context) : (seen ?? EMPTY_CONTEXT) };
+      };
+      return write(quorum.r).catch((error: unknown) => {
+        // The other systems read nothing before a write, so W replicas must be enough for it.
+        const lacksReaders = error instanceof KvError && error.code === "QUORUM_UNAVAILABLE";
+        const mayLowerR = !given.r && quorum.w > 0 && quorum.w !== quorum.r;
+        if (!lacksReaders || !mayLowerR || error.outcome !== "not-applied") throw error;
+        return write(quorum.w);
+      });
+    };
+    return this.path.calls.unary({ ...call, serve }, this.path.settings.requestTimeout);
+  }
+
+  /**
+   * Lowers each counter to the key's own, and drops unknown actors. Clocks are not signed, and an
+   * invented counter would otherwise discard writes that have not been made yet.
+   */
+  async #clamp(key: Uint8Array, clock: Clock, r: number, scope: RequestScope) {
+    const { router } = this.path.cluster();
+    const keyspace = router.keyspace(this.#keyspace);
+    const { context } = await router.quorum.get(keyspace, key, { r: r || undefined }, scope);
+    const stored = this.#open(key, context);
+    const seen = new Map<string, number>();
+    for (const [actor, counter] of clock) {
+      const clamped = Math.min(counter, stored.get(actor) ?? 0);
+      if (clamped > (seen.get(actor) ?? 0)) seen.set(actor, clamped);
+    }
+    return seen;
+  }
+
+  #options(key: Uint8Array, given: KeyRequest): QuorumOptions | undefined {
+    const quorums = this.#quorums;
+    if (quorums === undefined) return undefined;
+    const options = QuorumOptions.fromPartial({ siblings: true });
+    if (given.isAll) return { ...options, level: QuorumLevel.ALL };
+    // Assigned replicas count, never reachable ones, so an outage does not weaken a quorum.
+    const { replicationFactor } = this.path.cluster().map.current;
+    const assigned = Math.min(this.#replicasOf(key).length, replicationFactor);
+    const countOf = (name: "r" | "w"): number =>
+      given[name] || Math.min(quorums[name] ?? 0, assigned);
+    return { ...options, r: countOf("r"), w: countOf("w") };
+  }
+
+  #replicasOf(key: Uint8Array): readonly number[] {
+    const { map, quorum } = this.path.cluster();
+    return map.current.shards[quorum.placement.table.shardOf(key)]?.replicas ?? [];
+  }
+
+  #open(key: Uint8Array, context: Uint8Array | undefined): VersionVector {
+    if (context === undefined) return EMPTY_CONTEXT;
+    const { contexts, storeKey } = this.#signer(key);
+    return contexts.open(storeKey, context);
+  }
+
+  #seal(key: Uint8Array, clock: VersionVector): Uint8Array {
+    const { contexts, storeKey } = this.#signer(key);
+    return contexts.seal(storeKey, clock);
+  }
+
+  #signer(key: Uint8Array) {
+    const { map, router } = this.path.cluster();
+    const contexts = new Contexts(map.current.quorumSecret ?? "");
+    return { contexts, storeKey: recordKey(router.keyspace(this.#keyspace).number, key) };
+  }
+}

@@ -1,0 +1,29 @@
+/** How `--compat` attaches to a node. */
+
+import type { Logger } from "../model/logger.js";
+import type { Settings } from "../model/settings/settings.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import type { Calls, ContractHandlers } from "../services/rpc/calls.js";
+import type { ExtraMethod, ExtraSchema } from "../services/rpc/extra-services.js";
+import type { KvCalls, Shards } from "../services/rpc/kv-calls.js";
+import type { StorePorts } from "./store-ports.js";
+
+/** The path that every call takes. */
+export interface CallPath {
+  readonly settings: Settings;
+  readonly ports: StorePorts;
+  readonly handlers: ContractHandlers;
+  readonly kvCalls: KvCalls;
+  /** Makes handlers of calls on keys. */
+  readonly calls: Calls;
+  readonly adminCalls: Calls;
+  /** @throws KvError `NOT_SERVING` until the node belongs to a cluster */
+  readonly cluster: () => Cluster & Shards;
+}
+
+export interface NodeExtension {
+  readonly schema: ExtraSchema;
+  methods(path: CallPath): readonly ExtraMethod[];
+  /** Runs before the node reports that it serves. @throws NodeError `NODE_STOPPED` */
+  prepare(cluster: Cluster, logger: Logger, signal: AbortSignal): Promise<void>;
+}
