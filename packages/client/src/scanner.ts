@@ -1,23 +1,26 @@
 /**
- * Reads the pages of a scan, and resumes at the last page's cursor when its stream breaks.
+ * Reads the pages of a scan, and resumes at the last page's cursor when its stream breaks. The
+ * first page comes through the pipeline, so a short scan opens no stream.
  *
  * Only a page without a cursor, or the limit, ends a scan. A stream that ends with status OK proves
  * nothing, since a proxy may have cut it short. The deadline counts the wait for each page.
  */
-import type { ScanRequest, ScanResponse } from "@titan/proto";
+import { Consistency, type ScanRequest, type ScanResponse } from "@titan/proto";
 import { Attempts } from "./call/attempts.js";
 import type { Caller } from "./call/caller.js";
 import { tracedStream } from "./call/interceptors.js";
 import { READ } from "./call/natures.js";
 import { notApplied } from "./errors.js";
 import type { CallOptions } from "./requests.js";
-import { type CallScope, nothing } from "./retry/call-scope.js";
+import { type CallScope, nothing, ScopeEnd, takesScopes } from "./retry/call-scope.js";
 import { connectionLost } from "./retry/failure-mapping.js";
 import type { Route } from "./routing/endpoint-pool.js";
 
 const LATE = "timed out waiting for the next page";
 /** How long a server may take to end a stream after its last page. */
 const END_MS = 1_000;
+/** A server gets this much more time than the client has, so that a timeout is the client's. */
+const GRACE_MS = 250;
 
 interface OpenStream {
   readonly route: Route;
@@ -58,8 +61,6 @@ export class Scanner {
         this.#open -= 1;
       }
     } finally {
-      // Closing the scope also cancels the stream.
-      scope.close();
       scope.finish();
     }
   }
@@ -72,6 +73,11 @@ class ScanRun {
   readonly #request: ScanRequest;
   readonly #attempts: Attempts;
   #stream: OpenStream | undefined;
+  /** Whether the next try may go through the pipeline. */
+  #mayPipeline: boolean;
+  /** The try that is in the pipeline. */
+  #pipelined: { wasSilent: boolean } | undefined;
+  #isListening = false;
   #cursor: Uint8Array;
   /** Entries still wanted; `Infinity` without a limit. */
   #wanted: number;
@@ -81,9 +87,13 @@ class ScanRun {
     this.#scope = scope;
     this.#request = request;
     scope.onSlow = () => this.#leaveSilent();
-    // While the reader is busy, nothing else would cancel the stream.
-    scope.signal.addEventListener("abort", () => this.#stream?.cancel(), { once: true });
-    this.#attempts = new Attempts(caller.context, scope, READ);
+    // Small pages are asked for by readers that expect several.
+    this.#mayPipeline =
+      request.pageSize === 0 || (request.limit > 0 && request.limit <= request.pageSize);
+    // A stale scan stays with the usual node, whose state does not go back.
+    const isStale = request.read?.consistency === Consistency.STALE;
+    const prefers = isStale ? undefined : caller.context.routes.nextForScan();
+    this.#attempts = new Attempts(caller.context, scope, READ, { prefers });
     this.#cursor = request.cursor;
     this.#wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   }
@@ -95,7 +105,8 @@ class ScanRun {
         this.#scope.arm(this.#scope.timeoutMs / 2);
         const page = await this.#next();
         this.#scope.disarm();
-        const entries = page.entries.slice(0, this.#wanted);
+        const isWhole = page.entries.length <= this.#wanted;
+        const entries = isWhole ? page.entries : page.entries.slice(0, this.#wanted);
         this.#wanted -= entries.length;
         const isLast = this.#wanted === 0 || page.cursor.length === 0;
         if (isLast) this.#readToEnd();
@@ -108,10 +119,12 @@ class ScanRun {
   }
 
   #leaveSilent(): void {
-    const stream = this.#stream;
-    if (stream === undefined || !this.#attempts.leaveSilent()) return;
-    stream.wasSilent = true;
-    stream.cancel();
+    const waiting = this.#stream ?? this.#pipelined;
+    if (waiting === undefined || !this.#attempts.leaveSilent()) return;
+    waiting.wasSilent = true;
+    if (this.#stream !== undefined) this.#stream.cancel();
+    // This makes the pipeline give the call up, while the scope goes on.
+    else this.#scope.onEnd?.(new ScopeEnd("timeout"));
   }
 
   /** Lets the server end the stream, since servers drop connections with many cancellations. */
@@ -133,7 +146,14 @@ class ScanRun {
   async #next(): Promise<ScanResponse> {
     for (;;) {
       if (this.#scope.end !== undefined) throw this.#attempts.ended("pausing");
-      const stream = this.#stream ?? (await this.#begin());
+      let stream = this.#stream;
+      if (stream === undefined) {
+        const route = await this.#attempts.route();
+        const page = this.#mayPipeline ? await this.#fromPipeline(route) : "needs-stream";
+        if (page === "failed") continue;
+        if (page !== "needs-stream") return page;
+        stream = this.#begin(route);
+      }
       this.#attempts.awaits(stream.route);
       let result: IteratorResult<ScanResponse>;
       try {
@@ -147,6 +167,7 @@ class ScanRun {
       this.#attempts.succeeded(stream.route);
       if (result.done !== true) {
         this.#attempts.restart();
+        this.#mayPipeline = false;
         this.#cursor = result.value.cursor;
         return result.value;
       }
@@ -155,8 +176,35 @@ class ScanRun {
     }
   }
 
-  async #begin(): Promise<OpenStream> {
-    const route = await this.#attempts.route();
+  async #fromPipeline(route: Route): Promise<ScanResponse | "failed" | "needs-stream"> {
+    const { connection } = route;
+    const scope = this.#scope;
+    if (!takesScopes(connection) || !connection.pipelinesScans) return "needs-stream";
+    const pipelined = { wasSilent: false };
+    this.#pipelined = pipelined;
+    let page: ScanResponse | undefined;
+    try {
+      page = await connection.scanPage(this.#request, scope, scope.remainingMs() + GRACE_MS);
+    } catch (error) {
+      this.#pipelined = undefined;
+      await this.#attempts.recover(pipelined.wasSilent ? connectionLost(LATE) : error, route);
+      return "failed";
+    }
+    this.#pipelined = undefined;
+    this.#mayPipeline = false;
+    if (page === undefined) return "needs-stream";
+    this.#attempts.succeeded(route);
+    this.#attempts.restart();
+    this.#cursor = page.cursor;
+    return page;
+  }
+
+  #begin(route: Route): OpenStream {
+    if (!this.#isListening) {
+      // While the reader is busy, nothing else would cancel the stream.
+      this.#scope.signal.addEventListener("abort", () => this.#stream?.cancel(), { once: true });
+      this.#isListening = true;
+    }
     const limit = this.#wanted === Number.POSITIVE_INFINITY ? 0 : this.#wanted;
     const request = { ...this.#request, cursor: this.#cursor, limit };
     const end = new AbortController();

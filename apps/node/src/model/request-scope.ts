@@ -40,6 +40,8 @@ export interface RequestScope {
   readonly memory?: ReadMemory | undefined;
   /** The memory of a scan, whose pages are reserved as parts of it. */
   readonly stream?: Reservation | undefined;
+  /** Whether only the first page of a scan is read. With large values, the scan may yield none. */
+  readonly isOnePage?: boolean | undefined;
 }
 
 /** The time that a request has for all its attempts together. */

@@ -68,7 +68,7 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
  * A node that does not answer for this long may be frozen, so another is tried. Each later attempt
  * gets `SLACK` times as long. A write that must not be repeated gets all the time at once.
  */
-const FIRST_READ_MS = 500;
+export const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
 const BACKOFF = { baseMs: 10, maxMs: 250 };

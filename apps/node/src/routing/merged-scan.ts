@@ -1,10 +1,10 @@
 /** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
-import { countBefore } from "../model/collections.js";
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { Versions } from "../model/kv/versions.js";
 import type { Reservation } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import type { ShardRange } from "../shard/shard-replica.js";
+import { enqueue } from "./key-order.js";
 import { type FetchPage, ShardCursor } from "./scan-cursor.js";
 import { encodeCursor } from "./scan-range.js";
 
@@ -25,7 +25,7 @@ export interface MergedPage {
 
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
-const ENTRY_OVERHEAD_BYTES = 32;
+export const ENTRY_OVERHEAD_BYTES = 32;
 
 /**
  * Yields at least one page, which may be empty. A page ends at `pageKeys` keys or on reaching
@@ -39,12 +39,14 @@ export async function* mergeScan(
   scope: RequestScope = { timeoutMs: Infinity },
 ): AsyncGenerator<MergedPage, void, undefined> {
   const reverse = range?.reverse === true;
+  const demand = { left: limit > 0 ? limit : Infinity, cursors: fetchers.length };
   const cursors =
-    range === undefined ? [] : fetchers.map((fetch) => new ShardCursor(range, fetch, scope));
+    range === undefined
+      ? []
+      : fetchers.map((fetch) => new ShardCursor(range, fetch, scope, demand));
   await Promise.all(cursors.map((cursor) => cursor.fill()));
   const queue: ShardCursor[] = [];
   for (const cursor of cursors) enqueue(queue, cursor, reverse);
-  let left = limit > 0 ? limit : Infinity;
   let entries: MergedEntry[] = [];
   let bytes = 0;
   /** The memory of `entries`. */
@@ -58,9 +60,9 @@ export async function* mergeScan(
   };
   for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
     // A page is sent only when a further key is known, so that the last page can say that it is.
-    if (entries.length >= pageKeys || bytes >= pageBytes || left === 0) {
+    if (entries.length >= pageKeys || bytes >= pageBytes || demand.left === 0) {
       yield { entries, cursor: encodeCursor((entries.at(-1) as MergedEntry).key, reverse) };
-      if (left === 0) return;
+      if (demand.left === 0 || scope.isOnePage === true) return;
       entries = [];
       bytes = 0;
       releaseUsed();
@@ -70,13 +72,21 @@ export async function* mergeScan(
     if (cursor.lacksValue) await cursor.load(releaseAll);
     else {
       const entry = cursor.entry as ScanEntry;
-      entries.push({ ...entry, nowMs: cursor.nowMs });
+      entries.push("nowMs" in entry ? (entry as MergedEntry) : withTime(entry, cursor.nowMs));
       bytes += entry.key.length + valueBytesOf(entry) + ENTRY_OVERHEAD_BYTES;
-      left -= 1;
+      demand.left -= 1;
       const memory = cursor.advance();
       if (memory !== undefined) used.push(memory);
     }
-    if (cursor.isWaiting) await cursor.fill();
+    if (cursor.isWaiting) {
+      const isFull = entries.length >= pageKeys || bytes >= pageBytes;
+      // Without a stream, a fetch only to find a further key would be thrown away.
+      if (isFull && scope.isOnePage === true && demand.left > 0) {
+        queue.push(cursor);
+        continue;
+      }
+      await cursor.fill();
+    }
     enqueue(queue, cursor, reverse);
   }
   yield { entries, cursor: NOTHING };
@@ -88,14 +98,8 @@ function valueBytesOf({ value, versions }: Pick<MergedEntry, "value" | "versions
   return versions.siblings.reduce((sum, sibling) => sum + sibling.value.length, 0);
 }
 
-/** Keeps `queue` sorted with the next entry last. A cursor at its end is left out. */
-function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): void {
-  const key = cursor.entry?.key;
-  if (key === undefined) return;
-  const low = countBefore(queue, ({ entry }) => {
-    const isBefore = Buffer.compare(key, entry?.key ?? NOTHING) < 0;
-    return isBefore !== reverse;
-  });
-  for (let at = queue.length; at > low; at -= 1) queue[at] = queue[at - 1] as ShardCursor;
-  queue[low] = cursor;
+function withTime(entry: ScanEntry & Pick<MergedEntry, "versions">, nowMs: number): MergedEntry {
+  if (entry.versions !== undefined) return { ...entry, nowMs };
+  const { key, value, revision, expiresAtMs } = entry;
+  return { key, value, revision, expiresAtMs, nowMs };
 }

@@ -1,4 +1,4 @@
-/** One shard's part of a scan. It fetches the next page while the current one is used. */
+/** One shard's or node's part of a scan. If the scan will need it, the next page is fetched ahead. */
 
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { ReadMemory, Reservation } from "../model/memory-budget.js";
@@ -11,6 +11,15 @@ export interface FetchOptions {
   readonly memory?: ReadMemory | undefined;
   /** Asks for the first key alone, without its value. */
   readonly isPeek?: boolean;
+  /** The scan needs no more keys than this. */
+  readonly wanted?: number;
+}
+
+/** What the cursors of a scan share. */
+export interface Demand {
+  /** The keys that the scan's limit still allows. */
+  left: number;
+  readonly cursors: number;
 }
 
 export type FetchPage = (range: ShardRange, options: FetchOptions) => Promise<ShardPage>;
@@ -30,6 +39,7 @@ const NOTHING = new Uint8Array(0);
 export class ShardCursor {
   readonly #fetch: FetchPage;
   readonly #scope: RequestScope;
+  readonly #demand: Demand;
   /** What is left behind the current page; undefined at the end. */
   #rest: ShardRange | undefined;
   readonly #range: ShardRange;
@@ -41,7 +51,8 @@ export class ShardCursor {
   #missingBytes = 0;
   nowMs = 0;
 
-  constructor(range: ShardRange, fetch: FetchPage, scope: RequestScope) {
+  constructor(range: ShardRange, fetch: FetchPage, scope: RequestScope, demand: Demand) {
+    this.#demand = demand;
     this.#fetch = fetch;
     this.#scope = scope;
     this.#range = range;
@@ -132,7 +143,9 @@ export class ShardCursor {
     this.nowMs = page.nowMs;
     this.#rest = last === undefined || !page.isMore ? undefined : behind(range, last.key);
     if (last === undefined) memory?.release();
-    if (this.#rest !== undefined && !memory?.bytes) this.#next = this.#begin(this.#rest);
+    if (this.#rest === undefined || memory?.bytes || this.#scope.isOnePage === true) return;
+    const { left, cursors } = this.#demand;
+    if (page.entries.length * cursors <= left) this.#next = this.#begin(this.#rest);
   }
 
   #keepKey(entry: ScanEntry, bytes: number): void {
@@ -148,7 +161,9 @@ export class ShardCursor {
 
   #begin(range: ShardRange): Fetch {
     const memory = this.#scope.stream?.part();
-    const page = this.#fetch(range, { memory }).catch((error: unknown) => {
+    // One key beyond the limit shows whether any is left.
+    const wanted = this.#demand.left + 1;
+    const page = this.#fetch(range, { memory, wanted }).catch((error: unknown) => {
       if (memory?.mayRetry(error) === true) return undefined;
       throw error;
     });

@@ -4,12 +4,26 @@ import { ByteReader, MalformedBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import { decode, encode } from "../model/layout.js";
-import { noMemory, type ReadMemory, takeMemory } from "../model/memory-budget.js";
+import {
+  type MemoryBudget,
+  noMemory,
+  type ReadMemory,
+  takeMemory,
+} from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
 import { type Part, VOTE, type Vote } from "../shard/transaction-types.js";
+import {
+  decodeGroupAnswer,
+  decodeGroupCall,
+  encodeGroupAnswer,
+  encodeGroupCall,
+  type GroupAnswer,
+  type GroupCall,
+} from "./group-bodies.js";
+import { GroupReader } from "./group-reader.js";
 import type { PeerCalls, PeerScope } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
@@ -43,9 +57,11 @@ const COORDINATOR_MEMORY: ReadMemory = { take: () => true, isContended: true };
 
 export class ShardAccess {
   readonly #view: ClusterView;
+  readonly #groups: GroupReader;
 
   constructor(view: ClusterView) {
     this.#view = view;
+    this.#groups = new GroupReader(view);
   }
 
   propose(
@@ -96,6 +112,22 @@ export class ShardAccess {
     const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
     if (lastBytes > page.maxBytes) takeMemory(limits.memory, lastBytes);
     return fetched;
+  }
+
+  /** A peer needs feature level 7. */
+  scanGroup(
+    node: number,
+    call: GroupCall,
+    limits: RequestScope,
+    budget?: MemoryBudget,
+  ): Promise<GroupAnswer> {
+    if (node === this.#view.nodeNumber) return this.#groups.read(call, limits, budget);
+    return this.#view.peers.call(node, "scanGroup", encodeGroupCall(call), limits).then((body) => {
+      const answer = decoded(node, () => decodeGroupAnswer(body));
+      const isWhole = answer.type !== "page" || answer.revisions.length === call.shards.length;
+      if (!isWhole) throw malformed(node);
+      return answer;
+    });
   }
 
   async inspect(node: number, part: ShardPart, limits: RequestScope): Promise<Vote> {
@@ -204,6 +236,11 @@ export function servePeers(
   peers.serve("scan", async (_from, body, limits) => {
     const { shard, range, page, freshness } = checked(() => decodeScan(body));
     return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
+  });
+  const groups = new GroupReader(view);
+  peers.serve("scanGroup", async (_from, body, { timeoutMs, trace, reservation }) => {
+    const call = checked(() => decodeGroupCall(body));
+    return encodeGroupAnswer(await groups.read(call, { timeoutMs, trace }, reservation?.budget));
   });
   peers.serve("inspect", async (_from, body, { timeoutMs, trace, memory }) => {
     const { shard, part } = checked(() => decode(PART_CALL, body));

@@ -85,10 +85,10 @@ export class ShardRequests {
     );
   }
 
-  scan(call: ScanCall, limits: RequestScope): Promise<ShardPage> {
-    return this.#atAnyReplica(call, limits, (node, left) =>
-      this.#deps.access.scan(node, call, left),
-    );
+  /** @param first an attempt that has failed already */
+  scan(call: ScanCall, limits: RequestScope, first?: FirstAttempt): Promise<ShardPage> {
+    const attempt = (node: number, left: RequestScope) => this.#deps.access.scan(node, call, left);
+    return this.#atAnyReplica(call, limits, attempt, 1, first);
   }
 
   inspect(part: Located<Part>, limits: RequestScope): Promise<Vote> {
@@ -108,6 +108,7 @@ export class ShardRequests {
     limits: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
     keys = 1,
+    first?: FirstAttempt,
   ): Promise<Answer> {
     const kind = freshness?.type === "stale" ? "stale-read" : "read";
     return runAttempts(
@@ -121,6 +122,7 @@ export class ShardRequests {
         attempt,
       },
       limits,
+      first,
     );
   }
 

@@ -65,6 +65,18 @@ export class LockedReads {
     });
   }
 
+  /** @returns a test for parts of `range` against the locks held now; undefined if there are none */
+  locksIn(range: ShardRange, freshness: Freshness): ((part: ShardRange) => boolean) | undefined {
+    if (!this.concerns(freshness)) return undefined;
+    const { prepared, nowMs } = this.#machine;
+    const locks = prepared?.blockersOf(
+      rangeFootprint(range, false),
+      nowMs,
+      this.#horizon(freshness),
+    );
+    return locks && ((part) => locks(rangeFootprint(part, false)));
+  }
+
   /** Reads a page, and waits only for the locks in the part of the range that it covers. */
   async page(
     range: ShardRange,
@@ -161,7 +173,11 @@ export class LockedReads {
   }
 }
 
-function coveredBy({ entries, isMore }: ShardPage, range: ShardRange): ShardRange {
+/** The part of `range` that a page accounts for. */
+export function coveredBy(
+  { entries, isMore }: Pick<ShardPage, "entries" | "isMore">,
+  range: ShardRange,
+): ShardRange {
   const last = entries.at(-1)?.key;
   if (!isMore || last === undefined) return range;
   if (range.reverse) return { ...range, from: last, afterFrom: false };

@@ -38,6 +38,7 @@ import type {
   ShardReplica,
   ShardStatus,
 } from "./shard-replica.js";
+import { RowScans } from "./shard-scan.js";
 import { shardStatus } from "./shard-status.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
 import type { ShardUsage } from "./state/shard-usage.js";
@@ -103,6 +104,7 @@ const ALL_LOCKS_MS = 250;
 export class OpenShardReplica implements ShardReplica {
   readonly shard: number;
   readonly group: RaftGroup;
+  readonly rows: RowScans;
   readonly #host: RaftHost;
   readonly #init: ShardReplicaInit;
   readonly #machine: ShardMachine;
@@ -129,6 +131,16 @@ export class OpenShardReplica implements ShardReplica {
     this.#waits = new LockWaits(machine, init.ports.clock);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);
     this.#liveReads = new LiveReads(machine, this.#clock, () => this.#upkeep.poke());
+    this.rows = new RowScans({
+      machine,
+      barrier: this.#barrier,
+      locks: this.#lockedReads,
+      shardClock: this.#clock,
+      timers: init.ports.clock,
+      onRequest: () => {
+        this.requests += 1;
+      },
+    });
     this.#proposer = new ShardProposer(init, group, machine, this.#clock, this.#waits);
     this.#upkeep = new ShardUpkeeper({
       clock: init.ports.clock,

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { RowScans } from "./shard-scan.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
 export type Freshness =
@@ -120,6 +121,8 @@ export interface ShardReplica {
     freshness: Freshness,
     limits: RequestScope,
   ): Promise<ShardPage>;
+  /** Reads row by row, for a merge with the other shards of this node. */
+  readonly rows?: RowScans;
   /**
    * Changes behind `from`, of all keyspaces; waits up to `waitMs` for one.
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call

@@ -50,6 +50,8 @@ export interface Destination {
   readonly key?: Uint8Array | undefined;
   /** The key is in a quorum keyspace, so any of its replicas will do. */
   readonly isQuorum?: boolean;
+  /** The call goes here if this address is connected and fit, until a try fails. */
+  readonly prefers?: string | undefined;
   /** These addresses were silent, so any other is preferred. */
   readonly besides?: readonly string[];
   /** A lower limit on tries, for a caller that does its own retrying. */
@@ -301,9 +303,11 @@ export class Attempts {
   }
 
   #choose(): Route | undefined {
-    const { target, key, besides, isQuorum } = this.#destination;
+    const { target, key, besides, isQuorum, prefers } = this.#destination;
     if (target !== undefined) return undefined;
-    const { routes } = this.#context;
+    const { routes, pool } = this.#context;
+    const preferred = prefers === undefined || this.#last ? undefined : pool.routeIfUp(prefers);
+    if (preferred !== undefined) return preferred;
     return isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
   }
 

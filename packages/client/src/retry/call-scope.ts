@@ -1,6 +1,7 @@
 /** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
 import { type ChurnSet, Deadline, onAbort, unlessAborted, waitFor } from "@titan/platform";
+import type { ScanRequest, ScanResponse } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "../ports.js";
 
@@ -229,6 +230,14 @@ interface ScopedConnection extends Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]>;
+  /** Whether the server and the client's options allow {@link ScopedConnection.scanPage}. */
+  readonly pipelinesScans: boolean;
+  /** Reads the first page of a scan. @returns undefined if that needs a stream */
+  scanPage(
+    request: ScanRequest,
+    end: CallEnd,
+    timeLeftMs: number,
+  ): Promise<ScanResponse | undefined>;
 }
 
 export function takesScopes(connection: Connection): connection is ScopedConnection {

@@ -27,6 +27,8 @@ const MAP_AGE_MS = 30_000;
 /** The shortest pauses after a request for the map that succeeded, and after one that failed. */
 const PAUSE_MS = 250;
 const FAILED_PAUSE_MS = 5_000;
+/** This many scans in a row go to one node, so that they share frames and read barriers. */
+const SCANS_PER_NODE = 64;
 
 export class LeaderRoutes {
   readonly replicas: ReplicaRoutes;
@@ -41,6 +43,8 @@ export class LeaderRoutes {
   /** Ends the requests for the map that are in flight. */
   readonly #requests = new Set<AbortController>();
   #epoch = 0;
+  #scans = 0;
+  #scanAddress: string | undefined;
   #isAsking = false;
   #isOutdated = true;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -77,6 +81,20 @@ export class LeaderRoutes {
       this.replicas.current(replicas, besides) ??
       this.#pool.current(besides)
     );
+  }
+
+  /**
+   * The node that should coordinate the next scan. Nodes take turns, since a coordinator does most
+   * of the work. A client with few scans stays with its usual node, and opens no other connection.
+   */
+  nextForScan(): string | undefined {
+    this.#scans += 1;
+    if (this.#scans % SCANS_PER_NODE === 0) {
+      const addresses = this.#topology.endpoints.map(({ address }) => address);
+      const last = this.#scanAddress ?? this.#pool.current()?.link.endpoint.address ?? "";
+      this.#scanAddress = addresses[(addresses.indexOf(last) + 1) % addresses.length];
+    }
+    return this.#scanAddress;
   }
 
   /** Notes that the client is in use, even if no call of it has ended yet. */

@@ -28,8 +28,15 @@ import {
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import type { Clock, Connection, Endpoint, Transport } from "../ports.js";
+import {
+  type Clock,
+  type Connection,
+  type Endpoint,
+  RpcFailure,
+  type Transport,
+} from "../ports.js";
 import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../retry/call-scope.js";
+import { STATUS } from "../retry/failure-mapping.js";
 import type { ResolvedCredentials } from "./credential-options.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { toRpcFailure } from "./grpc-failure.js";
@@ -178,6 +185,7 @@ class GrpcConnection implements Connection {
   #pipelineAuthorization: string | undefined;
   /** Set once the server has shown that it has no pipeline service. */
   #isUnaryOnly = false;
+  pipelinesScans = false;
   #isServerStopping = false;
   /** The stream that takes new watches, and the token with which it was opened. */
   #watches:
@@ -205,6 +213,7 @@ class GrpcConnection implements Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
+    if (method === "getClusterMap") return this.#askForMap(request, signalOf(end), timeLeftMs);
     const isUnary = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
     if (isUnary) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
@@ -219,6 +228,37 @@ class GrpcConnection implements Connection {
         if (error.why === "not-supported") this.#isUnaryOnly = true;
         return this.#callUnary(method, request, signalOf(end), timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;
+  }
+
+  scanPage(
+    request: ScanRequest,
+    end: CallEnd,
+    timeLeftMs: number,
+  ): Promise<ScanResponse | undefined> {
+    const call = { $case: "scan", value: request } as const;
+    if (!isSmall(call)) return Promise.resolve(undefined);
+    const { authorization } = this.#credentials;
+    return this.#currentPipeline(authorization)
+      .call(call, end, timeLeftMs)
+      .catch((error: unknown) => {
+        if (isUnauthenticated(error))
+          return this.#credentials.fail(error, authorization, signalOf(end));
+        // Behind a load balancer, an older node may answer than the one that was probed.
+        const isUnknown = error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED;
+        if (error instanceof UseUnaryCall) this.#isUnaryOnly ||= error.why === "not-supported";
+        else if (!isUnknown) throw error;
+        if (isUnknown || this.#isUnaryOnly) this.pipelinesScans = false;
+        return undefined;
+      }) as Promise<ScanResponse | undefined>;
+  }
+
+  /** The answer to a probe also says what the node's pipelines carry. */
+  async #askForMap(request: unknown, signal: AbortSignal, timeLeftMs: number) {
+    const asked = request as UnaryCalls["getClusterMap"][0];
+    const map = await this.#callUnary("getClusterMap", asked, signal, timeLeftMs);
+    if (map.pipelinesScans === true)
+      this.pipelinesScans = this.#options.pipelining && !this.#isUnaryOnly;
+    return map;
   }
 
   #currentPipeline(authorization: string | undefined): Pipeline {

@@ -14,6 +14,7 @@ import type {
   PipelineCall,
   PipelineRequest,
   PipelineResponse,
+  ScanRequest,
 } from "@titan/proto";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
@@ -24,7 +25,8 @@ import { connectionLost, STATUS } from "../retry/failure-mapping.js";
 export type PipelinedCall =
   | NonNullable<PipelineCall["call"]>
   | { readonly $case: "commit"; readonly value: UnaryCalls["commit"][0] }
-  | { readonly $case: "getMany"; readonly value: UnaryCalls["getMany"][0] };
+  | { readonly $case: "getMany"; readonly value: UnaryCalls["getMany"][0] }
+  | { readonly $case: "scan"; readonly value: ScanRequest };
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
 /** The call needs a unary call: its answer is too large, or the server has no pipelines. */
@@ -228,7 +230,7 @@ export class Pipeline {
     }
   }
 
-  #settle({ id, answer, commit, getMany }: PipelineAnswer): void {
+  #settle({ id, answer, commit, getMany, firstPage }: PipelineAnswer): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) {
       this.#givenUp -= 1;
@@ -240,6 +242,7 @@ export class Pipeline {
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
     else if (commit && waiting.call.$case === "commit") waiting.resolve(commit);
     else if (getMany && waiting.call.$case === "getMany") waiting.resolve(getMany);
+    else if (firstPage && waiting.call.$case === "scan") waiting.resolve(firstPage);
     else waiting.reject(new Error("the response type does not match the request"));
   }
 
@@ -292,12 +295,13 @@ export class Pipeline {
   }
 }
 
-/** The calls of TransactionService have fields of their own, beside the oneof. */
+/** Later calls have fields of their own, beside the oneof. */
 function toMessage({ id, timeoutMs, call }: Waiting): PipelineCall {
   const traceparent = traceparentOf(call.value);
   const message: PipelineCall = { id, timeoutMs, call: undefined, traceparent };
   if (call.$case === "commit") message.commit = call.value;
   else if (call.$case === "getMany") message.getMany = call.value;
+  else if (call.$case === "scan") message.firstPage = call.value;
   else message.call = call;
   return message;
 }
@@ -356,6 +360,10 @@ function bytesOnTheWire({ $case, value }: PipelinedCall): number {
         (sum, range) => sum + bytesOfRange(range),
         bytes + bytesOfKeys(value.gets),
       );
+    case "scan": {
+      const positions = OPERATION_BYTES * (value.read?.atLeast.length ?? 0);
+      return bytes + bytesOfRange(value.range) + value.cursor.length + positions;
+    }
     case "commit": {
       let sum = bytes + bytesOfOperations(value.operations) + bytesOfKeys(value.reads);
       for (const { range, entries } of value.ranges) {

@@ -24,6 +24,7 @@ export const PEER_METHODS = {
   gossip: 13,
   inspect: 14,
   validate: 15,
+  scanGroup: 21,
   activity: 19,
   usage: 30,
   syncMap: 20,

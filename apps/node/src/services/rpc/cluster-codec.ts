@@ -60,8 +60,9 @@ export function toProbeResponse(cluster: ClusterParts, knownEpoch: number): GetC
     .filter(({ number }) => cluster.detector.statusOf(number)?.health !== "alive")
     .map(({ grpcAddr }) => grpcAddr);
   const health = { failed, cutOff: 2 * failed.length >= nodes.length };
-  if (knownEpoch === 0 || epoch > knownEpoch) return { ...toMapResponse(cluster), health };
-  return { clusterId, epoch, nodes: [], shards: [], keyspaces: [], health };
+  const probed = { health, pipelinesScans: true };
+  if (knownEpoch === 0 || epoch > knownEpoch) return { ...toMapResponse(cluster), ...probed };
+  return { clusterId, epoch, nodes: [], shards: [], keyspaces: [], ...probed };
 }
 
 /** Sums up this node's replicas and its quorum store. */

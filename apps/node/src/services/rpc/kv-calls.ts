@@ -16,6 +16,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import type { WriteCall } from "../../routing/replication.js";
 import type { Router } from "../../routing/router.js";
+import { answerSizeOf } from "./answer-sizes.js";
 import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
@@ -29,6 +30,7 @@ import {
 } from "./kv-codec.js";
 import { quorumDelete, quorumPut } from "./quorum-calls.js";
 import { fromQuorumRead, needsRaft, toKeyspaceLevel, toLevels } from "./quorum-codec.js";
+import { firstPage } from "./scan-pages.js";
 
 /** The way to the shards, once the node is part of a cluster. */
 export interface Shards {
@@ -47,7 +49,7 @@ export interface KvCall<Request, Response> {
 /** A service that is added to the contract counts as one on keys until it is named here. */
 type KeyServices = Omit<
   typeof SERVICES,
-  "access" | "backup" | "cluster" | "monitoring" | "pipeline" | "quorum" | "quota"
+  "access" | "alter" | "backup" | "cluster" | "monitoring" | "pipeline" | "quorum" | "quota"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
 export type KvMethod = Exclude<
@@ -253,6 +255,14 @@ export class KvCalls implements KvCallTable {
     },
   };
 
+  /** The first page of a scan, for a pipeline. @returns undefined if it is too large */
+  firstPage(
+    request: RequestOf<"scan">,
+    limits: RequestScope,
+  ): Promise<ResponseOf<"scan"> | undefined> {
+    return firstPage(this.#shards(), request, limits);
+  }
+
   get #router(): Router {
     return this.#shards().router;
   }
@@ -281,7 +291,9 @@ export class KvCalls implements KvCallTable {
 }
 
 /** The bytes of the values in an answer of a pipeline; everything else in it is small. */
-export function bytesOfAnswer({ answer, commit, getMany }: PipelineAnswer): number {
+export function bytesOfAnswer(reply: PipelineAnswer): number {
+  const { answer, commit, getMany } = reply;
+  if (reply.firstPage) return answerSizeOf("scan")?.of(reply.firstPage) ?? 0;
   if (commit) return commit.conflicts.reduce((bytes, key) => bytes + key.length, 0);
   if (getMany)
     return getMany.results.reduce((bytes, { value }) => bytes + value.length + RESULT_BYTES, 0);

@@ -437,7 +437,11 @@ export interface GetClusterMapResponse {
   /** The keyspaces, in order of name. */
   keyspaces: Keyspace[];
   /** Set in the response to a `probe`, except by older servers. */
-  health?: ClusterHealth | undefined;
+  health?:
+    | ClusterHealth
+    | undefined;
+  /** Set in the response to a `probe` by a node that serves PipelineCall.first_page. */
+  pipelinesScans?: boolean | undefined;
 }
 
 /** Takes a node out of the cluster. */

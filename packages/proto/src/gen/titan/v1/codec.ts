@@ -2489,6 +2489,7 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
     for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
   }
   if ($m.health != null) { $w.open(50); writeClusterHealth($w, $m.health); $w.close(); }
+  if ($m.pipelinesScans != null) { $w.bool(56, $m.pipelinesScans); }
 }
 
 function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
@@ -2498,6 +2499,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
   let shards: cluster.GetClusterMapResponse["shards"] = [];
   let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
   let health: cluster.GetClusterMapResponse["health"] = undefined;
+  let pipelinesScans: cluster.GetClusterMapResponse["pipelinesScans"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2519,12 +2521,15 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
       case 50:
         health = readClusterHealth($r, $r.nestedEnd());
         break;
+      case 56:
+        pipelinesScans = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces, health };
+  return { clusterId, epoch, nodes, shards, keyspaces, health, pipelinesScans };
 }
 
 function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
@@ -2535,6 +2540,7 @@ function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetCluste
     shards: $m.shards?.map(completeClusterShard) ?? [],
     keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
     health: $m.health == null ? undefined : completeClusterHealth($m.health),
+    pipelinesScans: $m.pipelinesScans ?? undefined,
   };
 }
 
@@ -7061,6 +7067,7 @@ function writePipelineCall($w: WireWriter, $m: pipeline.DeepPartial<pipeline.Pip
   if ($m.traceparent != null) { $w.string(82, $m.traceparent); }
   if ($m.commit != null) { $w.open(90); writeCommitRequest($w, $m.commit); $w.close(); }
   if ($m.getMany != null) { $w.open(98); writeGetManyRequest($w, $m.getMany); $w.close(); }
+  if ($m.firstPage != null) { $w.open(106); writeScanRequest($w, $m.firstPage); $w.close(); }
 }
 
 function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
@@ -7070,6 +7077,7 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
   let traceparent: pipeline.PipelineCall["traceparent"] = undefined;
   let commit: pipeline.PipelineCall["commit"] = undefined;
   let getMany: pipeline.PipelineCall["getMany"] = undefined;
+  let firstPage: pipeline.PipelineCall["firstPage"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7109,12 +7117,15 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
       case 98:
         getMany = readGetManyRequest($r, $r.nestedEnd());
         break;
+      case 106:
+        firstPage = readScanRequest($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, timeoutMs, call, traceparent, commit, getMany };
+  return { id, timeoutMs, call, traceparent, commit, getMany, firstPage };
 }
 
 function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): pipeline.PipelineCall {
@@ -7144,6 +7155,7 @@ function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): 
     traceparent: $m.traceparent ?? undefined,
     commit: $m.commit == null ? undefined : completeCommitRequest($m.commit),
     getMany: $m.getMany == null ? undefined : completeGetManyRequest($m.getMany),
+    firstPage: $m.firstPage == null ? undefined : completeScanRequest($m.firstPage),
   };
 }
 
@@ -7277,6 +7289,7 @@ function writePipelineAnswer($w: WireWriter, $m: pipeline.DeepPartial<pipeline.P
   }
   if ($m.commit != null) { $w.open(90); writeCommitResponse($w, $m.commit); $w.close(); }
   if ($m.getMany != null) { $w.open(98); writeGetManyResponse($w, $m.getMany); $w.close(); }
+  if ($m.firstPage != null) { $w.open(106); writeScanResponse($w, $m.firstPage); $w.close(); }
 }
 
 function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnswer {
@@ -7284,6 +7297,7 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
   let answer: pipeline.PipelineAnswer["answer"] = undefined;
   let commit: pipeline.PipelineAnswer["commit"] = undefined;
   let getMany: pipeline.PipelineAnswer["getMany"] = undefined;
+  let firstPage: pipeline.PipelineAnswer["firstPage"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7323,12 +7337,15 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
       case 98:
         getMany = readGetManyResponse($r, $r.nestedEnd());
         break;
+      case 106:
+        firstPage = readScanResponse($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, answer, commit, getMany };
+  return { id, answer, commit, getMany, firstPage };
 }
 
 function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer>): pipeline.PipelineAnswer {
@@ -7360,6 +7377,7 @@ function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer
     })(),
     commit: $m.commit == null ? undefined : completeCommitResponse($m.commit),
     getMany: $m.getMany == null ? undefined : completeGetManyResponse($m.getMany),
+    firstPage: $m.firstPage == null ? undefined : completeScanResponse($m.firstPage),
   };
 }
 

@@ -20,6 +20,8 @@ import type {
   IncrementResponse,
   PutRequest,
   PutResponse,
+  ScanRequest,
+  ScanResponse,
   TxnRequest,
   TxnResponse,
 } from "./kv.js";
@@ -42,7 +44,7 @@ export interface PipelineCall {
   id: number;
   /** How long it may take from its arrival on. 0: as long as the server allows. */
   timeoutMs: number;
-  /** What is asked. One must be set, unless `commit` or `get_many` is. */
+  /** What is asked. One must be set, unless `commit`, `get_many` or `first_page` is. */
   call:
     | //
     /** As KvService.Put. */
@@ -75,7 +77,14 @@ export interface PipelineCall {
     | CommitRequest
     | undefined;
   /** As TransactionService.GetMany. */
-  getMany?: GetManyRequest | undefined;
+  getMany?:
+    | GetManyRequest
+    | undefined;
+  /**
+   * The first page of KvService.Scan, which continues at the page's cursor. The cursor may be set
+   * although no key remains. Servers that know it say so in GetClusterMapResponse.pipelines_scans.
+   */
+  firstPage?: ScanRequest | undefined;
 }
 
 /** Answers that travel together. */
@@ -127,7 +136,10 @@ export interface PipelineAnswer {
     /** Any call may fail. */
     { $case: "failure"; value: PipelineFailure }
     | //
-    /** The answer to a get or get_many is so large that it would hold others up: use the unary call. */
+    /**
+     * The answer to a get, get_many or first_page is so large that it would hold others up: use the
+     * unary call, or Scan.
+     */
     { $case: "tooLarge"; value: boolean }
     | undefined;
   /** The answer to a commit, instead of `answer`. */
@@ -135,7 +147,11 @@ export interface PipelineAnswer {
     | CommitResponse
     | undefined;
   /** The answer to a get_many, instead of `answer`. */
-  getMany?: GetManyResponse | undefined;
+  getMany?:
+    | GetManyResponse
+    | undefined;
+  /** The answer to a first_page, instead of `answer`. */
+  firstPage?: ScanResponse | undefined;
 }
 
 /** What a unary call's status and details would say. */

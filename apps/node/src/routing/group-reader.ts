@@ -1,0 +1,181 @@
+/** Reads one page from several of this node's replicas, merging them row by row. */
+
+import { traced } from "../model/call-trace.js";
+import type { MemoryBudget } from "../model/memory-budget.js";
+import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import { coveredBy } from "../shard/locked-reads.js";
+import type { Freshness } from "../shard/shard-replica.js";
+import type { RowScan, RowScans, TimedEntry } from "../shard/shard-scan.js";
+import { storeRange } from "../shard/state/buffered-store.js";
+import type { GroupAnswer, GroupCall } from "./group-bodies.js";
+import { enqueue } from "./key-order.js";
+import { ENTRY_OVERHEAD_BYTES } from "./merged-scan.js";
+import type { ClusterView } from "./shard-routes.js";
+
+const DECLINED: GroupAnswer = { type: "declined", isLarge: false };
+const LINEARIZABLE: Freshness = { type: "linearizable" };
+/** After this many rows or bytes, other work gets a turn. */
+const SLICE_ROWS = 1024;
+const SLICE_BYTES = 512 * 1024;
+
+/** Read barriers that have not begun yet, so that more scans may join. */
+interface SharedBarriers {
+  readonly replicas: readonly RowScans[];
+  /** The shortest of its scans. */
+  timeoutMs: number;
+  readonly revisions: Promise<number[]>;
+}
+
+export class GroupReader {
+  readonly #view: Pick<ClusterView, "replica">;
+  readonly #gathering = new Set<SharedBarriers>();
+
+  constructor(view: Pick<ClusterView, "replica">) {
+    this.#view = view;
+  }
+
+  /**
+   * Each shard's rows come from one state of that shard.
+   * @param budget is told of a large value that was read and dropped
+   * @throws KvError if a read barrier fails
+   */
+  async read(call: GroupCall, limits: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
+    const replicas: RowScans[] = [];
+    for (const { shard } of call.shards) {
+      const rows = this.#view.replica(shard)?.rows;
+      if (rows === undefined) return DECLINED;
+      replicas.push(rows);
+    }
+    const [first] = call.shards;
+    if (first === undefined) return DECLINED;
+    checkLimits(limits);
+    const confirmed = call.isConfirmed
+      ? []
+      : await traced(limits, "raft.read", first.shard, this.#confirm(call, replicas, limits));
+    const step = limits.trace?.begin("store.read", first.shard);
+    const merge = new RowMerge(call, budget);
+    try {
+      if (!merge.open(replicas, confirmed)) return merge.refusal;
+      for (let answer = merge.readSlice(); ; answer = merge.readSlice()) {
+        if (answer !== undefined) return answer;
+        await replicas[0]?.pause();
+        checkLimits(limits);
+      }
+    } catch {
+      // The scan of the single shard names the damaged key, and turns to another replica.
+      return DECLINED;
+    } finally {
+      merge.close();
+      step?.end();
+    }
+  }
+
+  #confirm(call: GroupCall, replicas: readonly RowScans[], limits: RequestScope) {
+    const revisions = call.isStale
+      ? Promise.all(replicas.map((rows, at) => rows.confirm(freshnessOf(call, at), limits)))
+      : this.#join(replicas, limits.timeoutMs);
+    return unlessCancelled(revisions, limits, "not-applied");
+  }
+
+  /** The barriers begin after all their scans have arrived, and so hold for each of them. */
+  #join(replicas: readonly RowScans[], timeoutMs: number): Promise<number[]> {
+    for (const shared of this.#gathering) {
+      // Only timeouts within a factor of two are alike.
+      if (Math.clz32(shared.timeoutMs) !== Math.clz32(timeoutMs)) continue;
+      if (shared.replicas.length !== replicas.length) continue;
+      if (!replicas.every((rows, at) => rows === shared.replicas[at])) continue;
+      shared.timeoutMs = Math.min(shared.timeoutMs, timeoutMs);
+      return shared.revisions;
+    }
+    const revisions = new Promise<number[]>((resolve) => {
+      process.nextTick(() => {
+        this.#gathering.delete(shared);
+        const limits = { timeoutMs: shared.timeoutMs };
+        resolve(Promise.all(replicas.map((rows) => rows.confirm(LINEARIZABLE, limits))));
+      });
+    });
+    const shared: SharedBarriers = { replicas, timeoutMs, revisions };
+    this.#gathering.add(shared);
+    return revisions;
+  }
+}
+
+function freshnessOf({ isStale, maxStalenessMs, shards }: GroupCall, at: number): Freshness {
+  if (!isStale) return LINEARIZABLE;
+  return { type: "stale", maxStalenessMs, atLeast: shards[at]?.atLeast ?? 0 };
+}
+
+/** One page in the making. It reads one row of each shard beyond those that it returns. */
+class RowMerge {
+  /** The answer once a step has failed. */
+  refusal: GroupAnswer = DECLINED;
+  readonly #call: GroupCall;
+  readonly #budget: MemoryBudget | undefined;
+  readonly #scans: RowScan[] = [];
+  readonly #queue: RowScan[] = [];
+  readonly #entries: TimedEntry[] = [];
+  #bytes = 0;
+  #sliceBytes = 0;
+
+  constructor(call: GroupCall, budget: MemoryBudget | undefined) {
+    this.#call = call;
+    this.#budget = budget;
+  }
+
+  /** @param confirmed the revisions at which the barriers were passed, perhaps turns ago */
+  open(replicas: readonly RowScans[], confirmed: readonly number[]): boolean {
+    const call = this.#call;
+    const { range, keysOnly } = call;
+    const stored = storeRange(range);
+    return replicas.every((rows, at) => {
+      const freshness = freshnessOf(call, at);
+      const scan = rows.open({ range, storeRange: stored, keysOnly, freshness });
+      this.#scans.push(scan);
+      const atLeast = Math.max(confirmed[at] ?? 0, call.shards[at]?.atLeast ?? 0);
+      return scan.revision >= atLeast && this.#step(scan);
+    });
+  }
+
+  /** @returns undefined if the page needs another slice */
+  readSlice(): GroupAnswer | undefined {
+    const { maxKeys, maxBytes } = this.#call;
+    const entries = this.#entries;
+    for (let rows = 0; rows < SLICE_ROWS && this.#sliceBytes < SLICE_BYTES; rows += 1) {
+      const isFull = entries.length > 0 && (entries.length >= maxKeys || this.#bytes >= maxBytes);
+      const scan = isFull ? undefined : this.#queue.pop();
+      if (scan === undefined) return this.#finish();
+      const entry = scan.entry as TimedEntry;
+      entries.push(entry);
+      this.#bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
+      if (!this.#step(scan)) return this.refusal;
+    }
+    this.#sliceBytes = 0;
+    return undefined;
+  }
+
+  close(): void {
+    for (const scan of this.#scans) scan.close();
+  }
+
+  #step(scan: RowScan): boolean {
+    const bytes = scan.step();
+    if (bytes === undefined) return false;
+    if ((scan.entry?.value.length ?? 0) > this.#call.maxValueBytes) {
+      this.#budget?.onTaken?.(bytes);
+      this.refusal = { type: "declined", isLarge: true };
+      return false;
+    }
+    this.#sliceBytes += bytes;
+    enqueue(this.#queue, scan, this.#call.range.reverse);
+    return true;
+  }
+
+  #finish(): GroupAnswer {
+    const entries = this.#entries;
+    const isMore = this.#queue.length > 0;
+    const covered = coveredBy({ entries, isMore }, this.#call.range);
+    if (!this.#scans.every((scan) => scan.isSettled(covered))) return DECLINED;
+    const revisions = this.#scans.map(({ revision }) => revision);
+    return { type: "page", revisions, isMore, entries };
+  }
+}

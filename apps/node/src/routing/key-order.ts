@@ -1,0 +1,32 @@
+/** The order of a merge of sorted sources. */
+
+interface Source {
+  /** Undefined at its end. */
+  readonly entry: { readonly key: Uint8Array } | undefined;
+}
+
+/** Up to this length, a loop is faster than a native call. */
+const SHORT_KEY_BYTES = 48;
+
+/** Keeps `queue` sorted with the next entry last. A source at its end is left out. */
+export function enqueue<Item extends Source>(queue: Item[], source: Item, reverse: boolean): void {
+  const key = source.entry?.key;
+  if (key === undefined) return;
+  let low = 0;
+  for (let high = queue.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(key, queue[middle]?.entry?.key ?? key) === reverse) high = middle;
+    else low = middle + 1;
+  }
+  for (let at = queue.length; at > low; at -= 1) queue[at] = queue[at - 1] as Item;
+  queue[low] = source;
+}
+
+function isBefore(a: Uint8Array, b: Uint8Array): boolean {
+  const length = Math.min(a.length, b.length);
+  if (length > SHORT_KEY_BYTES) return Buffer.compare(a, b) < 0;
+  for (let at = 0; at < length; at += 1) {
+    if (a[at] !== b[at]) return (a[at] as number) < (b[at] as number);
+  }
+  return a.length < b.length;
+}

@@ -1,0 +1,148 @@
+/**
+ * Scans of Raft keyspaces. A scan asks each node once for all its shards. If a node declines, the
+ * scan goes on behind its last page shard by shard, which handles locks, large values and failures.
+ */
+
+import type { KvLimits } from "../model/kv/limits.js";
+import type { ScanRequest } from "../model/kv/requests.js";
+import type { RequestScope } from "../model/request-scope.js";
+import { endOf } from "../model/waiting.js";
+import type { PageSize, ShardRange } from "../shard/shard-replica.js";
+import type { FirstAttempt, RoutingDeps } from "./attempts.js";
+import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
+import { checkAtLeast, freshnessOf } from "./read-levels.js";
+import type { ReadLevel } from "./replication.js";
+import { GroupDeclined, type ScanGroup, ScanGroups } from "./scan-groups.js";
+import { behind, toShardRange } from "./scan-range.js";
+import type { ShardRequests } from "./shard-requests.js";
+import type { ShardTable } from "./shard-table.js";
+
+/** A scan holds at most about this many bytes of pages for all shards together. */
+const SCAN_BYTES = 4 * 1024 * 1024;
+const MIN_PAGE_BYTES = 2 * 1024;
+/** Keys spread evenly over shards, so a little more than a share avoids most second calls. */
+const SPARE = { factor: 1.5, keys: 8 };
+const FIRST_KEY = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
+
+export interface RaftScansDeps extends Pick<RoutingDeps, "view" | "clock" | "access"> {
+  readonly table: ShardTable;
+  readonly requests: ShardRequests;
+}
+
+interface Scan {
+  readonly shards: readonly number[];
+  readonly level: ReadLevel;
+  readonly keysOnly: boolean;
+  readonly pageKeys: number;
+  readonly pageBytes: number;
+  readonly limits: RequestScope;
+  /** What is left of the limit; 0 without one. */
+  limit: number;
+}
+
+export class RaftScans {
+  readonly #deps: RaftScansDeps;
+  readonly #limits: KvLimits;
+  readonly #groups: ScanGroups;
+
+  constructor(deps: RaftScansDeps, limits: KvLimits) {
+    this.#deps = deps;
+    this.#limits = limits;
+    this.#groups = new ScanGroups(deps);
+  }
+
+  /** Each shard's part of a page comes from one state of that shard. */
+  scan(request: ScanRequest, level: ReadLevel, limits: RequestScope) {
+    const { scanPageKeys, scanPageBytes: pageBytes } = this.#limits;
+    const { limit, keysOnly, pageSize } = request;
+    const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
+    const shards = this.#deps.table.shardsOf(request);
+    const scan = { shards, level, keysOnly, pageKeys, pageBytes, limits, limit };
+    return this.#pages(scan, toShardRange(request));
+  }
+
+  async *#pages(
+    scan: Scan,
+    range: ShardRange | undefined,
+  ): AsyncGenerator<MergedPage, void, undefined> {
+    const groups = this.#groups.plan(scan.shards);
+    let rest = range;
+    let declined: GroupDeclined | undefined;
+    if (groups !== undefined) {
+      const fetchers = groups.map((group) => this.#groupFetcher(scan, group));
+      try {
+        for await (const page of mergeScan(range, fetchers, scan, scan.limits)) {
+          const last = page.entries.at(-1);
+          if (range !== undefined && last !== undefined) rest = behind(range, last.key);
+          if (scan.limit > 0) scan.limit -= page.entries.length;
+          yield page;
+        }
+        return;
+      } catch (error) {
+        if (!(error instanceof GroupDeclined)) throw error;
+        if (error.isLarge && scan.limits.isOnePage === true) return;
+        declined = error;
+      }
+    }
+    // It cancels the fetches when the consumer stops reading.
+    const end = endOf(scan.limits.signal);
+    try {
+      const fetchers = scan.shards.map((one) =>
+        this.#shardFetcher(scan, one, end.signal, declined),
+      );
+      yield* mergeScan(rest, fetchers, scan, scan.limits);
+    } finally {
+      end.abort();
+    }
+  }
+
+  #groupFetcher(scan: Scan, group: ScanGroup): FetchPage {
+    return this.#groups.fetcher(group, {
+      level: scan.level,
+      page: this.#shareOf(scan, group.shards.length),
+      maxValueBytes: this.#shareOf(scan, 1).maxBytes,
+      limits: scan.limits,
+    });
+  }
+
+  #shardFetcher(
+    scan: Scan,
+    shard: number,
+    signal: AbortSignal,
+    declined: GroupDeclined | undefined,
+  ): FetchPage {
+    const { requests, clock } = this.#deps;
+    const { timeoutMs, trace } = scan.limits;
+    const freshness = freshnessOf(scan.level, shard);
+    const share = this.#shareOf(scan, 1);
+    let failed: FirstAttempt | undefined;
+    if (declined?.timeout !== undefined && declined.group.shards.includes(shard)) {
+      const { error, spentMs } = declined.timeout;
+      failed = { node: declined.group.node, error, startedMs: clock.monotonicMs() - spentMs };
+    }
+    return async (range, { memory, isPeek = false, wanted = Infinity }) => {
+      const page = isPeek ? FIRST_KEY : { ...share, maxKeys: Math.min(share.maxKeys, wanted) };
+      const first = failed;
+      failed = undefined;
+      const call = { shard, range, page, freshness };
+      const fetched = await requests.scan(call, { timeoutMs, signal, trace, memory }, first);
+      checkAtLeast(scan.level, shard, fetched.shardRevision);
+      return fetched;
+    };
+  }
+
+  /** The size of one fetch from `count` of the scan's shards. */
+  #shareOf({ shards, limit, pageKeys, pageBytes, keysOnly }: Scan, count: number): PageSize {
+    const part = count / shards.length;
+    const isOnePage = limit > 0 && limit <= pageKeys;
+    const wanted = isOnePage ? limit : pageKeys;
+    // One key more shows whether any is left, but must not begin the next page of a single shard.
+    const most = shards.length === 1 && !isOnePage ? wanted : wanted + 1;
+    const bytes = Math.min(SCAN_BYTES, this.#limits.scanBytes ?? SCAN_BYTES) * part;
+    return {
+      maxKeys: Math.min(most, Math.ceil(wanted * part * SPARE.factor) + SPARE.keys),
+      maxBytes: Math.max(MIN_PAGE_BYTES, Math.ceil(Math.min(pageBytes, bytes))),
+      keysOnly,
+    };
+  }
+}

@@ -1,0 +1,147 @@
+/** Divides the shards of a scan among few nodes, and fetches each node's shards with one call. */
+
+import { addTo } from "../model/collections.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { toRevision } from "../model/kv/requests.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { PageSize } from "../shard/shard-replica.js";
+import { FIRST_READ_MS, type RoutingDeps } from "./attempts.js";
+import type { GroupAnswer, GroupCall } from "./group-bodies.js";
+import type { ReadLevel } from "./replication.js";
+import type { FetchPage } from "./scan-cursor.js";
+
+/** A peer that has failed a call gets no group for this long. */
+const AVOID_MS = 5_000;
+/** The later pages of a scan rely on its last read barriers for this long. */
+const CONFIRMED_MS = 100;
+const NO_REVISION = toRevision(0);
+
+export interface ScanGroup {
+  readonly node: number;
+  readonly shards: readonly number[];
+}
+
+/** A group could not be read together, so the scan goes on shard by shard. */
+export class GroupDeclined extends Error {
+  override readonly name: string = "GroupDeclined";
+
+  /** @param timeout set if the node was too slow, so that it is not waited for a second time */
+  constructor(
+    readonly group: ScanGroup,
+    readonly isLarge: boolean,
+    readonly timeout?: { readonly error: KvError; readonly spentMs: number },
+  ) {
+    super("the shards must be scanned one by one");
+  }
+}
+
+export interface GroupFetch {
+  readonly level: ReadLevel;
+  readonly page: PageSize;
+  readonly maxValueBytes: number;
+  readonly limits: RequestScope;
+}
+
+export class ScanGroups {
+  readonly #deps: Pick<RoutingDeps, "view" | "clock" | "access">;
+  /** By node, until when it is avoided. */
+  readonly #avoided = new Map<number, number>();
+
+  constructor(deps: Pick<RoutingDeps, "view" | "clock" | "access">) {
+    this.#deps = deps;
+  }
+
+  /**
+   * This node reads the shards that it has. The rest go to the peers that have most of them.
+   * @returns undefined if a shard has no such node
+   */
+  plan(shards: readonly number[]): ScanGroup[] | undefined {
+    const { view } = this.#deps;
+    const here: number[] = [];
+    let rest: number[] = [];
+    for (const shard of shards) (view.replica(shard) === undefined ? rest : here).push(shard);
+    const groups: ScanGroup[] = here.length > 0 ? [{ node: view.nodeNumber, shards: here }] : [];
+    if (rest.length > 0 && featureLevelOf(view.map) < FEATURE_LEVELS.corrections) return undefined;
+    while (rest.length > 0) {
+      const group = this.#largestGroup(rest);
+      if (group === undefined) return undefined;
+      groups.push(group);
+      rest = rest.filter((shard) => !group.shards.includes(shard));
+    }
+    return groups;
+  }
+
+  /** The fetches of one scan. They fail with {@link GroupDeclined}. */
+  fetcher(group: ScanGroup, { level, page, maxValueBytes, limits }: GroupFetch): FetchPage {
+    const { clock } = this.#deps;
+    const { maxStalenessMs } = level;
+    const isStale = level.consistency === "stale";
+    let shards = group.shards.map((shard) => ({ shard, atLeast: level.atLeast.get(shard) ?? 0 }));
+    let confirmedMs = -Infinity;
+    return async (range, { wanted = Infinity }) => {
+      const startMs = clock.monotonicMs();
+      const isConfirmed = !isStale && startMs - confirmedMs < CONFIRMED_MS;
+      const call: GroupCall = {
+        shards,
+        range,
+        maxKeys: Math.min(page.maxKeys, wanted),
+        maxBytes: page.maxBytes,
+        maxValueBytes,
+        keysOnly: page.keysOnly,
+        isStale,
+        maxStalenessMs,
+        isConfirmed,
+      };
+      let answer: GroupAnswer;
+      try {
+        answer = await this.#ask(group.node, call, limits);
+      } catch (error) {
+        limits.signal?.throwIfAborted();
+        throw error instanceof KvError ? this.#failed(group, error, startMs) : error;
+      }
+      if (answer.type === "declined") throw new GroupDeclined(group, answer.isLarge);
+      const { entries, isMore, revisions } = answer;
+      if (isMore && !isStale && !isConfirmed) {
+        confirmedMs = startMs;
+        shards = group.shards.map((shard, at) => ({ shard, atLeast: revisions[at] as number }));
+      }
+      return { entries, isMore, nowMs: 0, shardRevision: NO_REVISION };
+    };
+  }
+
+  #ask(node: number, call: GroupCall, limits: RequestScope): Promise<GroupAnswer> {
+    const { view, access } = this.#deps;
+    const timeoutMs = Math.min(limits.timeoutMs, Math.max(view.electionMs ?? 0, FIRST_READ_MS));
+    const { signal, trace, stream } = limits;
+    return access.scanGroup(node, call, { timeoutMs, signal, trace }, stream?.budget);
+  }
+
+  #failed(group: ScanGroup, error: KvError, startMs: number): GroupDeclined {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#avoided.set(group.node, nowMs + AVOID_MS);
+    const timeout = error.code === "TIMED_OUT" ? { error, spentMs: nowMs - startMs } : undefined;
+    return new GroupDeclined(group, false, timeout);
+  }
+
+  #largestGroup(shards: readonly number[]): ScanGroup | undefined {
+    const { view, clock } = this.#deps;
+    const { map, nodeNumber, peers } = view;
+    const byNode = new Map<number, number[]>();
+    for (const shard of shards) {
+      for (const node of map.shards[shard]?.replicas ?? []) addTo(byNode, node, shard);
+    }
+    const nowMs = clock.monotonicMs();
+    let best: ScanGroup | undefined;
+    // Among equals each node prefers the one after itself, which spreads the work.
+    const distanceOf = (node: number): number => (node - nodeNumber) >>> 0;
+    for (const [node, held] of byNode) {
+      const gain = held.length - (best?.shards.length ?? 0);
+      if (gain < 0 || (gain === 0 && distanceOf(node) > distanceOf(best?.node ?? node))) continue;
+      const isAvoided = nowMs < (this.#avoided.get(node) ?? -Infinity);
+      if (node !== nodeNumber && !isAvoided && peers.isReachable(node))
+        best = { node, shards: held };
+    }
+    return best;
+  }
+}

@@ -1,0 +1,55 @@
+/** Turns a scan request into pages of the contract, for a stream or a pipeline. */
+
+import { fromEntry } from "@titan/kv-common";
+import type { ScanRequest, ScanResponse } from "@titan/proto";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { MergedPage } from "../../routing/merged-scan.js";
+import type { Shards } from "./kv-calls.js";
+import { toBounds } from "./kv-codec.js";
+import { toKeyspaceLevel, withVersions } from "./quorum-codec.js";
+
+export async function* scanResponses(
+  shards: Shards,
+  request: ScanRequest,
+  limits: RequestScope,
+): AsyncGenerator<ScanResponse, void, undefined> {
+  for await (const page of pagesOf(shards, request, limits))
+    yield toResponse(shards, request, page);
+}
+
+/** Reads nothing ahead. @returns undefined if the page has a value that is too large for that */
+export async function firstPage(
+  shards: Shards,
+  request: ScanRequest,
+  limits: RequestScope,
+): Promise<ScanResponse | undefined> {
+  for await (const page of pagesOf(shards, request, { ...limits, isOnePage: true })) {
+    return toResponse(shards, request, page);
+  }
+  return undefined;
+}
+
+function pagesOf({ router }: Shards, request: ScanRequest, limits: RequestScope) {
+  const keyspace = router.keyspace(request.keyspace);
+  const level = toKeyspaceLevel(request, keyspace, router);
+  const { reverse, limit, keysOnly, cursor, pageSize } = request;
+  if (keysOnly && request.quorum?.siblings) {
+    throw invalidField("quorum.siblings", "cannot be combined with keys_only");
+  }
+  const { prefix, start, end } = toBounds(request.range);
+  return router.scan(
+    { keyspace: keyspace.number, prefix, start, end, reverse, limit, keysOnly, cursor, pageSize },
+    level,
+    limits,
+  );
+}
+
+function toResponse({ clusterClock }: Shards, request: ScanRequest, page: MergedPage) {
+  const nowMs = clusterClock.nowMs();
+  const entries = page.entries.map((entry): ScanResponse["entries"][number] => {
+    const message = fromEntry(entry.key, entry, Math.max(entry.nowMs, nowMs));
+    return entry.versions ? withVersions(message, entry.versions, request.quorum) : message;
+  });
+  return { entries, cursor: page.cursor };
+}

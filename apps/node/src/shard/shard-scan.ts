@@ -1,0 +1,136 @@
+/**
+ * Reads a replica's range row by row, so that a node can merge its shards and read no more than a
+ * page needs. It never waits: at a lock, a due key or an error, the caller falls back to
+ * `ShardReplica.scan`, which waits or reports it.
+ */
+
+import { fromStoreKey } from "../model/kv/keyspace.js";
+import type { ScanEntry } from "../model/kv/requests.js";
+import type { RequestScope } from "../model/request-scope.js";
+import { sleep, type Timers } from "../model/waiting.js";
+import type { LockedReads } from "./locked-reads.js";
+import type { ReadBarrier } from "./read-barrier.js";
+import type { ShardClock } from "./shard-clock.js";
+import type { ShardMachine } from "./shard-machine.js";
+import type { Freshness, ShardRange } from "./shard-replica.js";
+import { decodeStoredRecord } from "./state/stored-record.js";
+import type { KeyRange } from "./store/shard-store.js";
+
+/** An entry with its shard's clock when it was read, which only an entry that expires needs. */
+export interface TimedEntry extends ScanEntry {
+  readonly nowMs: number;
+}
+
+export interface RowScanRequest {
+  readonly range: ShardRange;
+  /** The same range in store keys. */
+  readonly storeRange: KeyRange;
+  readonly keysOnly: boolean;
+  readonly freshness: Freshness;
+}
+
+export interface RowScansDeps {
+  readonly machine: ShardMachine;
+  readonly barrier: ReadBarrier;
+  readonly locks: LockedReads;
+  readonly shardClock: ShardClock;
+  readonly timers: Timers;
+  readonly onRequest: () => void;
+}
+
+const NOTHING = new Uint8Array(0);
+/** A longer run of expired records must be read in slices. */
+const MAX_EXPIRED = 64;
+
+export class RowScans {
+  readonly #deps: RowScansDeps;
+
+  constructor(deps: RowScansDeps) {
+    this.#deps = deps;
+  }
+
+  /** @returns a revision that is as fresh as asked @throws as {@link ReadBarrier.pass} */
+  async confirm(freshness: Freshness, limits: RequestScope): Promise<number> {
+    const { machine, barrier } = this.#deps;
+    if (machine.loss !== undefined) throw machine.loss;
+    await barrier.pass(freshness, limits);
+    return machine.revision;
+  }
+
+  /** The scan must take its first step in the same turn, and be closed. */
+  open(request: RowScanRequest): RowScan {
+    const { machine, onRequest } = this.#deps;
+    if (machine.loss !== undefined) throw machine.loss;
+    onRequest();
+    return new RowScan(this.#deps, request);
+  }
+
+  /** Gives other work a turn. */
+  pause(): Promise<void> {
+    return sleep(this.#deps.timers, 0);
+  }
+}
+
+/** The rows of one state of a shard. */
+export class RowScan {
+  readonly revision: number;
+  /** The current row; undefined before the first step and at the end. */
+  entry: TimedEntry | undefined = undefined;
+  readonly #clock: ShardClock;
+  readonly #request: RowScanRequest;
+  readonly #records: Iterator<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
+  readonly #isLocked: ((part: ShardRange) => boolean) | undefined;
+  readonly #logMs: number;
+  #nowMs = 0;
+  #expired = 0;
+  #firstExpiryMs = Infinity;
+
+  constructor({ machine, locks, shardClock }: RowScansDeps, request: RowScanRequest) {
+    this.revision = machine.revision;
+    this.#clock = shardClock;
+    this.#request = request;
+    this.#logMs = machine.nowMs;
+    this.#isLocked = locks.locksIn(request.range, request.freshness);
+    this.#records = machine.db.entriesSync(request.storeRange)[Symbol.iterator]();
+  }
+
+  /** Goes to the next row. @returns the bytes that were read, or undefined if it cannot go on */
+  step(): number | undefined {
+    let bytes = 0;
+    for (let next = this.#records.next(); next.done !== true; next = this.#records.next()) {
+      const { value, revision, expiresAtMs } = decodeStoredRecord(next.value.value);
+      bytes += value.length;
+      if (expiresAtMs !== undefined) {
+        if (expiresAtMs <= this.#logMs) {
+          this.#expired += 1;
+          if (this.#expired > MAX_EXPIRED || bytes > MAX_EXPIRED * 1024) return undefined;
+          continue;
+        }
+        this.#firstExpiryMs = Math.min(this.#firstExpiryMs, expiresAtMs);
+        this.#nowMs ||= Math.max(this.#logMs, this.#clock.nowMs());
+      }
+      const key = fromStoreKey(next.value.key);
+      const shown = this.#request.keysOnly ? NOTHING : value;
+      this.entry = { key, value: shown, revision, expiresAtMs, nowMs: this.#nowMs };
+      return bytes;
+    }
+    this.entry = undefined;
+    return bytes;
+  }
+
+  /**
+   * Whether the rows may be returned: none is due, and no transaction may have changed `covered`.
+   * @throws KvError `TOO_STALE`
+   */
+  isSettled(covered: ShardRange): boolean {
+    if (this.#isLocked?.(covered) === true) return false;
+    const expiryMs = this.#firstExpiryMs;
+    if (expiryMs === Infinity) return true;
+    if (this.#request.freshness.type === "stale") this.#clock.assertUnexpired(expiryMs);
+    return expiryMs > this.#clock.latestMs();
+  }
+
+  close(): void {
+    this.#records.return?.();
+  }
+}
