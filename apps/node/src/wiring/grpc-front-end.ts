@@ -53,6 +53,7 @@ import { createQuotaService } from "../services/rpc/quota-service.js";
 import { RecentCalls } from "../services/rpc/recent-calls.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
+import type { CallPath, NodeExtension } from "./node-extension.js";
 import { type CallBudgets, createBudgets } from "./node-memory.js";
 import type { ClusterFoundation } from "./open-cluster.js";
 import type { StorePorts } from "./store-ports.js";
@@ -67,6 +68,7 @@ interface GrpcFrontEndDeps {
   readonly dialer: ClusterDialer;
   readonly tls: NodeTls | undefined;
   readonly raftPort: ReservedPort;
+  readonly extension?: NodeExtension | undefined;
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
@@ -79,7 +81,7 @@ const CHART_SLOTS = 2;
 
 /** It listens from the start, and refuses calls on keys until {@link GrpcFrontEnd.open}. */
 export class GrpcFrontEnd {
-  readonly health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
+  readonly health: HealthState;
   /** Whether Hello offers to create a cluster with the nodes of `--peers`. */
   isFounding: boolean;
   /** Is told of each Hello before it is answered. */
@@ -100,6 +102,8 @@ export class GrpcFrontEnd {
   constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
     this.#settings = settings;
     this.#deps = deps;
+    const names = [...SERVED_NAMES, ...(deps.extension?.schema.serviceNames ?? [])];
+    this.health = new HealthState(names, MAX_HEALTH_WATCHERS);
     this.isFounding = !settings.autoJoin;
     this.#budgets = createBudgets(memoryPlanOf(settings), deps.ports.clock);
     this.#admission = admissionOf(settings, deps.ports, this.#budgets);
@@ -125,12 +129,19 @@ export class GrpcFrontEnd {
   /** @throws NodeError `NODE_ADDRESS` */
   async listen(): Promise<void> {
     const settings = this.#settings;
-    const { identity, raftPort, tls } = this.#deps;
-    const handlers = this.#handlers();
-    const server = await listenGrpc(settings.grpcAddr, handlers, this.health, settings, {
-      uploads: this.#budgets.uploads,
-      tls,
-    });
+    const { identity, raftPort, tls, extension } = this.#deps;
+    const path = this.#callPath();
+    const { handlers } = path;
+    const deps = { uploads: this.#budgets.uploads, tls };
+    const extra = extension && { schema: extension.schema, methods: extension.methods(path) };
+    const server = await listenGrpc(
+      settings.grpcAddr,
+      handlers,
+      this.health,
+      settings,
+      deps,
+      extra,
+    );
     const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
     this.#listening = { server, self, handlers };
   }
@@ -275,7 +286,7 @@ export class GrpcFrontEnd {
     };
   }
 
-  #handlers(): ContractHandlers {
+  #callPath(): CallPath {
     const { access, dialer, identity, logger, monitor, ports } = this.#deps;
     const { requestTimeout, peers } = this.#settings;
     const errors = new RpcErrors({
@@ -296,7 +307,7 @@ export class GrpcFrontEnd {
     };
     const watches = { admission: this.#admission, calls, errors, monitor };
     const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
-    return {
+    const handlers: ContractHandlers = {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),
       ...createPipelineService(shards, calls, requestTimeout),
       ...createWatchService(opened, watches, this.#settings.scanPageBytes),
@@ -306,6 +317,8 @@ export class GrpcFrontEnd {
       ...createMonitoringService(opened, adminCalls),
       ...access.service(adminCalls),
     };
+    const settings = this.#settings;
+    return { settings, ports, handlers, kvCalls, calls, adminCalls, cluster: opened };
   }
 }
 
