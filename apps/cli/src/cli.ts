@@ -1,10 +1,12 @@
 /** Runs the command that the arguments name, or the shell when they name none. */
 
+import type { OpenMode } from "./compat/open-mode.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
+import { selectMode, withForeignFlags } from "./parse/foreign-flags.js";
 import { settingWarnings } from "./parse/setting-sources.js";
-import { initialSettings, toClientSettings } from "./parse/settings.js";
+import { initialSettings, type Settings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
-import { parseWords } from "./program.js";
+import { type Parsed, parseWords } from "./program.js";
 import { Runner } from "./runner.js";
 import { runShell } from "./shell/shell.js";
 
@@ -13,6 +15,25 @@ import { runShell } from "./shell/shell.js";
  * when it resolves. Never rejects.
  */
 export async function runCli(words: readonly string[], ports: CliPorts): Promise<ExitCode> {
+  let compat: OpenMode | undefined;
+  const exitCode = await run(words, ports, async (initial) => {
+    const { env, version } = ports;
+    const { mode, rest } = selectMode(words, env);
+    if (mode !== undefined)
+      compat = (await import("./compat/open-mode.js")).openMode(mode, rest, initial, env);
+    const options = { audience: "command", base: compat?.base ?? initial, version } as const;
+    const parse = (given: readonly string[]) =>
+      withForeignFlags(given, (line) => parseWords(line, options));
+    return compat?.parse(parse) ?? parse(rest);
+  });
+  return compat?.exitCodeOf(exitCode) ?? exitCode;
+}
+
+async function run(
+  words: readonly string[],
+  ports: CliPorts,
+  parse: (initial: Settings) => Promise<Parsed>,
+): Promise<ExitCode> {
   const base = initialSettings(ports.env);
   // A command line that cannot be parsed still says whether its errors are to be JSON.
   const end = words.indexOf("--");
@@ -20,7 +41,7 @@ export async function runCli(words: readonly string[], ports: CliPorts): Promise
   const runner = new Runner(ports, "command");
   let client: ByteClient | undefined;
   try {
-    const parsed = parseWords(words, { audience: "command", base, version: ports.version });
+    const parsed = await parse(base);
     const warnings = [
       ...(parsed.kind === "text" ? [] : settingWarnings(parsed.settings, ports.env)),
       // The runner prints those of a command, also in the shell.

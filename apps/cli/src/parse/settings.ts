@@ -80,6 +80,10 @@ export function declareRunSettings(program: Command): void {
         .argParser(addEndpoints)
         .conflicts("endpoints"),
     )
+    .option(
+      "--compat <mode>",
+      "accept the flags of titan-kv, kvstore or distkv, and use its keyspace (default: $TITAN_COMPAT)",
+    )
     .option("--color", "colour the output even if it is not a terminal")
     .option("--no-color", "do not colour the output (as NO_COLOR=1 does)");
   declareCredentials(program);
