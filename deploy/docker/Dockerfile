@@ -21,9 +21,13 @@ COPY --from=build /out /
 
 FROM $BASE
 COPY --from=files / /usr/local/lib/titan/
+# distkv's manifests run ./distkv-server and ./distkv-client, and the working directory is /.
 # A new volume inherits the mode of /data, so any user can write to it.
 RUN ln -s ../lib/titan/node_modules/@titan/node/bin/titan-node.js /usr/local/bin/titan-node \
   && ln -s ../lib/titan/node_modules/@titan/cli/bin/titan.js /usr/local/bin/titan \
+  && printf '#!/bin/sh\nexec /usr/local/lib/titan/entrypoint.sh --compat distkv "$@"\n' >/distkv-server \
+  && printf '#!/bin/sh\nexec titan --compat distkv "$@"\n' >/distkv-client \
+  && chmod 0755 /distkv-server /distkv-client \
   && install -d -o 1000 -g 1000 -m 0777 /data
 # Kubernetes can verify runAsNonRoot only for a numeric user.
 USER 1000:1000

@@ -14,11 +14,20 @@ const SERVING = Buffer.from([0, 0, 0, 0, 2, 0x08, 0x01]);
 /** Matches the setting. Other strings and comments match too, so that their content is skipped. */
 const GRPC_ADDR_IN_FILE = /"grpcAddr"\s*:\s*"([^"]*)"|"(?:\\.|[^"\\])*"|\/\/.*|\/\*[\s\S]*?\*\//g;
 
+/** The flag, variable and default of the address with each --compat. */
+const MODES = {
+  "titan-kv": ["address", undefined, ":50051"],
+  kvstore: ["listen", undefined, ":50051"],
+  distkv: ["address", process.env.ADDRESS, ":8080"],
+};
+
+/** With --compat, flags may have one dash. */
 function flag(name) {
   const words = readFileSync("/proc/1/cmdline", "utf8").split("\0");
-  const at = words.findLastIndex((word) => word === name || word.startsWith(`${name}=`));
+  const at = words.findLastIndex((word) => new RegExp(`^--?${name}(=|$)`).test(word));
   if (at < 0) return undefined;
-  return words[at] === name ? words[at + 1] : words[at].slice(name.length + 1);
+  const equals = words[at].indexOf("=");
+  return equals < 0 ? words[at + 1] : words[at].slice(equals + 1);
 }
 
 function addressInFile(path) {
@@ -30,9 +39,11 @@ function addressInFile(path) {
 
 /** Follows the precedence of titan-node, which takes too long to load for each check. */
 function listenAddress() {
-  const { TITAN_GRPC_ADDR, GRPC_ADDR, TITAN_CONFIG } = process.env;
-  const given = flag("--grpc-addr") || TITAN_GRPC_ADDR || GRPC_ADDR;
-  return given || addressInFile(flag("--config") ?? TITAN_CONFIG) || "0.0.0.0:7420";
+  const { TITAN_GRPC_ADDR, GRPC_ADDR, TITAN_CONFIG, TITAN_COMPAT } = process.env;
+  const [ownFlag, ownVariable, preset = ":7420"] = MODES[flag("compat") ?? TITAN_COMPAT] ?? [];
+  const byFlag = flag("grpc-addr") || (ownFlag && flag(ownFlag));
+  const given = byFlag || TITAN_GRPC_ADDR || ownVariable || GRPC_ADDR;
+  return given || addressInFile(flag("config") ?? TITAN_CONFIG) || preset;
 }
 
 const address = listenAddress()
