@@ -103,13 +103,16 @@ export type ValueOf<O extends ValuesOption> =
 export interface ResolvedCodec<V> extends ValueCodec<V> {
   /** Decides how values are compared and checked. Strings count as "bytes". */
   readonly kind: "bytes" | "json" | "schema" | "custom";
+  /** As `decode`, for bytes that are already decoded from UTF-8. Only text codecs have it. */
+  readonly decodeText?: (text: string) => V;
 }
 
 /** The codec that `option` names. */
 export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
-  if (option === "string") return { ...stringValues, kind: "bytes" };
+  if (option === "string") return { ...stringValues, kind: "bytes", decodeText: (text) => text };
   if (option === "bytes") return { ...bytesValues, kind: "bytes" };
-  if (option === "json") return { ...jsonValues(), kind: "json" };
+  if (option === "json")
+    return { ...jsonValues(), kind: "json", decodeText: (text) => JSON.parse(text) };
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) {
     return {

@@ -78,6 +78,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     const changes = new Changes(
       store,
       (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
+      () => this.#readable(),
     );
     super(changes, RAW_CODING);
     this.#changes = changes;

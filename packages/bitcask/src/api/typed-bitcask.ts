@@ -1,10 +1,11 @@
 import { type RawEntry, SKIPPED, skippingErrors } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { MergeResult } from "../engine/merge/merge.js";
-import type { Snapshot } from "../engine/read/snapshot.js";
-import { toBytes } from "../model/bytes.js";
+import type { EncodedRow } from "../engine/read/scan.js";
+import { accessToSnapshot, type ReadAccess, type Snapshot } from "../engine/read/snapshot.js";
+import { checkKey, toBytes } from "../model/bytes.js";
 import { type Coding, createCoding, type ViewOptions } from "../model/coding.js";
-import type { Entry, Key, KeyedEntry, StoredEntry } from "../model/entries.js";
+import type { Entry, Key, StoredEntry } from "../model/entries.js";
 import { rejection } from "../model/errors.js";
 import type {
   MergeOptions,
@@ -49,7 +50,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
     this.view = viewsOf(raw, changes, coding.options);
     this.#changes = changes;
     this.#coding = coding;
-    this.#reads = new TypedReads(raw, coding, changes.store.time);
+    this.#reads = new TypedReads(raw, accessToStore(changes), coding, changes.store.time);
     this.#isView = role === "view";
   }
 
@@ -195,35 +196,63 @@ export function viewsOf<V, K extends Key, W>(
   };
 }
 
+function accessToStore(changes: Changes): ReadAccess {
+  return {
+    readerFor(key) {
+      const { reader, options } = changes.readable();
+      checkKey(key, options.maxKeyBytes);
+      return reader;
+    },
+    scans: () => changes.readable().scans,
+  };
+}
+
 /** The reads that a typed store and its snapshots share. `TypedBitcask` documents them. */
 class TypedReads<V, K extends Key> {
   readonly #source: Bitcask | Snapshot;
+  readonly #access: ReadAccess;
+  readonly #isText: boolean;
   readonly #coding: Coding<V, K, never>;
   readonly #time: StoreTime;
-  readonly #toEntry = (row: KeyedEntry) => toStoredEntry(row, this.#coding, this.#time);
-  readonly #toValue = ({ key, value }: RawEntry) => this.#coding.value(value, key);
+  readonly #toEntry = (row: EncodedRow) => toStoredEntry(row, this.#coding, this.#time);
+  readonly #toKey = ({ key }: EncodedRow) => this.#coding.key(key);
+  readonly #toValue = ({ key, value }: EncodedRow) => this.#coding.value(value, key);
 
-  constructor(source: Bitcask | Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
+  constructor(
+    source: Bitcask | Snapshot,
+    access: ReadAccess,
+    coding: Coding<V, K, never>,
+    time: StoreTime,
+  ) {
     this.#source = source;
+    this.#access = access;
+    this.#isText = coding.codec.decodeText !== undefined;
     this.#coding = coding;
     this.#time = time;
   }
 
-  async get(key: Key): Promise<V | undefined> {
-    const bytes = await this.#source.get(key);
-    return bytes && this.#coding.value(bytes, key);
+  get(key: Key): Promise<V | undefined> {
+    try {
+      const reader = this.#access.readerFor(key);
+      const found = (this.#isText ? reader.cachedText(key) : undefined) ?? reader.getSoon(key);
+      if (found instanceof Promise) return found.then((bytes) => this.#decode(bytes, key));
+      return Promise.resolve(this.#decode(found, key));
+    } catch (error) {
+      return rejection(error);
+    }
   }
 
   getSync(key: Key): V | undefined {
-    const bytes = this.#source.getSync(key);
-    return bytes && this.#coding.value(bytes, key);
+    const reader = this.#access.readerFor(key);
+    const found = (this.#isText ? reader.cachedText(key) : undefined) ?? reader.getSync(key);
+    return this.#decode(found, key);
   }
 
   async getMany(
     keys: readonly Key[],
     options?: ReadOptions & DecodeOptions,
   ): Promise<(V | undefined)[]> {
-    const decode = skippingErrors(this.#toValue, options?.onError);
+    const decode = skippingErrors<RawEntry, V>(this.#toValue, options?.onError);
     const values = await this.#source.getMany(keys, rawOptions(options));
     return values.map((value, index) => {
       if (value === undefined) return undefined;
@@ -243,17 +272,19 @@ class TypedReads<V, K extends Key> {
   }
 
   entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
-    const rows = this.#source.entries(rawOptions(options));
-    return mapScan(rows, skippingErrors(this.#toEntry, options?.onError));
+    return this.#scan(options, true, this.#toEntry);
   }
 
   entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
     const rows = this.#source.entriesSync(rawOptions(options));
-    return mapScanSync(rows, skippingErrors(this.#toEntry, options?.onError));
+    return mapScanSync(
+      rows,
+      skippingErrors<RawEntry, StoredEntry<V, K>>(this.#toEntry, options?.onError),
+    );
   }
 
   keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
-    return mapScan(this.#source.keys(rawOptions(options)), this.#keyDecoder(options));
+    return this.#scan(options, false, this.#toKey);
   }
 
   keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
@@ -261,14 +292,28 @@ class TypedReads<V, K extends Key> {
   }
 
   values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
-    return mapScan(
-      this.#source.entries(rawOptions(options)),
-      skippingErrors(this.#toValue, options?.onError),
-    );
+    return this.#scan(options, true, this.#toValue);
+  }
+
+  #decode(found: Uint8Array | string | undefined, key: Key): V | undefined {
+    return found === undefined ? undefined : this.#coding.value(found, key);
+  }
+
+  #scan<T>(
+    options: (ScanOptions & DecodeOptions) | undefined,
+    hasValues: boolean,
+    decode: (row: EncodedRow) => T,
+  ): AsyncIterableIterator<T> {
+    const scans = this.#access.scans();
+    const onError = options?.onError;
+    // `onError` receives the stored bytes.
+    const form = this.#isText && onError === undefined ? "text" : "bytes";
+    const convert = skippingErrors<RawEntry, T>(decode, onError) as typeof decode;
+    return scans.decoded(rawOptions(options), hasValues ? form : "keys", convert);
   }
 
   #keyDecoder(options: DecodeOptions | undefined) {
-    const decode = skippingErrors(({ key }: RawEntry) => this.#coding.key(key), options?.onError);
+    const decode = skippingErrors<RawEntry, K>(this.#toKey, options?.onError);
     return (key: Uint8Array) => decode({ key, value: NO_VALUE });
   }
 }
@@ -278,7 +323,7 @@ export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
   readonly #snapshot: Snapshot;
 
   constructor(snapshot: Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
-    super(snapshot, coding, time);
+    super(snapshot, accessToSnapshot(snapshot), coding, time);
     this.#snapshot = snapshot;
   }
 
@@ -298,7 +343,7 @@ export class TypedSnapshot<V, K extends Key = string> extends TypedReads<V, K> {
 }
 
 function toStoredEntry<V, K extends Key>(
-  { key, value, expiresAtMs }: KeyedEntry,
+  { key, value, expiresAtMs }: EncodedRow,
   coding: Coding<V, K, never>,
   time: StoreTime,
 ): StoredEntry<V, K> {
@@ -313,16 +358,6 @@ function rawOptions<Options extends DecodeOptions>(options?: Options): Options |
 }
 
 /** Converts the rows of a scan. A conversion that throws ends the scan and releases its view. */
-async function* mapScan<T, U>(
-  rows: AsyncIterable<T>,
-  convert: (row: T) => U | typeof SKIPPED,
-): AsyncIterableIterator<U> {
-  for await (const row of rows) {
-    const converted = convert(row);
-    if (converted !== SKIPPED) yield converted;
-  }
-}
-
 function* mapScanSync<T, U>(
   rows: Iterable<T>,
   convert: (row: T) => U | typeof SKIPPED,

@@ -5,7 +5,7 @@
  * may own the directory, and the next opening removes such files.
  */
 
-import { type FileHandle, posixCode } from "@titan/platform";
+import { ChurnSet, type FileHandle, posixCode } from "@titan/platform";
 import { storeClosed } from "../model/errors.js";
 import { toBitcaskError } from "../model/system/io-errors.js";
 import type { DataFile } from "./data-file.js";
@@ -24,7 +24,10 @@ export class FileSet {
   readonly #files = new Map<number, DataFile>();
   /** Replaced files that readers still pin, or whose unlink has not happened yet. */
   readonly #retired = new Set<DataFile>();
-  readonly #views = new Set<FileView>();
+  readonly #views = new ChurnSet<FileView>();
+  /** Numbers the active files. A merge's output has 0: records that any view sees move there. */
+  readonly #addedAt = new WeakMap<DataFile, number>();
+  #activeCount = 0;
   readonly #open = new Map<DataFile, Reopenable>();
   #readCount = 0;
   #onReadsDone: (() => void) | undefined;
@@ -42,8 +45,7 @@ export class FileSet {
 
   add(file: DataFile): void {
     this.#files.set(file.id, file);
-    // A sealed file is a merge's output. Records that open views see move there, so they pin it.
-    if (file.isSealed) for (const view of this.#views) view.take(file);
+    this.#addedAt.set(file, file.isSealed ? 0 : ++this.#activeCount);
     if (file.handle !== undefined) this.#noteOpen(file);
   }
 
@@ -170,16 +172,17 @@ export class FileSet {
     if (file.pinCount === 0 && this.#retired.has(file)) this.onUnpinned?.(file);
   }
 
-  /** Pins all files, and those that later merges move their records to. */
+  /** Keeps all files, and those that later merges move their records to. */
   openView(): FileView {
-    const view = new FileView(this, this.#views);
-    for (const file of this.#files.values()) view.take(file);
+    const view = new FileView(this, this.#views, this.#activeCount);
     this.#views.add(view);
     return view;
   }
 
   /** Takes `file` out of use. @returns whether it may be unlinked now */
   retire(file: DataFile): boolean {
+    const addedAt = this.#addedAt.get(file) ?? 0;
+    for (const view of this.#views.values()) view.keep(file, addedAt);
     this.#files.delete(file.id);
     this.#retired.add(file);
     return file.pinCount === 0;
@@ -248,34 +251,39 @@ export class FileSet {
   }
 }
 
-/** Pins the files that a snapshot of the keydir points into, until it is released. */
+/**
+ * Keeps the files that a snapshot of the keydir points into, until it is released. It pins a file
+ * only when that is retired, so opening a view costs the same however many files there are.
+ */
 export class FileView {
   readonly #set: FileSet;
-  readonly #openViews: Set<FileView>;
-  readonly #files = new Map<number, DataFile>();
+  readonly #openViews: ChurnSet<FileView>;
+  readonly #activeCount: number;
+  #retired: Map<number, DataFile> | undefined;
 
-  constructor(set: FileSet, openViews: Set<FileView>) {
+  constructor(set: FileSet, openViews: ChurnSet<FileView>, activeCount: number) {
     this.#set = set;
     this.#openViews = openViews;
+    this.#activeCount = activeCount;
   }
 
-  /** Pins `file`, once. */
-  take(file: DataFile): void {
-    if (this.#files.has(file.id)) return;
+  /** Pins a file that is being retired, unless it was begun after the view. */
+  keep(file: DataFile, addedAt: number): void {
+    if (addedAt > this.#activeCount) return;
     this.#set.pin(file);
-    this.#files.set(file.id, file);
+    this.#retired ??= new Map();
+    this.#retired.set(file.id, file);
   }
 
   get(fileId: number): DataFile {
-    const file = this.#files.get(fileId);
-    if (file === undefined) throw new Error(`assertion: no data file ${fileId} in the view`);
-    return file;
+    return this.#retired?.get(fileId) ?? this.#set.get(fileId);
   }
 
   /** Idempotent. */
   release(): void {
     this.#openViews.delete(this);
-    for (const file of this.#files.values()) this.#set.unpin(file);
-    this.#files.clear();
+    const retired = this.#retired;
+    this.#retired = undefined;
+    if (retired !== undefined) for (const file of retired.values()) this.#set.unpin(file);
   }
 }

@@ -33,7 +33,8 @@ export interface Coding<V, K extends Key, W> {
   readonly options: ViewOptions;
   readonly codec: ResolvedCodec<unknown>;
   encode(value: W): Uint8Array;
-  value(bytes: Uint8Array, key: Key, write?: WriteDetails): V;
+  /** @param stored text only if the codec has `decodeText` */
+  value(stored: Uint8Array | string, key: Key, write?: WriteDetails): V;
   key(bytes: Uint8Array, write?: WriteDetails): K;
 }
 
@@ -42,7 +43,7 @@ export const RAW_CODING: Coding<Uint8Array, Uint8Array, Uint8Array | string> = {
   options: {},
   codec: resolveValues("bytes"),
   encode: (value) => toBytes(value, "value"),
-  value: (bytes) => bytes,
+  value: (stored) => stored as Uint8Array,
   key: (bytes) => bytes,
 };
 
@@ -64,9 +65,9 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
         throw new TypeError(message, { cause });
       }
     },
-    value(bytes, key, write) {
+    value(stored, key, write) {
       try {
-        return codec.decode(bytes);
+        return typeof stored === "string" ? codec.decodeText?.(stored) : codec.decode(stored);
       } catch (cause) {
         const problem = `has a value that cannot be read as ${codec.name}: ${reasonOf(cause)}`;
         throw decodeFailure(key, problem, cause, write);
@@ -74,12 +75,31 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
     },
     key(bytes, write) {
       try {
-        return keys === "bytes" ? bytes : stringValues.decode(bytes);
+        return keys === "bytes" ? bytes : (shortAscii(bytes) ?? stringValues.decode(bytes));
       } catch (cause) {
         throw decodeFailure(bytes, 'is not UTF-8; use { keys: "bytes" }', cause, write);
       }
     },
   };
+}
+
+/** An array of character codes for each length of a short key. */
+const CODES: number[][] = [];
+const MAX_SHORT_BYTES = 64;
+
+/** A decoder would first have to move a short array off the JavaScript heap, which is slow. */
+function shortAscii(bytes: Uint8Array): string | undefined {
+  const { length } = bytes;
+  if (length > MAX_SHORT_BYTES) return undefined;
+  CODES[length] ??= Array.from(bytes);
+  const codes = CODES[length];
+  let seen = 0;
+  for (let at = 0; at < codes.length; at++) {
+    const code = bytes[at] as number;
+    codes[at] = code;
+    seen |= code;
+  }
+  return seen < 0x80 ? String.fromCharCode(...codes) : undefined;
 }
 
 /** @throws BitcaskError `BITCASK_DECODE_FAILED` */

@@ -257,8 +257,12 @@ export class Changes {
   /** Made on first use, so that a store without atomic changes pays nothing for them. */
   #parts: Parts | undefined;
 
-  constructor(store: Store, admit: (access: Access) => void) {
+  /** @internal The store, for a plain read. @throws BitcaskError `BITCASK_CLOSED` */
+  readonly readable: () => Store;
+
+  constructor(store: Store, admit: (access: Access) => void, readable: () => Store) {
     this.store = store;
+    this.readable = readable;
     this.#admit = admit;
   }
 

@@ -117,6 +117,18 @@ export class CacheEntries {
     return isBuffer ? Buffer.from(copy.buffer, copy.byteOffset, copy.length) : copy;
   }
 
+  /** The value as text, unless it has a replacement character, which may stand for bad UTF-8. */
+  readText(address: Address): string | undefined {
+    const { words, source } = this.#segmentOf(address);
+    const at = this.#wordOf(address);
+    const state = words[at] as number;
+    const start = 4 * (at + valueOffset(state));
+    const text = source.bytes.toString(undefined, start, start + (state & SIZE_MASK));
+    if (text.includes("\uFFFD")) return undefined;
+    if (state >>> READS_SHIFT !== MAX_READS) words[at] = state + (1 << READS_SHIFT);
+    return text;
+  }
+
   expiresAt(address: Address): number {
     const words = this.#wordsOf(address);
     const at = this.#wordOf(address);

@@ -30,6 +30,7 @@ import type { StoreTime } from "../../model/time/store-time.js";
 import type { StoreParts } from "../store-parts.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
 import { DiskLatency } from "./disk-latency.js";
+import { ReadAhead, type ScanHistory } from "./read-ahead.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
@@ -38,6 +39,8 @@ import type { ValueCache } from "./value-cache.js";
 const BLOCKING_READ_BYTES = 64 * 1024;
 /** Further gets block, which bounds the memory of a large `getMany`. */
 const MAX_READS_IN_FLIGHT = 1024;
+/** A scan's first rows are cached when they are read repeatedly, as those of listings are. */
+const LISTING_ROWS = 64;
 
 export class RecordReader {
   readonly #keydir: KeyIndex;
@@ -51,6 +54,7 @@ export class RecordReader {
   readonly #slab: ReadSlab;
   readonly #inSlab: ReadBytes;
   readonly #parts: StoreParts;
+  #readAhead: ReadAhead | undefined;
   /** The view that reads see; without one, they see the current state. */
   readonly #view: FrozenView | undefined;
   /** The cache's count of hits when values were last prefetched. */
@@ -89,6 +93,21 @@ export class RecordReader {
     if (address !== 0) return this.#cache?.read(address, this.#slab);
     const location = this.#find();
     return location && this.#valueSync(key, location);
+  }
+
+  /** The value as text, if it is cached and valid UTF-8. That spares a copy of its bytes. */
+  cachedText(key: Key): string | undefined {
+    if (this.#cache?.isEmpty !== false) return undefined;
+    this.#keydir.probe.load(key);
+    return this.#cache.readText(this.#findCached());
+  }
+
+  /** As {@link RecordReader.cachedText}, for a location as in {@link RecordReader.readSync}. */
+  cachedTextAt(key: Uint8Array, location: Readonly<Location>): string | undefined {
+    if (this.#cache?.isEmpty !== false || !location.isNewest) return undefined;
+    const { probe } = this.#keydir;
+    probe.load(key);
+    return this.#cache.readText(this.#cache.find(probe));
   }
 
   /** As {@link RecordReader.getSync}; a large or slow read returns a promise. */
@@ -216,21 +235,28 @@ export class RecordReader {
    * The file must be in use or pinned.
    * @param location as the keydir gave it in this turn of the event loop
    */
-  readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
-    const cache = this.#cache;
-    if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
-    const { probe } = this.#keydir;
+  readSync(
+    key: Uint8Array,
+    location: Readonly<Location>,
+    file: DataFile,
+    scan?: ScanHistory,
+  ): Uint8Array {
+    const cache = location.isNewest ? this.#cache : undefined;
+    const isListed = scan !== undefined && scan.rows <= LISTING_ROWS;
     // Without an entry to find or room to leave one, hashing the key would be in vain.
-    if (cache.waitsForGets) {
-      cache.misses += 1;
-      return this.#readRecordSync(key, location, file);
+    if (cache === undefined || (cache.waitsForGets && !isListed)) {
+      if (cache !== undefined) cache.misses += 1;
+      return this.#readRecordSync(key, location, file, scan);
     }
+    const { probe } = this.#keydir;
     probe.load(key);
     const address = cache.find(probe);
     if (address !== 0) return cache.read(address, this.#slab);
+    const mayFill = !cache.waitsForGets;
     cache.misses += 1;
-    const value = this.#readRecordSync(key, location, file);
-    cache.addToFreeRoom(probe, versionOf(value, location));
+    const value = this.#readRecordSync(key, location, file, scan);
+    if (isListed) cache.addIfRepeated(probe, versionOf(value, location));
+    if (mayFill) cache.addToFreeRoom(probe, versionOf(value, location));
     return value;
   }
 
@@ -245,8 +271,9 @@ export class RecordReader {
     key: Uint8Array,
     location: Readonly<Location>,
     file: DataFile,
+    scan: ScanHistory,
   ): Uint8Array | Promise<Uint8Array> {
-    if (location.size <= BLOCKING_READ_BYTES) return this.readSync(key, location, file);
+    if (location.size <= BLOCKING_READ_BYTES) return this.readSync(key, location, file, scan);
     return this.#readRecord(key, location, file);
   }
 
@@ -296,12 +323,20 @@ export class RecordReader {
     return expiresAt !== 0 && (this.#time.hasExpired(expiresAt) || cache.isEmpty) ? 0 : address;
   }
 
-  #readRecordSync(key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
+  #readRecordSync(
+    key: Key,
+    location: Readonly<Location>,
+    file: DataFile,
+    scan?: ScanHistory,
+  ): Uint8Array {
     const { size, position } = location;
     const read = this.#placeFor(size);
     const handle = this.#files.handleOf(file);
+    const ahead = scan && (this.#readAhead ??= new ReadAhead()).find(scan, location, file, handle);
     try {
-      read.count = handle.readSync(read.source.bytes, position, read.at, read.at + size);
+      if (ahead !== undefined) read.source.bytes.set(ahead, read.at);
+      read.count =
+        ahead?.length ?? handle.readSync(read.source.bytes, position, read.at, read.at + size);
     } catch (error) {
       throw failedRead(error, key, location, file);
     }

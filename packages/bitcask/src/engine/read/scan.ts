@@ -1,5 +1,6 @@
 /** Ordered walks over a frozen view of the store. */
 
+import type { SKIPPED } from "@titan/kv-common";
 import { checkOptions, turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import type { FileView } from "../../files/file-set.js";
@@ -12,17 +13,17 @@ import {
 import { MAX_KEY_BYTES } from "../../index/keys/key-probe.js";
 import { toBytes } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
-import { rejection } from "../../model/errors.js";
 import { checkOnDamage, type ScanOptions } from "../../model/options.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import { WorkSlices } from "../../model/work-slices.js";
 import { SCAN_OPTIONS } from "../call-arguments.js";
 import type { StoreParts } from "../store-parts.js";
+import { ScanHistory } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
+import { DecodedScan, END, walkAsync, walkSync } from "./scan-iterators.js";
 
 const NO_KEY = new Uint8Array(0);
 const ROWS_PER_STEP = 32;
-const END = Symbol("end of the scan");
 export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
@@ -31,6 +32,13 @@ interface ScannedRecord {
   readonly value: Uint8Array | undefined;
   readonly sequence: number;
   readonly expiresAt: number;
+}
+
+/** A row on its way to a codec. Its value may be text if that was asked for. */
+export interface EncodedRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | string;
+  readonly expiresAtMs?: number | undefined;
 }
 
 interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
@@ -54,18 +62,21 @@ export class Scans {
   }
 
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
-    const { reader, time } = this.#store;
-    return walkAsync(this.#walk(options, true), ({ key, location, file }) => {
-      const expiresAtMs = time.shown(location.expiresAt);
-      const value = reader.readSoon(key, location, file);
-      if (!(value instanceof Promise)) return { key, value, expiresAtMs };
-      return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
-    });
+    return walkAsync(this.#walk(options, true), toEntry);
   }
 
   values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    const walk = this.#walk(options, true);
-    return walkAsync(walk, (row) => this.#store.reader.readSoon(row.key, row.location, row.file));
+    return walkAsync(this.#walk(options, true), (walk) => walk.readSoon());
+  }
+
+  /** The rows as `decode` converts them. With "keys", their values are empty. */
+  decoded<T>(
+    options: ScanOptions | undefined,
+    form: keyof typeof ROW_FORMS,
+    decode: (row: EncodedRow) => T | typeof SKIPPED,
+  ): AsyncIterableIterator<T> {
+    const walk = this.#walk(options, form !== "keys");
+    return new DecodedScan<Walk, EncodedRow, T>(walk, ROW_FORMS[form], decode);
   }
 
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
@@ -74,22 +85,16 @@ export class Scans {
 
   /** Entries with their sequence numbers, and their expiries in the store's time. */
   records(options: ScanOptions, hasValues: boolean): AsyncIterableIterator<ScannedRecord> {
-    return walkAsync<ScannedRecord>(this.#walk(options, hasValues), async (row) => {
+    return walkAsync<Walk, ScannedRecord>(this.#walk(options, hasValues), async (row) => {
       const { key, location } = row;
       const { sequence, expiresAt } = location;
-      const value = hasValues
-        ? await this.#store.reader.readSoon(key, location, row.file)
-        : undefined;
+      const value = hasValues ? await row.readSoon() : undefined;
       return { key, value, sequence, expiresAt };
     });
   }
 
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
-    const { reader, time } = this.#store;
-    return walkSync(this.#walk(options, true), ({ key, location, file }) => {
-      const value = reader.readSync(key, location, file);
-      return { key, value, expiresAtMs: time.shown(location.expiresAt) };
-    });
+    return walkSync(this.#walk(options, true), toEntrySync);
   }
 
   keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
@@ -101,71 +106,26 @@ export class Scans {
   }
 }
 
-/** An iterator by hand, because an async generator would cost each row two more promises. */
-function walkAsync<T>(
-  walk: Walk,
-  toResult: (walk: Walk) => T | Promise<T>,
-): AsyncIterableIterator<T> {
-  const takeRow = (): Promise<IteratorResult<T>> => {
-    try {
-      const pause = walk.isOnDisk ? walk.pause() : undefined;
-      if (pause !== undefined) return pause.then(takeRow);
-      const value = walk.step(toResult);
-      if (value === END) return Promise.resolve({ done: true, value: undefined });
-      if (!(value instanceof Promise)) {
-        walk.endIfLast();
-        return Promise.resolve({ done: false, value });
-      }
-      return value.then(
-        (result) => {
-          walk.endIfLast();
-          return { done: false, value: result };
-        },
-        (error: unknown) => {
-          if (walk.leavesOut(error)) return takeRow();
-          walk.end();
-          throw error;
-        },
-      );
-    } catch (error) {
-      walk.end();
-      return rejection(error);
-    }
-  };
-  return {
-    next: takeRow,
-    return() {
-      walk.end();
-      return Promise.resolve({ done: true, value: undefined });
-    },
-    [Symbol.asyncIterator]() {
-      return this;
-    },
-  };
+function toEntry(walk: Walk): KeyedEntry | Promise<KeyedEntry> {
+  const { key, expiresAtMs } = walk;
+  const value = walk.readSoon();
+  if (!(value instanceof Promise)) return { key, value, expiresAtMs };
+  return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
 }
 
-function walkSync<T>(walk: Walk, toResult: (walk: Walk) => T): IterableIterator<T> {
-  return {
-    next() {
-      try {
-        const value = walk.step(toResult);
-        if (value === END) return { done: true, value: undefined };
-        walk.endIfLast();
-        return { done: false, value };
-      } catch (error) {
-        walk.end();
-        throw error;
-      }
-    },
-    return() {
-      walk.end();
-      return { done: true, value: undefined };
-    },
-    [Symbol.iterator]() {
-      return this;
-    },
-  };
+function toEntrySync(walk: Walk): KeyedEntry {
+  return { key: walk.key, value: walk.readSync(), expiresAtMs: walk.expiresAtMs };
 }
+
+const ROW_FORMS = {
+  keys: ({ key }: Walk): EncodedRow => ({ key, value: NO_KEY }),
+  bytes: toEntry,
+  text(walk: Walk): EncodedRow | Promise<EncodedRow> {
+    const value = walk.cachedText();
+    if (value === undefined) return toEntry(walk);
+    return { key: walk.key, value, expiresAtMs: walk.expiresAtMs };
+  },
+};
 
 /** A cursor over a frozen view, which is taken at the first step unless the caller brings one. */
 class Walk {
@@ -183,6 +143,7 @@ class Walk {
   #steps = 0;
   /** Concurrent calls all wait for this, so their rows stay in order. */
   #pause: Promise<void> | undefined;
+  readonly #history = new ScanHistory();
   readonly isOnDisk: boolean;
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
@@ -200,8 +161,24 @@ class Walk {
     store.keydir.assertOrdered();
   }
 
+  get expiresAtMs(): number | undefined {
+    return this.#store.time.shown(this.location.expiresAt);
+  }
+
+  readSync(): Uint8Array {
+    return this.#store.reader.readSync(this.key, this.location, this.#file, this.#history);
+  }
+
+  readSoon(): Uint8Array | Promise<Uint8Array> {
+    return this.#store.reader.readSoon(this.key, this.location, this.#file, this.#history);
+  }
+
+  cachedText(): string | undefined {
+    return this.#store.reader.cachedTextAt(this.key, this.location);
+  }
+
   /** The file of the row at hand. */
-  get file(): DataFile {
+  get #file(): DataFile {
     if (this.#view === undefined) throw new Error("assertion: the scan is not positioned on a row");
     return this.#view.file(this.location.fileId);
   }
@@ -248,6 +225,7 @@ class Walk {
     cursor.location(this.location);
     this.key = cursor.key();
     this.#remaining -= 1;
+    this.#history.rows += 1;
     return true;
   }
 
@@ -295,7 +273,13 @@ class Walk {
     const { keydir, reader } = this.#store;
     const onPrefetch = this.#hasValues ? reader.prefetchValues : undefined;
     this.#cursor = keydir.cursor({
-      ...range,
+      // Spelled out, because a spread with further fields takes as long as the seek.
+      gt: range.gt,
+      gte: range.gte,
+      lt: range.lt,
+      lte: range.lte,
+      prefix: range.prefix,
+      reverse: range.reverse === true,
       snapshot: view.snapshot,
       time: view,
       expected: this.#remaining,
@@ -311,7 +295,9 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
   if (reverse !== undefined && typeof reverse !== "boolean") {
     throw new TypeError("reverse must be a boolean");
   }
-  const range: { -readonly [Bound in BoundName]?: Uint8Array } = {};
+  const range: { -readonly [Bound in BoundName]?: Uint8Array } & { reverse: boolean } = {
+    reverse: reverse ?? false,
+  };
   for (const name of BOUND_NAMES) {
     const given = options[name];
     if (given === undefined) continue;
@@ -320,13 +306,14 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
     if (!isReachable && name === "prefix") return undefined;
     // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
     const side = isReachable ? name : name.startsWith("g") ? "gt" : "lte";
-    // It is copied, because the caller may change it before the first step.
-    const bound = Uint8Array.from(bytes.subarray(0, MAX_KEY_BYTES));
+    const cut = isReachable ? bytes : bytes.subarray(0, MAX_KEY_BYTES);
+    // The caller's bytes are copied, because they may change before the first step.
+    const bound = bytes === given ? new Uint8Array(cut) : cut;
     const other = range[side];
     const direction = side.startsWith("g") ? 1 : -1;
     if (other === undefined || Buffer.compare(bound, other) * direction > 0) range[side] = bound;
   }
-  return { ...range, reverse: reverse ?? false };
+  return range;
 }
 
 function toLimit({ limit }: ScanOptions): number {

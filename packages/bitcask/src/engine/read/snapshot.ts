@@ -13,6 +13,14 @@ import { FrozenView, Scans } from "./scan.js";
  */
 export let markAsScan: (snapshot: Snapshot) => Snapshot;
 
+/** What typed reads use of a store or a snapshot. The calls throw once that is closed. */
+export interface ReadAccess {
+  readerFor(key: Uint8Array | string): RecordReader;
+  scans(): Scans;
+}
+
+export let accessToSnapshot: (snapshot: Snapshot) => ReadAccess;
+
 /**
  * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged
  * since, every read and scan through it sees that moment, expiry included.
@@ -23,8 +31,12 @@ export let markAsScan: (snapshot: Snapshot) => Snapshot;
  * as they do after its release.
  */
 export class Snapshot {
-  /** Gives {@link markAsScan} access to the view without a public member. */
+  /** Gives these functions access without a public member. */
   static {
+    accessToSnapshot = (snapshot) => ({
+      readerFor: (key) => snapshot.#readerFor(key),
+      scans: () => snapshot.#scans,
+    });
     markAsScan = (snapshot) => {
       snapshot.#view.snapshot.markAsScan();
       return snapshot;

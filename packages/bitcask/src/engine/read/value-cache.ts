@@ -138,6 +138,13 @@ export class ValueCache implements BudgetMember {
     return this.#entries.read(address, slab);
   }
 
+  /** @returns `undefined` for address 0, and for a value that may not be valid UTF-8 */
+  readText(address: Address): string | undefined {
+    const text = address === 0 ? undefined : this.#entries.readText(address);
+    if (text !== undefined) this.hits += 1;
+    return text;
+  }
+
   /**
    * Prefetches the entries of keys, as `Prefetcher` does their records.
    * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved
@@ -162,6 +169,15 @@ export class ValueCache implements BudgetMember {
   /** Takes a copy of the newest version of the probe's key. */
   add(probe: KeyProbe, version: CachedVersion): void {
     this.#addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.#main : this.#small, probe, version);
+  }
+
+  /** Caches a key that comes for the second time, so that a single pass fills no memory. */
+  addIfRepeated(probe: KeyProbe, version: CachedVersion): void {
+    const budget = this.#budget;
+    // A cache of its own takes scanned values into its free room anyway.
+    if (!budget.isShared) return;
+    if (budget.ghosts.takeOut(probe.hash)) this.#addTo(this.#small, probe, version);
+    else budget.ghosts.add(probe.hash);
   }
 
   #addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {

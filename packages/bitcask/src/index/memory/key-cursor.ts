@@ -76,9 +76,9 @@ export class KeyCursor implements IndexCursor {
         if (!this.#enterLeaf(this.#leafIndex + this.#step)) return this.#finish();
         continue;
       }
-      if (skipped < ROWS_AHEAD && --this.#ahead < 0) this.#prefetch(leaf);
       const id = leaf.ids[this.#index] as number;
       if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
+      if (skipped < ROWS_AHEAD && --this.#ahead < 0) this.#prefetch(leaf);
       if (this.#isHidden(id, skipped)) {
         skipped += 1 + this.#skipBlock(leaf);
         continue;
@@ -149,13 +149,29 @@ export class KeyCursor implements IndexCursor {
   /** Prefetches the next rows of the leaf. */
   #prefetch({ ids, sorted }: Leaf): void {
     this.#snapshot.touch();
-    const count = Math.max(1, Math.min(ROWS_AHEAD, this.#expected));
+    const left = this.#step > 0 ? sorted - this.#index : this.#index + 1;
+    const count = this.#rowsInRange(ids, Math.max(1, Math.min(ROWS_AHEAD, this.#expected, left)));
     this.#expected -= count;
-    const from = this.#step > 0 ? this.#index : Math.max(0, this.#index - count + 1);
-    const range = { from, to: this.#step > 0 ? Math.min(sorted, from + count) : this.#index + 1 };
-    this.#ahead = range.to - range.from - 1;
+    const from = this.#step > 0 ? this.#index : this.#index - count + 1;
+    const range = { from, to: from + count };
+    this.#ahead = count - 1;
     touchRecords(this.#tables.records, ids, range);
     this.#onPrefetch?.(ids, range);
+  }
+
+  /** How many of `count` rows, from the current one on, come before the end of the range. */
+  #rowsInRange(ids: Int32Array, count: number): number {
+    const last = this.#last;
+    if (last === undefined) return count;
+    let inside = 1;
+    let most = count;
+    // The last row is tried first, which settles it for a long scan.
+    for (let tried = most; inside < most; tried = (inside + most + 1) >>> 1) {
+      const id = ids[this.#index + (tried - 1) * this.#step] as number;
+      if (this.#isBeyond(id, last)) most = tried - 1;
+      else inside = tried;
+    }
+    return inside;
   }
 
   #currentRecord(): number {

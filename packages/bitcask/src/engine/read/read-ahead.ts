@@ -1,0 +1,81 @@
+/**
+ * Keys that were written in order lie next to each other in a data file. A scan that meets such
+ * records reads the following ones with the same system call. A store has one buffer for this, so
+ * open scans hold no memory.
+ */
+
+import type { FileHandle } from "@titan/platform";
+import type { DataFile } from "../../files/data-file.js";
+import type { Location } from "../../index/key-index.js";
+
+const MIN_WINDOW_BYTES = 2048;
+const MAX_WINDOW_BYTES = 32 * 1024;
+/** For larger records, the extra copy costs about as much as the system call. */
+const MAX_RECORD_BYTES = 4096;
+/** Records count as neighbours across a batch's commit record or a few overwritten values. */
+const MAX_GAP_BYTES = 512;
+
+/** What one scan has read so far. */
+export class ScanHistory {
+  rows = 0;
+  /** The record that was read from the disk last. */
+  fileId = -1;
+  start = 0;
+  end = 0;
+  /** The size of the next window; 0 unless the last two records were neighbours. */
+  windowBytes = 0;
+}
+
+export class ReadAhead {
+  #buffer: Buffer | undefined;
+  /** Only this scan uses the buffer: a later one may see records that were written since. */
+  #owner: ScanHistory | undefined;
+  #fileId = -1;
+  #from = 0;
+  #to = 0;
+
+  /** @returns the record's bytes, valid until the next call; `undefined` to read it separately */
+  find(
+    scan: ScanHistory,
+    location: Readonly<Location>,
+    file: DataFile,
+    handle: FileHandle,
+  ): Uint8Array | undefined {
+    const { position, size } = location;
+    const isForward = position >= scan.end;
+    const gap = isForward ? position - scan.end : scan.start - position - size;
+    const isNeighbour = scan.fileId === file.id && gap >= 0 && gap <= MAX_GAP_BYTES;
+    scan.fileId = file.id;
+    scan.start = position;
+    scan.end = position + size;
+    if (!this.#holds(scan)) {
+      // The window grows only while it is used up, so that interleaved scans waste little.
+      const grown = this.#owner === scan ? 2 * scan.windowBytes : 0;
+      const bytes = Math.min(Math.max(MIN_WINDOW_BYTES, 4 * size, grown), MAX_WINDOW_BYTES);
+      scan.windowBytes = isNeighbour && size <= MAX_RECORD_BYTES ? bytes : 0;
+      if (scan.windowBytes === 0) return undefined;
+      this.#fill(scan, handle, isForward ? position : Math.max(0, scan.end - bytes));
+      if (!this.#holds(scan)) return undefined;
+    }
+    const { buffer, byteOffset } = this.#buffer as Buffer;
+    return new Uint8Array(buffer, byteOffset + position - this.#from, size);
+  }
+
+  #holds(scan: ScanHistory): boolean {
+    if (this.#owner !== scan || this.#fileId !== scan.fileId) return false;
+    return scan.start >= this.#from && scan.end <= this.#to;
+  }
+
+  #fill(scan: ScanHistory, handle: FileHandle, from: number): void {
+    this.#buffer ??= Buffer.allocUnsafeSlow(MAX_WINDOW_BYTES);
+    this.#owner = scan;
+    this.#fileId = scan.fileId;
+    this.#from = from;
+    try {
+      this.#to = from + handle.readSync(this.#buffer, from, 0, scan.windowBytes);
+    } catch {
+      // The fault may be in another record. Reading this one alone decides.
+      this.#owner = undefined;
+    }
+  }
+}

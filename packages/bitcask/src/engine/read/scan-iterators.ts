@@ -1,0 +1,171 @@
+/** The iterators of scans. They are written by hand: a generator costs each row two promises. */
+
+import { SKIPPED } from "@titan/kv-common";
+import { rejection } from "../../model/errors.js";
+
+export const END: unique symbol = Symbol("end of the scan");
+
+type ToResult<W, T> = (walk: W) => T | Promise<T>;
+
+/** The cursor of a scan; see `Walk` in `scan.ts`. */
+interface Steps {
+  readonly isOnDisk: boolean;
+  pause(): Promise<void> | undefined;
+  step<T>(toResult: (walk: this) => T): T | typeof END;
+  endIfLast(): void;
+  leavesOut(error: unknown): boolean;
+  end(): unknown;
+}
+
+/** The next row, as a promise only if it has to be waited for. An error ends the walk. */
+function takeRow<W extends Steps, T>(
+  walk: W,
+  toResult: ToResult<W, T>,
+): T | typeof END | Promise<T | typeof END> {
+  try {
+    const pause = walk.isOnDisk ? walk.pause() : undefined;
+    if (pause !== undefined) return pause.then(() => takeRow(walk, toResult));
+    const row = walk.step(toResult);
+    if (!(row instanceof Promise)) {
+      walk.endIfLast();
+      return row;
+    }
+    return row.then(
+      (result) => {
+        walk.endIfLast();
+        return result;
+      },
+      (error: unknown) => {
+        if (walk.leavesOut(error)) return takeRow(walk, toResult);
+        walk.end();
+        throw error;
+      },
+    );
+  } catch (error) {
+    walk.end();
+    return rejection(error);
+  }
+}
+
+function toIteratorResult<T>(row: T | typeof END): IteratorResult<T> {
+  return row === END ? { done: true, value: undefined } : { done: false, value: row };
+}
+
+function returnThis<T>(this: T): T {
+  return this;
+}
+
+export function walkAsync<W extends Steps, T>(
+  walk: W,
+  toResult: ToResult<W, T>,
+): AsyncIterableIterator<T> {
+  return {
+    next() {
+      const row = takeRow(walk, toResult);
+      return row instanceof Promise
+        ? row.then(toIteratorResult)
+        : Promise.resolve(toIteratorResult(row));
+    },
+    return() {
+      walk.end();
+      return Promise.resolve({ done: true, value: undefined });
+    },
+    [Symbol.asyncIterator]: returnThis<AsyncIterableIterator<T>>,
+  };
+}
+
+export function walkSync<W extends Steps, T>(
+  walk: W,
+  toResult: (walk: W) => T,
+): IterableIterator<T> {
+  return {
+    next() {
+      try {
+        const row = walk.step(toResult);
+        walk.endIfLast();
+        return toIteratorResult(row);
+      } catch (error) {
+        walk.end();
+        throw error;
+      }
+    },
+    return() {
+      walk.end();
+      return { done: true, value: undefined };
+    },
+    [Symbol.iterator]: returnThis<IterableIterator<T>>,
+  };
+}
+
+/**
+ * The rows of a typed store. It behaves as an async generator: calls are answered in order, and a
+ * conversion that throws ends the scan.
+ */
+export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterator<T> {
+  readonly #walk: W;
+  readonly #toRow: ToResult<W, Row>;
+  readonly #decode: (row: Row) => T | typeof SKIPPED;
+  /** Settles once the last call that had to wait is answered. */
+  #waiting: Promise<void> | undefined;
+
+  constructor(walk: W, toRow: ToResult<W, Row>, decode: (row: Row) => T | typeof SKIPPED) {
+    this.#walk = walk;
+    this.#toRow = toRow;
+    this.#decode = decode;
+  }
+
+  next(): Promise<IteratorResult<T>> {
+    if (this.#waiting !== undefined) return this.#wait(this.#waiting.then(() => this.#next()));
+    const result = this.#next();
+    return result instanceof Promise ? this.#wait(result) : Promise.resolve(result);
+  }
+
+  async return(value?: unknown): Promise<IteratorResult<T>> {
+    if (this.#waiting === undefined) this.#walk.end();
+    else await this.#wait(this.#waiting.then(() => this.#walk.end()));
+    return { done: true, value: await value };
+  }
+
+  async throw(error?: unknown): Promise<IteratorResult<T>> {
+    await this.return();
+    throw error;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  #next(): IteratorResult<T> | Promise<IteratorResult<T>> {
+    for (;;) {
+      const row = takeRow(this.#walk, this.#toRow);
+      if (row instanceof Promise) return row.then((read) => this.#toResult(read) ?? this.#next());
+      const result = this.#toResult(row);
+      if (result !== undefined) return result;
+    }
+  }
+
+  /** @returns `undefined` for a row that is skipped */
+  #toResult(row: Row | typeof END): IteratorResult<T> | Promise<never> | undefined {
+    if (row === END) return { done: true, value: undefined };
+    try {
+      const value = this.#decode(row);
+      return value === SKIPPED ? undefined : { done: false, value };
+    } catch (error) {
+      this.#walk.end();
+      return rejection(error);
+    }
+  }
+
+  #wait<R>(answer: Promise<R>): Promise<R> {
+    const forget = (): void => {
+      if (this.#waiting === waiting) this.#waiting = undefined;
+    };
+    const waiting = answer.then(forget, forget);
+    this.#waiting = waiting;
+    return answer.then();
+  }
+}
+
+// Inherits what the runtime gives to all async iterators, such as `Symbol.asyncDispose`.
+const asyncGenerators = Object.getPrototypeOf(async function* () {}.prototype) as object;
+Object.setPrototypeOf(DecodedScan.prototype, Object.getPrototypeOf(asyncGenerators) as object);
