@@ -8,6 +8,7 @@ import type {
   PipelineCall,
   PipelineRequest,
   PipelineResponse,
+  ScanRequest,
   ShardLeader,
 } from "@titan/proto";
 import { Status } from "nice-grpc";
@@ -23,7 +24,13 @@ import {
   type ServiceHandlers,
   TOO_LARGE,
 } from "../rpc/calls.js";
-import { bytesOfAnswer, type KvCall, type KvCallTable, type KvMethod } from "../rpc/kv-calls.js";
+import {
+  bytesOfAnswer,
+  type KvCall,
+  type KvCalls,
+  type KvCallTable,
+  type KvMethod,
+} from "../rpc/kv-calls.js";
 import type { FailureStatus } from "../rpc/rpc-error.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
@@ -40,7 +47,7 @@ const FRAME_BYTES = 256 * 1024;
 const FRAME_ANSWERS = 1024;
 
 export interface PipelinedShards {
-  readonly kvCalls: KvCallTable;
+  readonly kvCalls: KvCallTable & Pick<KvCalls, "firstPage">;
   readonly router: Pick<Router, "leaderElsewhere">;
 }
 
@@ -173,7 +180,11 @@ class PipelineStream {
       largestReadBytes:
         asked.$case === "get" || asked.$case === "getMany" ? LARGEST_ANSWER_BYTES : Infinity,
     };
-    const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
+    const call = (asked.$case === "scan"
+      ? calls.page(caller, (request: ScanRequest, scope) =>
+          shards.kvCalls.firstPage(request, scope),
+        )
+      : shards.kvCalls[asked.$case]) as unknown as KvCall<unknown, object>;
     void calls.run(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") this.#finish({ id, answer: toFailure(result.failure) });
       else {
@@ -247,7 +258,9 @@ class PipelineStream {
 }
 
 /** Later calls are fields beside the oneof, whose type released programs depend on. */
-function callOf({ call, commit, getMany }: PipelineCall) {
+function callOf({ call, commit, getMany, firstPage: scan }: PipelineCall) {
+  if (scan)
+    return (call ?? commit ?? getMany) ? undefined : ({ $case: "scan", value: scan } as const);
   if (commit) return (call ?? getMany) ? undefined : ({ $case: "commit", value: commit } as const);
   if (getMany) return call ? undefined : ({ $case: "getMany", value: getMany } as const);
   return call;
@@ -261,12 +274,12 @@ function shardOf({ answer, commit }: PipelineAnswer): number | undefined {
   return others.length === 0 ? first?.shard : undefined;
 }
 
-function toReply(id: number, method: KvMethod, value: object): PipelineAnswer {
+function toReply(id: number, method: KvMethod | "scan", value: object): PipelineAnswer {
   const reply: PipelineAnswer =
-    method === "commit" || method === "getMany"
-      ? { id, answer: undefined, [method]: value }
+    method === "commit" || method === "getMany" || method === "scan"
+      ? { id, answer: undefined, [method === "scan" ? "firstPage" : method]: value }
       : { id, answer: { $case: method, value } as Answer };
-  const isRead = method === "get" || method === "getMany";
+  const isRead = method === "get" || method === "getMany" || method === "scan";
   const isTooLarge = isRead && (value === TOO_LARGE || bytesOfAnswer(reply) > LARGEST_ANSWER_BYTES);
   return isTooLarge ? { id, answer: { $case: "tooLarge", value: true } } : reply;
 }

@@ -225,6 +225,27 @@ export class Calls {
     return (request, context) => this.#stream("scan", serve, request, context);
   }
 
+  /** One page of a scan, for {@link Calls.run}. It is admitted and authorized as in a stream. */
+  page<Request, Response>(
+    caller: Caller,
+    read: (request: Request, limits: RequestScope) => Promise<Response | undefined>,
+  ): Work<Request, Response | object, RequestScope> {
+    const serve = async (request: Request, { timeoutMs, trace, memory }: RequestScope) => {
+      const client = clientOf(caller);
+      const stream = memory instanceof Reservation ? memory : undefined;
+      this.#admission.enterStream("scan", client, request);
+      try {
+        const page = await read(request, { timeoutMs, trace, stream });
+        const verdict = caller.authorize("scan", request);
+        if (verdict !== undefined) await verdict;
+        return page ?? TOO_LARGE;
+      } finally {
+        this.#admission.leaveStream("scan", client);
+      }
+    };
+    return { kind: "read", serve };
+  }
+
   /**
    * An endless stream. It fails when the node stops, so that the client goes on elsewhere. `serve`
    * must end when its signal aborts.
