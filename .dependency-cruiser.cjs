@@ -39,12 +39,12 @@ module.exports = {
     ...ordered(SERVER, LAYERS),
     ...ordered(`${SERVER}services/`, SERVICES),
     {
-      // The path of a call serves every protocol. The exceptions are gRPC clients.
+      // The path of a call serves every protocol. The exceptions are gRPC clients and schemas.
       name: "no-grpc-outside-its-front-end",
       severity: "error",
       from: {
         path: SERVER,
-        pathNot: `${SERVER}(services/grpc/|services/join/cluster-dialer|wiring/dev/)`,
+        pathNot: `${SERVER}(services/grpc/|services/join/cluster-dialer|wiring/dev/|wiring/compat/schema)`,
       },
       to: { path: GRPC },
     },

@@ -96,6 +96,8 @@ export interface TransactionBackend<Read extends KeyRead> {
   /** Distinguishes equal keys of different keyspaces. */
   readonly keyspace: string;
   readonly limits: TransactionLimits;
+  /** Whether reads and commits normally return at once, without a promise. */
+  readonly isImmediate?: boolean;
   /**
    * One result for each key, in order. They need not be from one moment.
    * @param names the same keys as Latin-1 strings

@@ -32,6 +32,7 @@ import type {
   TransactionErrorFactory,
 } from "./backend.js";
 import { Priority } from "./priority.js";
+import { type QueuePlace, RunQueue } from "./run-queue.js";
 
 const OPTIONS: OptionNames<TransactionOptions> = {
   timeoutMs: true,
@@ -57,6 +58,7 @@ export interface TransactionHost {
 
 interface Shared extends TransactionHost {
   readonly turns: KeyTurns;
+  readonly queue: RunQueue;
   readonly priority: Priority;
   readonly running: ChurnSet<{ end(error: Error): void }>;
 }
@@ -69,6 +71,7 @@ export class TransactionRunner {
     this.#shared = {
       ...host,
       turns: new KeyTurns(host.clock),
+      queue: new RunQueue(),
       priority: new Priority(),
       running: new ChurnSet(),
     };
@@ -122,6 +125,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   readonly #maxAttempts: number;
   #attemptStartMs: number;
   #current: Attempt<V, K, W, Read> | undefined;
+  #place: QueuePlace | undefined;
   #turn: Turn | undefined;
   /** Set while the attempt's reads have to wait for the turn. */
   #turnWait: Promise<void> | undefined;
@@ -177,6 +181,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
         if (delay !== undefined) await this.#pause(this.#patienceMs(), delay);
         this.check();
         const answer = this.#commit(request);
+        if (!("committed" in answer && answer.committed)) this.#shared.queue.leave(this.#place);
         result = "committed" in answer ? answer : await answer;
         if (result.committed) break;
         this.#isCommitting = false;
@@ -205,10 +210,20 @@ class Call<V, K extends Key, W, Read extends KeyRead>
 
   /** A transaction that starts with a contended key queues at once, which saves it an attempt. */
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
-    const { turns, running } = this.#shared;
-    if (!isFirst || this.#turn !== undefined || turns.isIdle) return this.#turnWait;
-    const keys = names.slice(0, MAX_TURN_KEYS).map((name) => this.#turnKey(name));
-    if (!running.has(this) || !keys.some((key) => turns.isContended(key))) return undefined;
+    const { turns, running, queue } = this.#shared;
+    if (this.#place !== undefined && this.attempt === 1) {
+      queue.noteRead(this.#place);
+      return this.#place.wait;
+    }
+    if (!isFirst || this.#turn !== undefined) return this.#turnWait;
+    const keys = turns.isIdle
+      ? []
+      : names.slice(0, MAX_TURN_KEYS).map((name) => this.#turnKey(name));
+    if (!keys.some((key) => turns.isContended(key))) {
+      if (queue.isNeeded && this.attempt === 1) this.#place = queue.join();
+      return this.#place?.wait;
+    }
+    if (!running.has(this)) return undefined;
     this.#turn = turns.join(keys);
     this.#turn.isSpeculative = true;
     this.#turn.limitWait(this.#patienceMs());
@@ -235,6 +250,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   #release(): void {
     this.#shared.running.delete(this);
     this.#current?.close(false);
+    this.#shared.queue.leave(this.#place);
     this.#turn?.end();
     this.#cancelDeadline?.();
     this.#cancelPause?.();
@@ -265,6 +281,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   async #prepareRetry(request: CommitRequest<Read>, changed: readonly Uint8Array[]): Promise<void> {
     const { clock, random, turns } = this.#shared;
     this.#conflicts = changed;
+    if (this.backend.isImmediate === true) this.#shared.queue.isNeeded = true;
     if (this.attempt >= this.#maxAttempts) {
       const message = `the transaction gave up after ${this.#describeConflicts(changed)}`;
       throw this.error("CONFLICT", message, { key: changed[0] });

@@ -199,6 +199,12 @@ class QueuedWrites {
   /** Indexes the records that were queued since the last call. */
   catchUp(): void {
     if (this.#backlog.calls === 0) return;
+    const segment = this.#backlog.lastSegment;
+    const last = segment?.lastCohort;
+    if (segment !== undefined && last !== undefined && this.#indexed.has(last)) {
+      this.#index(last, segment.records);
+      return;
+    }
     const unread = [];
     for (const queued of this.#backlog.newestFirst()) {
       unread.push(queued);
@@ -222,7 +228,7 @@ class QueuedWrites {
     records.readHeader(offset, this.#header);
     const { flags, keyStart, keySize, valueSize } = this.#header;
     const start = offset + keyStart + keySize;
-    const stored = new Uint8Array(records.bytes.subarray(start, start + valueSize));
+    const stored = new Uint8Array(records.viewOf(start, valueSize));
     if (!(flags & COMPRESSED)) return stored;
     const value = this.#unpacker.unpack(stored, { file: "the write queue", offset });
     if (typeof value !== "string") return value;

@@ -86,6 +86,7 @@ export function transactionCoding<V, K extends Key, W>(
 
 export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly keyspace = "";
+  readonly isImmediate = true;
   readonly limits: TransactionLimits;
   readonly #state: LatestState;
   readonly #runner: TransactionRunner;

@@ -53,6 +53,11 @@ export class WriteBacklog {
     return this.newestFirst().next().value?.cohort;
   }
 
+  /** The segment that the latest call went to, unless that call was refused. */
+  get lastSegment(): WriteSegment | undefined {
+    return this.#segments.at(-1);
+  }
+
   /** The unanswered cohorts, each with the buffer that holds its records. */
   *newestFirst(): Generator<{ cohort: WriteCohort; records: RecordBuffer }, undefined> {
     for (const { cohorts, answered, records } of this.#segments.toReversed()) {

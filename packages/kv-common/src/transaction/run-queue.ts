@@ -1,0 +1,73 @@
+/**
+ * Runs transactions one after the other for as long as they wait for nothing but `tx`. Where reads
+ * need no I/O, such a callback finishes within a few microtasks, so overlapping it with others gains
+ * nothing and makes them conflict.
+ *
+ * The queue is first come, first served, and needs neither keys nor timers. A transaction that has
+ * not read for some microtasks is waiting for something else, and loses its place. So nothing here
+ * can deadlock or outlast a turn of the event loop. Correctness does not depend on it.
+ */
+
+/** Enough for a few nested async functions between two reads. */
+const IDLE_MICROTASKS = 16;
+const SETTLED = Promise.resolve();
+
+export class QueuePlace {
+  /** Set until the transaction may read. */
+  wait: Promise<void> | undefined;
+  wake: (() => void) | undefined;
+  next: QueuePlace | undefined;
+}
+
+export class RunQueue {
+  /** The first place is running. */
+  #first: QueuePlace | undefined;
+  #last: QueuePlace | undefined;
+  #idleMicrotasks = 0;
+  #isCounting = false;
+  /** Set by the first conflict, so that a store without conflicts pays nothing. */
+  isNeeded = false;
+
+  join(): QueuePlace {
+    const place = new QueuePlace();
+    const ahead = this.#last;
+    this.#last = place;
+    if (ahead === undefined) {
+      this.#first = place;
+      this.#idleMicrotasks = 0;
+      return place;
+    }
+    ahead.next = place;
+    place.wait = new Promise((resolve) => {
+      place.wake = resolve;
+    });
+    if (!this.#isCounting) this.#count();
+    return place;
+  }
+
+  noteRead(place: QueuePlace): void {
+    if (place === this.#first) this.#idleMicrotasks = 0;
+  }
+
+  /** Lets the next one run. A place that is not running yet is passed over once it is idle. */
+  leave(place: QueuePlace | undefined): void {
+    if (place === undefined || place !== this.#first) return;
+    const { next } = place;
+    place.next = undefined;
+    this.#first = next;
+    this.#idleMicrotasks = 0;
+    if (next === undefined) {
+      this.#last = undefined;
+      return;
+    }
+    next.wait = undefined;
+    next.wake?.();
+  }
+
+  /** It avoids `queueMicrotask` and `nextTick`, which the fake timers of test runners hold back. */
+  readonly #count = (): void => {
+    if (++this.#idleMicrotasks > IDLE_MICROTASKS) this.leave(this.#first);
+    this.#isCounting = this.#first !== this.#last;
+    if (this.#isCounting) void SETTLED.then(this.#count);
+  };
+}
