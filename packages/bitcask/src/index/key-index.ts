@@ -26,8 +26,11 @@ export function unordered(): BitcaskError {
   return new BitcaskError({ code: "BITCASK_UNORDERED", message });
 }
 
-/** What a write replaced: `"none"` for a key that was not there. */
-export type Displaced = "none" | "location";
+/**
+ * What a write replaced: `"none"` for a key that was not there. After `"unknown"`, a disk index
+ * corrects the key count and the live bytes itself.
+ */
+export type Displaced = "none" | "location" | "unknown";
 
 export interface KeyIndex {
   /** Holds the key of the last call. A caller may load a key and use {@link KeyIndex.find}. */

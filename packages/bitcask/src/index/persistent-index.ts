@@ -13,8 +13,10 @@ import type { Location } from "./location.js";
 export interface PersistentIndex {
   /** Counts writes, relocations and expiries since the replay position at opening. */
   readonly changes: number;
-  /** Present while the key count and the live bytes include entries that the replay replaced. */
+  /** Present while the key count and the live bytes include entries that have been replaced. */
   readonly replayCounts: PendingCounts | undefined;
+  /** Set by the store. Watchers need to know at once whether a put replaces an expired value. */
+  isWatched: () => boolean;
   /** Whether finding the key in the probe would wait for a slow disk. */
   wouldBlock(): boolean;
   /** Finds the key in the probe, as of the call, without blocking. Only if it would block. */
@@ -35,7 +37,7 @@ export interface PersistentIndex {
 export interface PendingCounts {
   /** Works in the background. Never rejects: whoever needs the counts tries again. */
   start(): Promise<void>;
-  /** @throws BitcaskError if a run cannot be read */
+  /** Counts the changes made before the call. @throws BitcaskError if a run cannot be read */
   finish(): Promise<void>;
   /** Blocks. If a run cannot be read, the counts stay too high. */
   finishNow(): void;
@@ -65,7 +67,7 @@ export interface WriteGate {
   isFull(): boolean;
   /** Called with no group in flight. */
   makeRoom(): Promise<void>;
-  /** Loads the old entries of the records in `[from, to)`, so that applying them cannot fail. */
+  /** Loads the old entries that the records in `[from, to)` need, so that applying them cannot fail. */
   prepare(records: GatedRecords, from: number, to: number): Promise<void> | undefined;
 }
 

@@ -9,8 +9,8 @@ import { DIRECTORY, type Machine, TINY_FILES } from "./machine.js";
 export const INDEX_MODES = ["memory", "disk"] as const;
 export type IndexMode = (typeof INDEX_MODES)[number];
 
-/** Flushes after two entries and compacts after two flushes. */
-export const TINY_INDEX = { index: "disk", memtableEntries: 2 } as const;
+/** Flushes after two entries, compacts after two flushes, and defers lookups from the second run on. */
+export const TINY_INDEX = { index: "disk", memtableEntries: 2, countedIndexBytes: 500 } as const;
 export const TINY_DISK: InternalOptions = { ...TINY_FILES, ...TINY_INDEX };
 
 const MANIFEST = `${DIRECTORY}/manifest`;

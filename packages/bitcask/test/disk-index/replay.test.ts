@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { ReplayCounts } from "../../src/index/disk/replay-counts.js";
-import { RunSet } from "../../src/index/disk/runs/run-set.js";
+import { DeferredCounts } from "../../src/index/disk/deferred-counts.js";
+import { Run } from "../../src/index/disk/runs/run.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
 
@@ -23,7 +23,7 @@ async function crashed() {
 
 test("opening after a crash looks up no key in the runs, and stats() is exact at once", async () => {
   const { bench, counts } = await crashed();
-  using lookups = vi.spyOn(RunSet.prototype, "get");
+  using lookups = vi.spyOn(Run.prototype, "get");
   await using db = await bench.open(OPTIONS);
   expect(lookups).not.toHaveBeenCalled();
   expect(db.stats()).toMatchObject(counts);
@@ -35,7 +35,7 @@ test.each(["close", "merge", "flush"])(
   async (step) => {
     const { bench, counts } = await crashed();
     // Otherwise the counting would end in the background before the step needs it.
-    using start = vi.spyOn(ReplayCounts.prototype, "start");
+    using start = vi.spyOn(DeferredCounts.prototype, "start");
     if (step !== "merge") start.mockResolvedValue();
     const db = await bench.open(OPTIONS);
     if (step === "merge") expect((await db.merge()).bytesReclaimed).toBeGreaterThan(0);

@@ -102,7 +102,7 @@ export class Merger {
     );
     if (options.autoMerge) parts.log.onFull = () => this.#fullDisk.begin();
     if (options.autoMerge) parts.log.hasMuchGarbage = () => this.#hasMuchGarbage();
-    this.garbage = new GarbageWatch(options.clock, () => this.#collect());
+    this.garbage = new GarbageWatch(options.clock, () => this.#collectOnceCounted());
     this.#space = new MergeSpace(parts, this.#throttle);
     queue.throttle = this.#throttle;
     this.sweep = new ExpirySweep(parts, () => this.#collect());
@@ -111,6 +111,10 @@ export class Merger {
   /** Checks a store that has just been opened for garbage and expired keys. */
   begin(): void {
     this.sweep.expect(0);
+    this.#collectOnceCounted();
+  }
+
+  #collectOnceCounted(): void {
     const counts = this.#parts.keydir.persistent?.replayCounts;
     if (counts === undefined) this.#collect();
     else void this.#enqueue(() => counts.start().then(() => this.#collect()));
@@ -277,8 +281,9 @@ export class Merger {
   }
 
   async #runAll(isForced: boolean): Promise<MergeResult> {
-    const { log, files } = this.#parts;
+    const { log, files, keydir } = this.#parts;
     await this.sweep.run();
+    if (keydir.persistent !== undefined) await keydir.persistent.replayCounts?.finish();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
     const taken = files.list().filter((file) => this.#isTaken(file, isForced));
     const result = await this.#runSteps(taken);

@@ -48,11 +48,12 @@ export class WriteApplier {
 
   /** Called for each record that has an expiry. */
   onExpiring: ((expiresAt: number) => void) | undefined;
-  /** Called for each record that is deleted or overwritten. */
+  /** Called for each record that is deleted or may have been overwritten. */
   onDisplaced: (() => void) | undefined;
 
   constructor({ keydir, files, time }: StoreParts, feed: ChangeFeed, cache?: ValueCache) {
     this.#hasDiskIndex = keydir.persistent !== undefined;
+    if (keydir.persistent !== undefined) keydir.persistent.isWatched = () => feed.isWatched;
     this.#keydir = keydir;
     this.#files = files;
     this.#time = time;
@@ -106,11 +107,13 @@ export class WriteApplier {
       location.position = position + (at - from);
       location.size = header.recordSize;
       location.sequence = header.sequence;
-      const isOverwrite = this.#keydir.set(key, location, this.#displaced) === "location";
+      const was = this.#keydir.set(key, location, this.#displaced);
+      const isOverwrite = was === "location";
       if (isOverwrite) this.#discount();
+      else if (was === "unknown") this.onDisplaced?.();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
       file.liveBytes += header.recordSize;
-      if (cache !== undefined && (isOverwrite || cache.hasExpiries)) {
+      if (cache !== undefined && (was !== "none" || cache.hasExpiries)) {
         this.#refresh(cache, records, at);
         lookups += 1;
       }

@@ -48,7 +48,7 @@ export async function loadDiskIndex(
   let keydir: DiskIndex | undefined;
   try {
     const runFiles = await openRunFiles(target, manifest, indexState.layout);
-    keydir = new DiskIndex(target.options, runFiles, indexState, manifest);
+    keydir = new DiskIndex(target.options, runFiles, indexState, manifest, target.files);
     target.files.closeWithFiles(keydir);
     await runFiles.check(indexState.layout);
     if (target.options.readOnly) keydir.tree.current.holdOpen();
@@ -100,7 +100,7 @@ async function rebuild(
     highestSequence,
     files: listed.map(indexedFileOf),
   };
-  const keydir = new DiskIndex(options, runFiles, state, manifest);
+  const keydir = new DiskIndex(options, runFiles, state, manifest, files);
   files.closeWithFiles(keydir);
   const { ignoredHints } = built;
   const report = listed.length === 0 ? { ignoredHints } : { ignoredHints, indexRebuilt: reason };
@@ -145,10 +145,9 @@ async function replay(
     loadedBytes += file.size;
     options.onOpenProgress({ loadedBytes, totalBytes });
   }
-  const counts = keydir.endReplay(files);
   const isShort = keydir.active.count <= options.memtableEntries * COUNTED_SHARE;
   const isSmall = keydir.tree.stats().bytes <= options.countedIndexBytes;
-  if (isShort || isSmall || !options.deferCounts) await counts.finish();
+  if (isShort || isSmall || !options.deferCounts) await keydir.counts.finish();
   return loaded(keydir, state, sink);
 }
 

@@ -3,7 +3,8 @@
  * newest layer that has a key wins; sequence numbers cannot decide, because merges preserve them.
  *
  * A change first copies the key's old entry into the active memtable. Only that step reads the disk
- * and can fail, so writes take it (`preload`) before their records are appended.
+ * and can fail, so writes take it (`preload`) before their records are appended. A put may skip it,
+ * and leave the old entry to `DeferredCounts`.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { FileSet } from "../../files/file-set.js";
@@ -25,15 +26,16 @@ import { type KeyInput, KeyProbe } from "../keys/key-probe.js";
 import type { FlushHost, FlushQueue, PersistentIndex } from "../persistent-index.js";
 import { SnapshotRegistry } from "../snapshot-registry.js";
 import { ChangedKeys } from "./changed-keys.js";
+import { DeferredCounts } from "./deferred-counts.js";
 import { DiskCursor } from "./disk-cursor.js";
 import { DiskExpiries } from "./disk-expiries.js";
 import { DiskSnapshot } from "./disk-snapshot.js";
 import { EmptySpans } from "./empty-spans.js";
 import { IndexFlusher } from "./index-flusher.js";
+import { indexStats } from "./index-stats.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
 import { PinnedLayers, type Table } from "./pinned-layers.js";
-import { ReplayCounts } from "./replay-counts.js";
 import { ABSENT, DELETED, FOUND, isRunDamage, type Lookup, UNCACHED } from "./runs/run.js";
 import type { RunFiles } from "./runs/run-files.js";
 import { RunKey } from "./runs/run-key.js";
@@ -50,8 +52,10 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   readonly tree: RunTree;
   readonly pool: MemoryPool;
   readonly pinned: PinnedLayers;
+  readonly counts: DeferredCounts;
   readonly poolMember: PoolMember;
   readonly persistent: PersistentIndex = this;
+  isWatched: () => boolean = () => false;
   #active = new Memtable();
   #frozen: Memtable | undefined;
   #size: number;
@@ -61,7 +65,6 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   #flushedChanges = 0;
   #isDamaged = false;
   #changedKeys: ChangedKeys | undefined;
-  #replayCounts: ReplayCounts | undefined;
   /** Absent during the replay, and in a read-only store. */
   #flusher: IndexFlusher | undefined;
   readonly #options: ResolvedOptions;
@@ -71,13 +74,24 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   #flushes = 0;
   #closing: Promise<void> | undefined;
 
-  constructor(options: ResolvedOptions, runFiles: RunFiles, state: IndexState, manifest: Manifest) {
+  constructor(
+    options: ResolvedOptions,
+    runFiles: RunFiles,
+    state: IndexState,
+    manifest: Manifest,
+    files: FileSet,
+  ) {
     const seed = (): number => options.random.nextInt(2 ** 32) | 0;
     this.#options = options;
     this.probe = new KeyProbe({ k0: seed(), k1: seed() });
     this.expiries = new DiskExpiries(this, () => void this.#changes++, manifest.expiryCorrections);
     this.runFiles = runFiles;
     this.pinned = new PinnedLayers(runFiles, this.#onUnpinned);
+    this.counts = new DeferredCounts(this, options, (old, table) => {
+      files.get(old.fileId).liveBytes -= old.size;
+      this.#size -= 1;
+      if (table === this.#frozen) this.#flusher?.noteReplaced(old);
+    });
     this.#size = state.keys;
     this.#highestSequence = state.highestSequence;
     this.tree = new RunTree(runFiles, state.layout, {
@@ -118,8 +132,8 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#isDamaged;
   }
 
-  get replayCounts(): ReplayCounts | undefined {
-    return this.#replayCounts?.isPending ? this.#replayCounts : undefined;
+  get replayCounts(): DeferredCounts | undefined {
+    return this.counts.isPending ? this.counts : undefined;
   }
 
   get usedBytes(): number {
@@ -210,15 +224,19 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#preloadProbe();
   }
 
-  /** @param location has the expiry of the record, without corrections */
+  /** Reads nothing. @param location has the expiry of the record, without corrections */
   set(key: KeyInput, location: Location, displaced = this.#found): Displaced {
-    const at = this.preload(key);
+    const { probe, active } = this;
+    probe.load(key);
+    let at = active.find(probe);
+    const isBlind = at === 0 && !this.#frozen?.find(probe);
+    at ||= isBlind ? active.insertBlind(probe) : this.#preloadProbe();
     const existed = this.#displace(at, location.sequence, displaced);
-    this.#active.set(at, location);
+    active.set(at, location);
     if (existed) return "location";
     this.#size += 1;
-    this.emptySpans.noteKey(this.probe);
-    return "none";
+    this.emptySpans.noteKey(probe);
+    return isBlind ? "unknown" : "none";
   }
 
   delete(key: KeyInput, sequence: number, displaced = this.#found): Displaced {
@@ -282,15 +300,6 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return new DiskCursor(this, options);
   }
 
-  /** Ends the replay, which has counted each of its keys as new. */
-  endReplay(files: FileSet): ReplayCounts {
-    this.#replayCounts = new ReplayCounts(this, this.#options.clock, ({ fileId, size }) => {
-      files.get(fileId).liveBytes -= size;
-      this.#size -= 1;
-    });
-    return this.#replayCounts;
-  }
-
   attach(host: FlushHost, queue: FlushQueue): IndexFlusher {
     this.#flusher = new IndexFlusher(host, this, queue);
     return this.#flusher;
@@ -300,6 +309,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   freeze(): void {
     this.#frozen = this.#active;
     this.#active = new Memtable();
+    this.counts.cancelTimer();
     this.pool.report(this.poolMember, 0);
     this.pool.addFrozen(this.#frozen.bytes);
   }
@@ -340,24 +350,8 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   }
 
   stats(): IndexStats {
-    const tree = this.tree.stats();
-    return {
-      memoryLimitBytes: this.#options.indexMemory.maxBytes,
-      cacheBytes: this.pool.cachedBytes,
-      memtableBytes: this.usedBytes,
-      diskBytes: tree.bytes,
-      levels: tree.levels.map(({ runs, bytes, entries }) => ({ runs, bytes, entries })),
-      compactionBacklogBytes: tree.backlogBytes,
-      flushes: this.#flushes,
-      compactions: tree.compactions,
-      writeStalls: this.#flusher?.gate.stalls ?? 0,
-      cacheHits: tree.cacheHits,
-      cacheMisses: tree.cacheMisses,
-      filterChecks: tree.filterProbes,
-      filterNegatives: tree.filterNegatives,
-      filterFalsePositives: tree.filterFalsePositives,
-      isDamaged: this.#isDamaged,
-    };
+    this.counts.notePoll();
+    return indexStats(this, this.#options, this.#flushes, this.#flusher?.gate.stalls ?? 0);
   }
 
   endSnapshots(): void {
@@ -367,7 +361,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   /** Ends all snapshots and the compaction, and closes the runs. Idempotent. */
   close(): Promise<void> {
     this.endSnapshots();
-    this.#replayCounts?.cancel();
+    this.counts.close();
     this.emptySpans.clear();
     if (this.#closing === undefined) this.pool.addFrozen(-(this.#frozen?.bytes ?? 0));
     this.pool.leave(this.poolMember);

@@ -1,7 +1,8 @@
 /**
  * Flushes the memtables of a disk index:
  * 1. The memtable is frozen between two groups of writes, so that no batch is divided.
- * 2. The data that it covers is synced, in every sync mode, while its runs are written.
+ * 2. The data that it covers is synced, in every sync mode, while the entries that it replaced are
+ *    counted and its runs are written.
  * 3. The manifest names the runs, with the replay position and the counters as of step 1.
  *
  * Only step 1 needs the log, so a writer can wait for the others while it holds the log. After a lack
@@ -14,6 +15,7 @@ import { indexedFileOf, withIndexState, withProgress } from "../../files/manifes
 import type { BitcaskError } from "../../model/errors.js";
 import { unlessFull, writeFailure } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
+import type { Location } from "../key-index.js";
 import type { Flusher, FlushHost, FlushQueue } from "../persistent-index.js";
 import type { DiskIndex } from "./disk-index.js";
 import { IndexGate } from "./index-gate.js";
@@ -32,6 +34,8 @@ const ENTRIES_PER_STEP = 1024;
 
 interface Capture {
   readonly state: Omit<IndexState, "layout">;
+  /** What `state` still counts although the memtable has replaced it; bytes are by file. */
+  readonly replaced: { keys: number; readonly bytes: Map<number, number> };
   /** Never rejects: a failure poisons the store. */
   readonly synced: Promise<void> | undefined;
 }
@@ -86,10 +90,20 @@ export class IndexFlusher implements Flusher {
     return this.#writing !== undefined && index.pool.isOversized(index.frozen?.bytes ?? 0);
   }
 
-  /** Flushes after the group at hand if that has overfilled the memtable: no other may follow. */
-  flushIfOversized(): void {
+  /** The frozen memtable has turned out to replace `old`. */
+  noteReplaced({ fileId, size }: Location): void {
+    const { replaced } = this.#capture as Capture;
+    replaced.keys += 1;
+    replaced.bytes.set(fileId, (replaced.bytes.get(fileId) ?? 0) + size);
+  }
+
+  /**
+   * Flushes after the group at hand if that overfills the memtable: no other may follow.
+   * @param comingBytes what the group has yet to add
+   */
+  flushIfOversized(comingBytes = 0): void {
     const index = this.#index;
-    if (!index.pool.isOversized(index.active.bytes)) return;
+    if (!index.pool.isOversized(index.active.bytes + comingBytes)) return;
     index.pool.report(index.poolMember, index.active.bytes);
     index.poolMember.onFlushWanted?.();
   }
@@ -97,7 +111,6 @@ export class IndexFlusher implements Flusher {
   /** Freezes the memtable, after the previous flush, and starts its own. The caller holds the log. */
   async rotate(): Promise<void> {
     if (this.#capture !== undefined) await this.#drain();
-    if (this.#index.replayCounts !== undefined) await this.#index.replayCounts.finish();
     const { log, files, health } = this.#parts;
     const index = this.#index;
     health.assertSound();
@@ -114,7 +127,8 @@ export class IndexFlusher implements Flusher {
       highestSequence: index.highestSequence,
       files: files.list().map(indexedFileOf),
     };
-    this.#capture = { state, synced: log.hasUnsynced ? log.syncInBackground() : undefined };
+    const synced = log.hasUnsynced ? log.syncInBackground() : undefined;
+    this.#capture = { state, replaced: { keys: 0, bytes: new Map() }, synced };
     this.#coveredBytes = 0;
     index.freeze();
     this.#drain().catch(() => undefined);
@@ -254,16 +268,18 @@ export class IndexFlusher implements Flusher {
     return this.#writing;
   }
 
-  async #write({ state, synced }: Capture): Promise<void> {
+  async #write(capture: Capture): Promise<void> {
+    const { synced } = capture;
     const index = this.#index;
+    const frozen = index.frozen as Memtable;
     try {
+      if (frozen.uncounted > 0) await index.counts.count(frozen);
       await this.#awaitCompaction();
       this.#parts.health.assertSound();
-      const frozen = index.frozen as Memtable;
       if (!this.#isUrgent) await this.#spillSnapshots([index.active, frozen]);
       const tier = await this.#writeRuns(frozen);
       await synced;
-      await index.tree.add(tier, (layout) => this.#publish({ ...state, layout }));
+      await index.tree.add(tier, (layout) => this.#publish(stateOf(capture, layout)));
       const fits = frozen.pins === 0 || index.pool.mayPin(frozen.bytes);
       if (!fits && !this.#isUrgent) await this.#spillSnapshots([index.active]);
       this.#capture = undefined;
@@ -344,4 +360,12 @@ export class IndexFlusher implements Flusher {
     );
     return isHarmless || isRunDamage(error) ? failure : health.poison(failure);
   }
+}
+
+function stateOf({ state, replaced }: Capture, layout: RunLayout): IndexState {
+  const files = state.files.map((file) => ({
+    ...file,
+    liveBytes: file.liveBytes - (replaced.bytes.get(file.id) ?? 0),
+  }));
+  return { ...state, keys: state.keys - replaced.keys, files, layout };
 }

@@ -1,14 +1,17 @@
 /** Prepares a disk index for each group of writes, and holds writers back while it falls behind. */
 import { type Clock, turnOfEventLoop } from "@titan/platform";
-import { CONTROL, createRecordHeader } from "../../files/format/record-format.js";
+import { CONTROL, createRecordHeader, TOMBSTONE } from "../../files/format/record-format.js";
 import { asNotApplied, rejection } from "../../model/errors.js";
 import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
 import { KeySlice } from "../keys/key-probe.js";
 import type { GatedRecords, WriteGate } from "../persistent-index.js";
 import type { DiskIndex } from "./disk-index.js";
 import type { IndexFlusher } from "./index-flusher.js";
+import { ENTRY_BYTES } from "./memtable.js";
+import { KEYS_PER_PREFETCH } from "./runs/run-set.js";
 
-const KEYS_PER_STEP = 64;
+/** A group is applied in one turn, so the rest of a larger batch is inserted beforehand, in steps. */
+const MAX_DEFERRED_KEYS = 8192;
 /** Slices of time that compaction gains for each of the writers', just before they are stopped. */
 const MAX_EXTRA_TURNS = 4;
 
@@ -17,7 +20,7 @@ export class IndexGate implements WriteGate {
   readonly #flusher: IndexFlusher;
   readonly #slices: WorkSlices;
   readonly #header = createRecordHeader();
-  readonly #keys = Array.from({ length: KEYS_PER_STEP }, () => new KeySlice());
+  readonly #keys = Array.from({ length: KEYS_PER_PREFETCH }, () => new KeySlice());
   #keysSinceCheck = 0;
   /** How often writers had to wait for a flush. */
   stalls = 0;
@@ -33,56 +36,80 @@ export class IndexGate implements WriteGate {
   }
 
   makeRoom(): Promise<void> {
-    if (this.#index.frozen !== undefined) this.stalls += 1;
+    const { frozen, active, counts } = this.#index;
+    if (frozen !== undefined) {
+      this.stalls += 1;
+      // This uses the time in which the flush waits for its syncs. The next flush reports a failure.
+      counts.count(active).catch(() => undefined);
+    }
     return this.#flusher.rotate().catch(refuse);
   }
 
   prepare(records: GatedRecords, from: number, to: number): Promise<void> | undefined {
+    const steps = this.#preparing(records, from, to);
+    const resume = (): Promise<void> | undefined => steps.next().value?.then(resume);
     try {
-      return this.#preload(records, from, to)?.catch(refuse);
+      return resume()?.catch(refuse);
     } catch (error) {
       return refuse(error);
     }
   }
 
-  #preload(records: GatedRecords, from: number, to: number): Promise<void> | undefined {
+  /** Yields what it has to wait for. */
+  *#preparing(
+    records: GatedRecords,
+    from: number,
+    to: number,
+  ): Generator<Promise<void>, undefined> {
     const header = this.#header;
+    let deferrable = this.#mayDefer() ? MAX_DEFERRED_KEYS : 0;
+    let deferredBytes = 0;
     for (let at = from; at < to; ) {
       let count = 0;
-      for (; at < to && count < KEYS_PER_STEP; at += header.recordSize) {
+      let seen = 0;
+      for (; at < to && seen < KEYS_PER_PREFETCH; at += header.recordSize, seen++) {
         records.readHeader(at, header);
         if (header.flags & CONTROL) continue;
+        // A deletion answers whether the key existed.
+        if (!(header.flags & TOMBSTONE) && deferrable-- > 0) {
+          deferredBytes += ENTRY_BYTES + header.keySize;
+          continue;
+        }
         const key = this.#keys[count++] as KeySlice;
         key.set(records.bytes, at + header.keyStart, header.keySize);
       }
-      const wait = this.#prefetch(count) ?? this.#pause(count);
-      if (wait !== undefined) {
-        return wait.then(() => {
-          this.#preloadKeys(count);
-          return this.#preload(records, at, to);
-        });
-      }
-      this.#preloadKeys(count);
+      const pause = this.#pause(seen);
+      if (pause !== undefined) yield pause;
+      const done = this.#preloadWhileFast(count);
+      if (done === count) continue;
+      const rest = this.#keys.slice(done, count);
+      const reading = this.#index.prefetch(rest);
+      if (reading !== undefined) yield reading;
+      for (const key of rest) this.#index.preload(key);
     }
-    this.#flusher.flushIfOversized();
-    return undefined;
+    this.#flusher.flushIfOversized(deferredBytes);
+  }
+
+  /** A watcher is told when a put replaces a value that has expired. */
+  #mayDefer(): boolean {
+    const index = this.#index;
+    return !(index.tree.current.hasExpiries && index.isWatched()) && index.counts.defer();
   }
 
   /** Idle time counts towards a slice, so checking it for every write would delay each lone one. */
   #pause(count: number): Promise<void> | undefined {
     this.#keysSinceCheck += count;
-    if (this.#keysSinceCheck < KEYS_PER_STEP) return undefined;
+    if (this.#keysSinceCheck < KEYS_PER_PREFETCH) return undefined;
     this.#keysSinceCheck = 0;
     return this.#slices.pause(this.#yieldToCompaction);
   }
 
-  #prefetch(count: number): Promise<void> | undefined {
+  /** @returns how many keys are done */
+  #preloadWhileFast(count: number): number {
     const index = this.#index;
-    return index.runFiles.isSlow ? index.prefetch(this.#keys.slice(0, count)) : undefined;
-  }
-
-  #preloadKeys(count: number): void {
-    for (let at = 0; at < count; at++) this.#index.preload(this.#keys[at] as KeySlice);
+    let at = 0;
+    while (at < count && !index.runFiles.isSlow) index.preload(this.#keys[at++] as KeySlice);
+    return at;
   }
 
   readonly #yieldToCompaction = async (): Promise<void> => {

@@ -5,7 +5,7 @@
  *
  * ```
  * 0 sequence (f64)   2 expiry (f64)   4 position, low bits   5 file   6 size   7 epoch
- * 8 older version    9 key length (17 bits), flags (3), position, high bits (12)   10.. key
+ * 8 older version    9 key length (17 bits), flags (4), position, high bits (11)   10.. key
  * ```
  */
 import type { Location } from "../key-index.js";
@@ -23,11 +23,16 @@ const TOMBSTONE = 1 << 17;
 const UNCHANGED = 1 << 18;
 /** The layers below do not have the key, so deleting it needs no tombstone on disk. */
 const NEW_KEY = 1 << 19;
-const POSITION_SHIFT = 20;
+/** The runs may have an entry of the key that still counts as live. */
+const UNCOUNTED = 1 << 20;
+const POSITION_SHIFT = 21;
 /** Address 0 means "no entry". */
 const FIRST_ADDRESS = 2;
 /** The average size of a key's hash slots and its place in the order. */
 const TABLE_BYTES_PER_KEY = 24;
+
+/** About what an entry takes besides its key. */
+export const ENTRY_BYTES: number = 4 * KEY + TABLE_BYTES_PER_KEY;
 
 export class Memtable {
   words: Int32Array = new Int32Array(256);
@@ -39,6 +44,8 @@ export class Memtable {
   #epoch = 0;
   #isEpochUsed = false;
   count = 0;
+  /** The number of entries that were inserted blindly and not looked up since. */
+  uncounted = 0;
   /** The number of snapshots that read this table. */
   pins = 0;
   /** A lower bound of the stored expiries. */
@@ -78,8 +85,19 @@ export class Memtable {
   /** Adds a key as absent without knowing the layers below. It must be changed next. */
   insertBlind(probe: KeyProbe): number {
     const at = this.insert(probe, undefined);
-    (this.words[at + META] as number) &= ~NEW_KEY;
+    (this.words[at + META] as number) ^= NEW_KEY | UNCOUNTED;
+    this.uncounted += 1;
     return at;
+  }
+
+  isUncounted(at: number): boolean {
+    return ((this.words[at + META] as number) & UNCOUNTED) !== 0;
+  }
+
+  /** @param isNew whether the layers below turned out not to have the key */
+  markCounted(at: number, isNew: boolean): void {
+    (this.words[at + META] as number) ^= isNew ? UNCOUNTED | NEW_KEY : UNCOUNTED;
+    this.uncounted -= 1;
   }
 
   set(at: number, location: Location): void {
@@ -149,7 +167,7 @@ export class Memtable {
     }
     this.words[at + EPOCH] = this.#epoch;
     this.#isEpochUsed = true;
-    return (this.words[at + META] as number) & (LENGTH_MASK | NEW_KEY);
+    return (this.words[at + META] as number) & (LENGTH_MASK | NEW_KEY | UNCOUNTED);
   }
 
   #store(at: number, location: Location, meta: number): void {

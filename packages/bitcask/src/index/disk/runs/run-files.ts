@@ -51,9 +51,12 @@ interface Descriptor extends Reopenable {
 
 /** A read that takes longer did not come from the page cache. */
 const SLOW_READ_MS = 0.05;
+/** A large read from the page cache takes longer by at most this. */
+const COPY_MS_PER_BYTE = 1e-6;
 const SLOW_SCORE = 3;
-/** While reads are slow, a blocking read is timed again after this many asynchronous ones. */
-const READS_PER_SAMPLE = 64;
+/** While reads are slow, one blocks to be timed after this many asynchronous ones, at first. */
+const MIN_READS_PER_SAMPLE = 64;
+const MAX_READS_PER_SAMPLE = 1024;
 
 export class RunFiles {
   readonly options: RunFilesOptions;
@@ -71,7 +74,8 @@ export class RunFiles {
   #nextId = 1;
   #uses = 0;
   #slowScore = 0;
-  #readsSinceSample = 0;
+  #readsPerSample = MIN_READS_PER_SAMPLE;
+  #readsUntilSample = 0;
   #isClosed = false;
 
   private constructor(options: RunFilesOptions) {
@@ -94,7 +98,7 @@ export class RunFiles {
 
   /** Whether recent reads went to the device, so that asynchronous reads are worth their cost. */
   get isSlow(): boolean {
-    return this.#slowScore >= SLOW_SCORE && this.#readsSinceSample < READS_PER_SAMPLE;
+    return this.#slowScore >= SLOW_SCORE;
   }
 
   pathOf(id: number): string {
@@ -142,9 +146,18 @@ export class RunFiles {
       throw this.#failure(error, id);
     }
     if (!isTimed) return;
-    const change = clock.monotonicMs() - startMs > SLOW_READ_MS ? 2 : -1;
-    this.#slowScore = Math.max(0, Math.min(4 * SLOW_SCORE, this.#slowScore + change));
-    this.#readsSinceSample = 0;
+    const wasSlow = clock.monotonicMs() - startMs > SLOW_READ_MS + size * COPY_MS_PER_BYTE;
+    this.#slowScore = Math.max(0, Math.min(4 * SLOW_SCORE, this.#slowScore + (wasSlow ? 2 : -1)));
+    if (!this.isSlow) this.#readsPerSample = MIN_READS_PER_SAMPLE;
+    // A fast sample is repeated at once, so a disk that has become fast is noticed quickly.
+    this.#readsUntilSample = wasSlow ? this.#readsPerSample : 0;
+  }
+
+  /** As `read`, for a lookup. A rare one blocks, because only such a read can be timed. */
+  async readOrSample(id: number, offset: number, into: Uint8Array): Promise<void> {
+    if (!this.isSlow || this.#readsUntilSample-- > 0) return this.read(id, offset, into);
+    this.#readsPerSample = Math.min(2 * this.#readsPerSample, MAX_READS_PER_SAMPLE);
+    this.readSync(id, offset, into, 0, into.length);
   }
 
   async read(id: number, offset: number, into: Uint8Array): Promise<void> {
@@ -223,7 +236,6 @@ export class RunFiles {
       if (turn !== undefined) await turn;
       descriptor = this.#descriptorOf(id);
       descriptor.pins++;
-      this.#readsSinceSample++;
       const count = await descriptor.handle.read(into, offset);
       if (count < into.length) throw this.#truncated(id, offset);
     } catch (error) {

@@ -6,7 +6,16 @@ import { BlockReader } from "./block-reader.js";
 import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
 import { expiryOf, readLocation } from "./entry-value.js";
 import { MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
-import { ABSENT, type Lookup, MissingBlock, Run, runIndexFor, type Tier, UNCACHED } from "./run.js";
+import {
+  ABSENT,
+  type Lookup,
+  MissingBlock,
+  Run,
+  runIndexFor,
+  sumOf,
+  type Tier,
+  UNCACHED,
+} from "./run.js";
 import type { RunFiles } from "./run-files.js";
 import { TierScanner } from "./tier-scanner.js";
 
@@ -24,6 +33,8 @@ interface Candidate {
   touched: number;
 }
 
+/** Even the smallest cache keeps the blocks of this many keys until they are looked up. */
+export const KEYS_PER_PREFETCH = 64;
 const MAX_CONCURRENT_PREFETCHES = 32;
 const scratch = createLocation();
 
@@ -33,6 +44,8 @@ export class RunSet {
   /** Newest first. */
   readonly tiers: readonly Tier[];
   readonly runs: readonly Run[];
+  readonly bytes: number;
+  readonly hasExpiries: boolean;
   readonly #files: RunFiles;
   readonly #missing = new MissingBlock();
   readonly #candidates: readonly Candidate[];
@@ -44,6 +57,8 @@ export class RunSet {
     this.tiers = levels.flat();
     this.#candidates = this.tiers.map(() => ({ index: -1, page: -1, line: 0, touched: 0 }));
     this.runs = this.tiers.flat();
+    this.bytes = sumOf(this.runs, "bytes");
+    this.hasExpiries = this.runs.some(({ info }) => info.earliestExpiry !== 0);
     for (const run of this.runs) run.retain();
   }
 

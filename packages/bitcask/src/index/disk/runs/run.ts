@@ -132,9 +132,9 @@ export class Run {
   get(key: KeyWords, hash: number, out: Location, missing: MissingBlock | undefined): Lookup {
     const { tail } = this;
     const { counters } = this.files;
-    const offset = tail.filterOffset + pageOf(hash, tail.filterPages) * tail.filterPageBytes;
-    let page = this.#cache.find(this.#owner, offset);
+    let page = this.cachedFilter(hash);
     if (page < 0) {
+      const offset = tail.filterOffset + pageOf(hash, tail.filterPages) * tail.filterPageBytes;
       missing?.set(this, offset, tail.filterPageBytes, METADATA);
       if (missing !== undefined) return UNCACHED;
       page = this.#readFilter(offset);
@@ -269,7 +269,7 @@ export class Run {
   ): Promise<void> {
     const buffer = this.#cache.borrowBuffer(size);
     this.files.counters.cacheMisses++;
-    await this.files.read(this.info.id, offset, new Uint8Array(buffer.buffer, 0, size));
+    await this.files.readOrSample(this.info.id, offset, new Uint8Array(buffer.buffer, 0, size));
     for (let at = 0; at < size; at += blockBytes) {
       this.#keep(buffer, at, blockBytes, offset + at, blockClass);
     }

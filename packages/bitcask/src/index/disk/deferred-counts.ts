@@ -1,0 +1,181 @@
+/**
+ * A put or a replayed record enters the memtable as a new key, without a lookup in the runs. This
+ * finds the entries that such keys replaced, many at a time and in key order, and subtracts them from
+ * the key count and the live bytes. Until then both are too high, so flushes, merges and `stats()`
+ * let it finish first. Reads and writes need not wait.
+ */
+import { turnOfEventLoop } from "@titan/platform";
+import type { ResolvedOptions } from "../../model/options.js";
+import { INDEX_SLICE_MS, WorkSlices } from "../../model/work-slices.js";
+import { createLocation, type Location } from "../key-index.js";
+import type { PendingCounts } from "../persistent-index.js";
+import type { DiskIndex } from "./disk-index.js";
+import type { Memtable } from "./memtable.js";
+import { MemtableCursor } from "./memtable-cursor.js";
+import { FOUND } from "./runs/run.js";
+import { KEYS_PER_PREFETCH } from "./runs/run-set.js";
+import { findSorted, SoughtKey } from "./runs/sorted-lookup.js";
+
+const KEYS_PER_STEP = 256;
+const ENTRIES_PER_STEP = 4096;
+/** Keys wait this long for others, because neighbours share their reads. */
+const DELAY_MS = 500;
+/** `stats()` may block for this many lookups on a slow disk, or at each of its calls. */
+const FEW_KEYS = 1024;
+/** After `stats()` had more to do, writes do their own lookups until it is not called for so long. */
+const POLLING_MS = 120_000;
+
+/** @param table has the entry that replaced `old` */
+type OnReplaced = (old: Location, table: Memtable) => void;
+
+export class DeferredCounts implements PendingCounts {
+  readonly #index: DiskIndex;
+  readonly #options: ResolvedOptions;
+  readonly #onReplaced: OnReplaced;
+  readonly #old = createLocation();
+  #pass: Promise<void> | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #polledUntilMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(index: DiskIndex, options: ResolvedOptions, onReplaced: OnReplaced) {
+    this.#index = index;
+    this.#options = options;
+    this.#onReplaced = onReplaced;
+  }
+
+  get isPending(): boolean {
+    return this.#keys > 0;
+  }
+
+  /** Whether the next puts may skip their lookups. If so, these are scheduled. */
+  defer(): boolean {
+    const { clock, deferCounts, countedIndexBytes } = this.#options;
+    const { tree, runFiles, isDamaged } = this.#index;
+    if (!deferCounts || isDamaged || tree.current.bytes <= countedIndexBytes) return false;
+    if (clock.monotonicMs() < this.#polledUntilMs) return false;
+    this.#cancelTimer ??= clock.schedule(DELAY_MS, () => {
+      this.#cancelTimer = undefined;
+      void this.start();
+    });
+    if (!runFiles.isSlow) return true;
+    if (this.#pass === undefined) void this.start();
+    return this.#keys < FEW_KEYS;
+  }
+
+  start(): Promise<void> {
+    this.#pass ??= turnOfEventLoop()
+      .then(() => this.finish())
+      .catch(() => undefined)
+      .finally(() => {
+        this.#pass = undefined;
+      });
+    return this.#pass;
+  }
+
+  async finish(): Promise<void> {
+    const { frozen, active } = this.#index;
+    if (frozen !== undefined) await this.count(frozen);
+    await this.count(active);
+  }
+
+  finishNow(): void {
+    if (this.#keys > FEW_KEYS) this.#polledUntilMs = this.#options.clock.monotonicMs() + POLLING_MS;
+    try {
+      for (const table of [this.#index.frozen, this.#index.active]) {
+        if (table === undefined) continue;
+        for (const keys of this.#steps(table)) {
+          this.#findTogether(table, keys);
+          this.#findEach(table, keys);
+        }
+      }
+    } catch (error) {
+      // The next flush reports it.
+      this.#index.noteFailure(error);
+    }
+  }
+
+  /** Notes a call of `stats()`. */
+  notePoll(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs < this.#polledUntilMs) this.#polledUntilMs = nowMs + POLLING_MS;
+  }
+
+  /** Drops the timer. A flush counts the keys that it was set for. */
+  cancelTimer(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.cancelTimer();
+  }
+
+  get #keys(): number {
+    const { active, frozen } = this.#index;
+    return this.#isWanted ? active.uncounted + (frozen?.uncounted ?? 0) : 0;
+  }
+
+  /** The counts of a damaged index are never stored: the next opening rebuilds it. */
+  get #isWanted(): boolean {
+    return !this.#isClosed && !this.#index.isDamaged;
+  }
+
+  /** Several passes may run at once: each key is counted by the first that finds it. */
+  async count(table: Memtable): Promise<void> {
+    const index = this.#index;
+    const slices = new WorkSlices(this.#options.clock, INDEX_SLICE_MS);
+    try {
+      for (const keys of this.#steps(table)) {
+        this.#findTogether(table, keys);
+        const left = keys.filter(({ id }) => table.isUncounted(id));
+        while (left.length > 0 && this.#isWanted) {
+          const some = left.splice(0, KEYS_PER_PREFETCH);
+          await index.tree.current.prefetch(some);
+          this.#findEach(table, some);
+        }
+        await slices.pause();
+      }
+    } catch (error) {
+      if (!this.#isClosed) throw index.noteFailure(error);
+    }
+  }
+
+  /** The uncounted keys in ascending order. Their objects are reused. */
+  *#steps(table: Memtable): Generator<readonly SoughtKey[]> {
+    if (table.uncounted === 0) return;
+    const cursor = new MemtableCursor(table);
+    const keys: SoughtKey[] = [];
+    let hasEntry = cursor.seek(undefined);
+    while (hasEntry && table.uncounted > 0 && this.#isWanted) {
+      let count = 0;
+      for (let seen = 0; hasEntry && seen < ENTRIES_PER_STEP && count < KEYS_PER_STEP; seen++) {
+        if (table.isUncounted(cursor.address)) {
+          if (count === keys.length) keys.push(new SoughtKey());
+          (keys[count++] as SoughtKey).set(cursor.key, cursor.address);
+        }
+        hasEntry = cursor.next();
+      }
+      yield keys.slice(0, count);
+    }
+  }
+
+  /** Leaves keys uncounted if the disk is slow. */
+  #findTogether(table: Memtable, keys: readonly SoughtKey[]): void {
+    findSorted(this.#index.tree.current, keys, ({ id }, old) => this.#settle(table, id, old));
+  }
+
+  #findEach(table: Memtable, keys: readonly SoughtKey[]): void {
+    for (const key of keys) {
+      if (!table.isUncounted(key.id) || !this.#isWanted) continue;
+      const isFound = this.#index.tree.current.get(key, this.#old) === FOUND;
+      this.#settle(table, key.id, isFound ? this.#old : undefined);
+    }
+  }
+
+  #settle(table: Memtable, at: number, old: Location | undefined): void {
+    table.markCounted(at, old === undefined);
+    if (old !== undefined) this.#onReplaced(old, table);
+  }
+}

@@ -1,0 +1,102 @@
+/** Puts that leave the lookup of the old entry for later. */
+import { expect, test, vi } from "vitest";
+import { Run } from "../../src/index/disk/runs/run.js";
+import { RunFiles } from "../../src/index/disk/runs/run-files.js";
+import { type Bitcask, verify } from "../../src/index.js";
+import type { InternalOptions } from "../../src/model/options.js";
+import { Bench, DIRECTORY, text } from "../behaviour/bench-store.js";
+import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
+
+const OPTIONS = { ...DISK, memtableEntries: 4096, countedIndexBytes: 0, autoMerge: false } as const;
+
+/** A store with 2,000 keys in runs and nothing in its cache. */
+async function reopened(options: InternalOptions = {}) {
+  const bench = new Bench();
+  const first = await bench.open(OPTIONS);
+  await fill(first, 2000);
+  const recordBytes = first.stats().liveBytes / 2000;
+  await first.close();
+  return { bench, recordBytes, db: await bench.open({ ...OPTIONS, ...options }) };
+}
+
+const overwrite = (db: Bitcask, count: number, value = "w") =>
+  db.batch(Array.from({ length: count }, (_, key) => ({ type: "put", key: keyOf(key), value })));
+
+test("an overwrite looks nothing up, and stats() is exact at once", async () => {
+  const { db, recordBytes } = await reopened();
+  expect(text(db.getSync(keyOf(1)))).toBe("v");
+  using lookups = vi.spyOn(Run.prototype, "get");
+  await Promise.all([overwrite(db, 100), overwrite(db, 50, "xy"), db.put("key-000fresh", "")]);
+  expect(await db.delete(keyOf(2))).toBe(true);
+  expect(lookups).not.toHaveBeenCalled();
+  expect(text(db.getSync(keyOf(1)))).toBe("xy");
+  expect(await db.delete("key-000fresh")).toBe(true);
+  expect(db.stats()).toMatchObject({ keys: 1999, liveBytes: 1999 * recordBytes + 49 });
+  await db.close();
+});
+
+test("neighbouring keys are counted with shared reads, without being asked for", async () => {
+  const { bench, db } = await reopened();
+  await overwrite(db, 2000);
+  using reads = vi.spyOn(RunFiles.prototype, "readSync");
+  bench.clock.advance(500);
+  await idle(bench);
+  // The tail, the filter and two index reads, and one read for each step of 256 keys.
+  expect(reads).toHaveBeenCalledTimes(4 + 8);
+  expect(db.stats().keys).toBe(2000);
+  expect(reads).toHaveBeenCalledTimes(4 + 8);
+  await db.close();
+});
+
+test.each([0, 2])("the counts survive a crash after %i flushes", async (flushes) => {
+  const { bench, db, recordBytes } = await reopened({ memtableEntries: 256 });
+  for (let round = 0; round < flushes; round++) await overwrite(db, 300 * (round + 1));
+  await overwrite(db, 200, "xy");
+  await idle(bench);
+  await db.sync();
+  bench.cutPower();
+  const again = await bench.open(OPTIONS);
+  expect(again.stats()).toMatchObject({ keys: 2000, liveBytes: 2000 * recordBytes + 200 });
+  await again.close();
+  const { fileSystem, clock } = bench;
+  expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({ index: "sound" });
+});
+
+test("a merge finds the garbage that has not been counted yet", async () => {
+  const { db, recordBytes } = await reopened();
+  await overwrite(db, 100);
+  expect((await db.merge()).bytesReclaimed).toBe(100 * recordBytes);
+  expect(db.stats()).toMatchObject({ keys: 2000, deadBytes: 0 });
+  await db.close();
+});
+
+test("while stats() is polled, writes keep the counts current", async () => {
+  const { bench, db } = await reopened();
+  await overwrite(db, 1100);
+  db.stats();
+  using lookups = vi.spyOn(Run.prototype, "get");
+  for (const key of [1500, 1501, 1502]) {
+    bench.clock.advance(60_000);
+    await db.put(keyOf(key), "w");
+    expect(lookups).toHaveBeenCalledTimes(key - 1499);
+    db.stats();
+  }
+  bench.clock.advance(120_000);
+  await db.put(keyOf(1503), "w");
+  expect(lookups).toHaveBeenCalledTimes(3);
+  await db.close();
+});
+
+test("damage that the counting finds loses no write", async () => {
+  const onIndexDamage = vi.fn();
+  const { bench, db } = await reopened({ onIndexDamage });
+  for (const name of runsOf(bench)) bench.fileSystem.flipBit(bench.path(name), 20, 0);
+  await overwrite(db, 10);
+  bench.clock.advance(500);
+  await idle(bench);
+  expect(onIndexDamage).toHaveBeenCalledOnce();
+  await db.close();
+  await using again = await bench.open(OPTIONS);
+  expect(again.stats()).toMatchObject({ keys: 2000, open: { indexRebuilt: expect.any(String) } });
+  expect(text(again.getSync(keyOf(0)))).toBe("w");
+});
