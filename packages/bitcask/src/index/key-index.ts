@@ -12,6 +12,7 @@
 import { BitcaskError } from "../model/errors.js";
 import type { ScanOptions } from "../model/options.js";
 import type { ExpiryCorrection } from "../model/time/time-record.js";
+import type { IndexSnapshot } from "./index-snapshot.js";
 import type { KeyInput, KeyProbe, KeySlice } from "./keys/key-probe.js";
 import type { KeyWords } from "./keys/key-words.js";
 import type { Location, RecordPlace } from "./location.js";
@@ -19,6 +20,7 @@ import type { PersistentIndex } from "./persistent-index.js";
 import type { FrozenTables } from "./tables/frozen-tables.js";
 import type { TableReader, TableWriter } from "./tables/table-image.js";
 
+export type { IndexSnapshot } from "./index-snapshot.js";
 export { createLocation, type Location, type RecordPlace } from "./location.js";
 
 export function unordered(): BitcaskError {
@@ -122,20 +124,6 @@ export interface MemoryIndex extends KeyIndex {
   load(onDead?: (location: Location) => void): BulkLoad;
 }
 
-/** A view of the index as it was; see `KeyIndex.snapshot`. */
-export interface IndexSnapshot {
-  /** The last sequence number that the view includes. */
-  readonly sequence: number;
-  readonly isOpen: boolean;
-  /** Lets the index end the view when it needs room, because scans may be abandoned half-way. */
-  markAsScan(): void;
-  /** Releases `companion` when the view ends, whoever ends it. It must not refer to the view. */
-  releaseWith(companion: { release(): void }): void;
-  /** Notes that the view is being read. The scan that has been idle longest is ended first. */
-  touch(): void;
-  release(): void;
-}
-
 /** What a cursor walks over. All bounds must hold, so a contradiction is an empty range. */
 export interface CursorOptions extends Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "prefix"> {
   /** From the last key of the range to the first. @default false */
@@ -170,6 +158,11 @@ export interface IndexCursor {
    * @returns whether more may follow; `key` is then the last one passed
    */
   skip?(): boolean;
+  /**
+   * Reads what the next `skip` needs, if that would block for long. Never rejects.
+   * From then on, `skip` stops before it would block.
+   */
+  prefetch?(): Promise<void> | undefined;
   /** The number of deleted or expired keys passed so far; present with `skip`. */
   readonly hiddenKeys?: number;
   /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
@@ -201,7 +194,7 @@ export interface BulkLoad {
 export interface IndexExpiries {
   /**
    * Removes, as `KeyIndex.forget` does, every key that expired at or before `time`. The index may be
-   * used between two steps.
+   * used between two steps. A step may yield a read, which spares the next one from blocking.
    * @param onForgotten called with each location, and with the key unless that is in
    *   {@link KeyIndex.probe}; the objects are reused
    * @returns the earliest expiry that is left, Infinity for none
@@ -209,7 +202,7 @@ export interface IndexExpiries {
   forget(
     time: number,
     onForgotten: (from: Location, key?: KeyWords) => void,
-  ): Generator<void, number>;
+  ): Generator<Promise<void> | void, number>;
   /** Corrects expiries, in steps. @param onChanged called with each key */
   correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void>;
 }

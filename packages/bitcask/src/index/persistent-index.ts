@@ -7,6 +7,7 @@ import type { LogParts } from "../files/log-parts.js";
 import type { LogProgress } from "../files/manifest-store.js";
 import type { DiskRoom } from "../files/spare-space.js";
 import type { IndexStats } from "../model/stats.js";
+import type { IndexSnapshot } from "./index-snapshot.js";
 import type { KeyInput } from "./keys/key-probe.js";
 import type { Location } from "./location.js";
 
@@ -17,12 +18,18 @@ export interface PersistentIndex {
   readonly replayCounts: PendingCounts | undefined;
   /** Set by the store. Watchers need to know at once whether a put replaces an expired value. */
   isWatched: () => boolean;
+  /** Whether recent reads of the index went to the device. */
+  readonly isSlow: boolean;
   /** Whether finding the key in the probe would wait for a slow disk. */
-  wouldBlock(): boolean;
-  /** Finds the key in the probe, as of the call, without blocking. Only if it would block. */
-  findAsync(): Promise<Location | undefined>;
+  wouldBlock(snapshot?: IndexSnapshot): boolean;
+  /**
+   * Finds the key in the probe, as of the call or the snapshot, without blocking. Only if it would
+   * block. The snapshot may be released meanwhile.
+   */
+  findAsync(snapshot?: IndexSnapshot): Promise<Location | undefined>;
   /** Notes which keys change during a merge step of this size; `undefined` ends that. */
   trackChanges(mergedBytes: number | undefined): void;
+  mayHaveChanged(key: KeyInput): boolean;
   /** Moves a key that a merge found live, unless it may have changed since. Reads nothing. */
   relocateUnchanged(key: KeyInput, to: Location): boolean;
   /** Whether the current runs are those of `manifest`, which changes some microtasks earlier. */

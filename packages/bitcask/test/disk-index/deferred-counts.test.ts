@@ -59,7 +59,9 @@ test.each([0, 2])("the counts survive a crash after %i flushes", async (flushes)
   expect(again.stats()).toMatchObject({ keys: 2000, liveBytes: 2000 * recordBytes + 200 });
   await again.close();
   const { fileSystem, clock } = bench;
-  expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({ index: "sound" });
+  expect(await verify(DIRECTORY, { ports: { fileSystem, clock } })).toMatchObject({
+    index: "sound",
+  });
 });
 
 test("a merge finds the garbage that has not been counted yet", async () => {

@@ -114,13 +114,14 @@ export class ExpirySweep {
     }
   }
 
-  async #runSteps(steps: Generator<void, number>): Promise<number> {
+  async #runSteps(steps: Generator<Promise<void> | void, number>): Promise<number> {
     const { flusher, health } = this.#parts;
     const slices = new WorkSlices(this.#clock);
     while (!this.#isStopped && !health.isPoisoned) {
       const step = steps.next();
       if (step.done === true) return step.value;
-      if (flusher === undefined) await turnOfEventLoop();
+      if (step.value instanceof Promise) await step.value;
+      else if (flusher === undefined) await turnOfEventLoop();
       else await (flusher.isFull() ? flusher.flush() : slices.pause());
     }
     return Number.POSITIVE_INFINITY;

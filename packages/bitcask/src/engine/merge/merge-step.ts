@@ -40,7 +40,7 @@ import {
 import type { RecordVisitor, ScanPauses } from "../../files/record-scanner.js";
 import { createLocation } from "../../index/key-index.js";
 import { KeySlice } from "../../index/keys/key-probe.js";
-import type { Flusher } from "../../index/persistent-index.js";
+import type { Flusher, PersistentIndex } from "../../index/persistent-index.js";
 import { corruption, storeClosed } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
@@ -49,6 +49,7 @@ import type { ChangeFeed } from "../change-feed.js";
 import type { StoreParts } from "../store-parts.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
+import { LookupQueue } from "./lookup-queue.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
 
@@ -164,22 +165,31 @@ export class MergeStep implements ScanPauses {
     this.#outputEnds.push(this.#output.size);
   }
 
-  async #scan(input: DataFile, visit: RecordVisitor, pace?: ScanPauses): Promise<void> {
-    const { files, flusher } = this.#parts;
-    const pauses = flusher === undefined ? pace : this.#withIndexPauses(flusher, pace);
-    const { offset, fault } = await files.scan(input, visit, pauses);
+  /** @param needsLookup whether `visit` will look a key up */
+  async #scan(
+    input: DataFile,
+    visit: RecordVisitor,
+    pace?: ScanPauses,
+    needsLookup: (key: KeySlice) => boolean = () => true,
+  ): Promise<void> {
+    const { files, flusher, keydir } = this.#parts;
+    const queue = flusher && new LookupQueue(keydir, visit, needsLookup);
+    const pauses = queue ? this.#withIndexPauses(flusher, queue, pace) : pace;
+    const { offset, fault } = await files.scan(input, queue?.add ?? visit, pauses);
+    if (queue !== undefined) await queue.drain();
     if (fault === undefined) return;
     const message = `${input.path} is damaged at offset ${offset}: ${fault}`;
     throw corruption(`${message}; it was not merged, nothing was changed`, input.path, offset);
   }
 
   /** Adds pauses for a disk index: when its lookups have taken long, and when it needs a flush. */
-  #withIndexPauses(flusher: Flusher, pace: ScanPauses | undefined): ScanPauses {
+  #withIndexPauses(flusher: Flusher, queue: LookupQueue, pace: ScanPauses | undefined): ScanPauses {
     const slices = new WorkSlices(this.#parts.options.clock);
     let unpaced = 0;
     let limit = pace?.sliceBytes ?? 0;
     const pause = async (bytes: number): Promise<void> => {
       if (this.isAborted()) throw storeClosed();
+      if (queue.isFull) await queue.drain();
       if (flusher.isFull()) await this.#throttle.whileWaiting(() => flusher.flush());
       unpaced += bytes;
       if (pace === undefined || unpaced < limit) return slices.pause();
@@ -282,7 +292,10 @@ export class MergeStep implements ScanPauses {
     const to = createLocation();
     to.fileId = created.id;
     let inputIndex = 0;
-    return this.#scan(created, (header, buffer, at, position) => {
+    const index = this.#parts.keydir.persistent as PersistentIndex;
+    const keepsSizes = (input: DataFile): boolean =>
+      (input.cipher === undefined) === (created.cipher === undefined);
+    const visit: RecordVisitor = (header, buffer, at, position) => {
       if (header.flags & TOMBSTONE) return;
       key.set(buffer, at + header.keyStart, header.keySize);
       to.position = position;
@@ -291,12 +304,18 @@ export class MergeStep implements ScanPauses {
       to.expiresAt = header.expiresAt;
       while (position >= (this.#outputEnds[inputIndex] as number)) inputIndex += 1;
       const input = this.#inputs[inputIndex] as DataFile;
-      const hasSameSize = (input.cipher === undefined) === (created.cipher === undefined);
-      if (hasSameSize && this.#parts.keydir.persistent?.relocateUnchanged(key, to)) {
+      if (keepsSizes(input) && index.relocateUnchanged(key, to)) {
         input.liveBytes -= to.size;
         created.liveBytes += to.size;
       } else this.#moveKey(key, created, to.sequence, position, to.size);
-    });
+    };
+    const keepsAllSizes = this.#inputs.every(keepsSizes);
+    return this.#scan(
+      created,
+      visit,
+      undefined,
+      (key) => !keepsAllSizes || index.mayHaveChanged(key),
+    );
   }
 
   /** Old versions that only snapshots see stay where they are, in files that the snapshots pin. */

@@ -3,6 +3,8 @@ import type { Clock } from "@titan/platform";
 /** A read from the page cache takes a few microseconds, and one from a device much longer. */
 const SLOW_READ_MS = 0.05;
 const SAMPLE_INTERVAL = 32;
+/** A sample blocks, so they become this rare while reads stay slow. */
+const MAX_SAMPLE_INTERVAL = 1024;
 const SAMPLE_WEIGHT = 1 / 8;
 /** From this share of slow reads on, the thread pool saves more time than it costs. */
 const MIN_SLOW_SHARE = 0.3;
@@ -11,6 +13,7 @@ const MIN_SLOW_SHARE = 0.3;
 export class DiskLatency {
   readonly #clock: Clock;
   #untilSample = 0;
+  #interval = SAMPLE_INTERVAL;
   #slowShare = 0;
 
   constructor(clock: Clock) {
@@ -32,7 +35,9 @@ export class DiskLatency {
     const isSlow = this.#clock.monotonicMs() - startedAt > SLOW_READ_MS;
     this.#slowShare += (Number(isSlow) - this.#slowShare) * SAMPLE_WEIGHT;
     // A sample that contradicts the estimate is repeated at once, so few reads block on a cold disk.
-    this.#untilSample = isSlow === this.isSlow ? SAMPLE_INTERVAL : 1;
+    this.#untilSample = isSlow === this.isSlow ? this.#interval : 1;
+    if (!this.isSlow) this.#interval = SAMPLE_INTERVAL;
+    else if (isSlow) this.#interval = Math.min(2 * this.#interval, MAX_SAMPLE_INTERVAL);
     return result;
   }
 }

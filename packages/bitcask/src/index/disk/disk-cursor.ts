@@ -24,7 +24,8 @@ export class DiskCursor implements IndexCursor {
   readonly #index: DiskIndex;
   readonly #snapshot: DiskSnapshot;
   readonly #ownsSnapshot: boolean;
-  readonly #first: RangeEnd | undefined;
+  /** Present if the next move is a seek. Without an end, that goes to the first key of all. */
+  #seek: { readonly to: RangeEnd | undefined } | undefined;
   readonly #last: RangeEnd | undefined;
   readonly #reverse: boolean;
   readonly #time: CursorOptions["time"];
@@ -38,6 +39,9 @@ export class DiskCursor implements IndexCursor {
   #tombstones = 0;
   #spanStart: RunKey | undefined;
   #isDone = false;
+  /** Whether the caller uses `prefetch`, and whether it has done so for the next move. */
+  #prefetches = false;
+  #isPrefetched = false;
   hiddenKeys = 0;
 
   constructor(index: DiskIndex, options: CursorOptions) {
@@ -46,7 +50,7 @@ export class DiskCursor implements IndexCursor {
     this.#index = index;
     this.#snapshot = (options.snapshot as DiskSnapshot | undefined) ?? index.snapshot();
     this.#ownsSnapshot = options.snapshot === undefined;
-    this.#first = reverse ? upper : lower;
+    this.#seek = { to: reverse ? upper : lower };
     this.#last = reverse ? lower : upper;
     this.#reverse = reverse;
     this.#time = options.time;
@@ -74,6 +78,19 @@ export class DiskCursor implements IndexCursor {
     return !this.#isDone && !this.#isAhead;
   }
 
+  prefetch(): Promise<void> | undefined {
+    this.#prefetches = true;
+    const isSettled = this.#isDone || this.#isAhead || this.#isPrefetched || this.#remaining < 1;
+    if (isSettled || !this.#index.isSlow) return undefined;
+    const { runs } = this.#snapshot.layers();
+    const merge = this.#merge as ScanMerge;
+    const tiers = this.#seek === undefined ? merge.tiersToRead() : runs.tiers;
+    if (tiers.length === 0) return undefined;
+    const to = this.#seek ? this.#seek.to : { key: merge.current?.key, inclusive: false };
+    this.#isPrefetched = true;
+    return runs.prefetchSeek(to?.key, to?.inclusive ?? true, this.#reverse, tiers);
+  }
+
   key(): Uint8Array {
     const entry = this.#merge?.current;
     if (entry === undefined) throw new RangeError("the cursor is not positioned on a key");
@@ -92,7 +109,7 @@ export class DiskCursor implements IndexCursor {
     if (this.#ownsSnapshot) this.#snapshot.release();
   }
 
-  /** Goes to the next live key, or stops at a hidden one after a step's work. */
+  /** Goes to the next live key, or stops at a hidden one after a step's work or before a slow read. */
   #advance(changes: number): LayerEntry | undefined {
     this.#merge ??= new ScanMerge(
       this.#snapshot.view(),
@@ -101,15 +118,26 @@ export class DiskCursor implements IndexCursor {
       this.#last,
     );
     const merge = this.#merge;
-    let layer = merge.current === undefined ? merge.seek(this.#first) : merge.next();
+    this.#isPrefetched = false;
+    let layer = this.#move(merge);
     while (layer !== undefined) {
       if (!layer.isTombstone) this.#tombstones = 0;
       this.#isAhead = !layer.isTombstone && !this.#hasExpired(layer);
       if (this.#isAhead || ++this.hiddenKeys % HIDDEN_PER_STEP === 0) break;
       const end = layer.isTombstone ? this.#noteTombstone(layer.key, changes) : undefined;
-      layer = end === undefined ? merge.next() : merge.seek({ key: end, inclusive: true });
+      if (end !== undefined) this.#seek = { to: { key: end, inclusive: true } };
+      const avoidsReads = this.#prefetches && this.#index.isSlow;
+      if (avoidsReads && (end !== undefined || merge.tiersToRead().length > 0)) break;
+      layer = this.#move(merge);
     }
     return layer;
+  }
+
+  #move(merge: ScanMerge): LayerEntry | undefined {
+    const seek = this.#seek;
+    if (seek === undefined) return merge.next();
+    this.#seek = undefined;
+    return merge.seek(seek.to);
   }
 
   #hasExpired(layer: LayerEntry): boolean {

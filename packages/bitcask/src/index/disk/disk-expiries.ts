@@ -43,7 +43,10 @@ export class DiskExpiries implements IndexExpiries {
     yield;
   }
 
-  *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
+  *forget(
+    time: number,
+    onForgotten: (from: Location) => void,
+  ): Generator<Promise<void> | void, number> {
     const index = this.#index;
     const found = createLocation();
     // No real expiry precedes the stored one by more than this.

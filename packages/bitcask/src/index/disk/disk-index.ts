@@ -35,7 +35,7 @@ import { IndexFlusher } from "./index-flusher.js";
 import { indexStats } from "./index-stats.js";
 import { MemoryPool, type PoolMember } from "./memory-pool.js";
 import { Memtable } from "./memtable.js";
-import { PinnedLayers, type Table } from "./pinned-layers.js";
+import { type Layers, PinnedLayers, type Table } from "./pinned-layers.js";
 import { ABSENT, DELETED, FOUND, isRunDamage, type Lookup, UNCACHED } from "./runs/run.js";
 import type { RunFiles } from "./runs/run-files.js";
 import { RunKey } from "./runs/run-key.js";
@@ -180,16 +180,22 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return isFound;
   }
 
-  wouldBlock(): boolean {
-    if (!this.runFiles.isSlow) return false;
-    const { probe } = this;
-    if (this.#active.find(probe) !== 0 || (this.#frozen?.find(probe) ?? 0) !== 0) return false;
-    return this.tree.current.getCached(probe, this.#found) === UNCACHED;
+  get isSlow(): boolean {
+    return this.runFiles.isSlow;
   }
 
-  async findAsync(): Promise<Location | undefined> {
+  wouldBlock(snapshot?: IndexSnapshot): boolean {
+    if (!this.runFiles.isSlow) return false;
+    const { active, epoch, frozen, runs } = this.#layersOf(snapshot);
+    const found = this.#found;
+    if (this.#findIn(active, epoch, found) !== ABSENT) return false;
+    if (frozen !== undefined && this.#findIn(frozen, Infinity, found) !== ABSENT) return false;
+    return runs.getCached(this.probe, found) === UNCACHED;
+  }
+
+  async findAsync(snapshot?: IndexSnapshot): Promise<Location | undefined> {
     const key = new RunKey().copy(this.probe);
-    const runs = this.tree.current.retain();
+    const runs = this.#layersOf(snapshot).runs.retain();
     try {
       await runs.prefetch([key]);
       const location = createLocation();
@@ -274,10 +280,14 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     this.#changedKeys = mergedBytes === undefined ? undefined : new ChangedKeys(mergedBytes);
   }
 
+  mayHaveChanged(key: KeyInput): boolean {
+    this.probe.load(key);
+    return this.#changedKeys?.mayHave(this.probe) !== false;
+  }
+
   relocateUnchanged(key: KeyInput, to: Location): boolean {
     const { probe, active } = this;
-    probe.load(key);
-    if (this.#changedKeys?.mayHave(probe) !== false) return false;
+    if (this.mayHaveChanged(key)) return false;
     active.set(active.find(probe) || active.insert(probe, to), to);
     this.#changes += 1;
     return true;
@@ -376,6 +386,12 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
   #addPinned(bytes: number): void {
     this.#pinnedBytes += bytes;
     this.pool.addPinned(bytes);
+  }
+
+  #layersOf(snapshot: IndexSnapshot | undefined): Layers {
+    if (snapshot !== undefined) return (snapshot as DiskSnapshot).layers();
+    const { active, frozen, changes } = this;
+    return { active, epoch: Infinity, frozen, runs: this.tree.current, changes };
   }
 
   #preloadProbe(): number {

@@ -6,6 +6,8 @@ import type { RangeEnd } from "../key-range.js";
 import { compareKeyWords, type KeyWords } from "../keys/key-words.js";
 import { MemtableCursor } from "./memtable-cursor.js";
 import type { Layers, Table } from "./pinned-layers.js";
+import type { MergeCursor } from "./runs/merge-cursor.js";
+import type { Tier } from "./runs/run.js";
 import { SpilledCursor, SpilledTable } from "./spilled-table.js";
 
 export interface LayerEntry {
@@ -28,6 +30,7 @@ export class LayerMerge {
   /** About how much memory it holds. */
   readonly bytes: number;
   readonly #layers: LayerCursor[] = [];
+  readonly #runs: MergeCursor;
   readonly #last: RangeEnd | undefined;
   readonly #step: 1 | -1;
   /** The layers that have entries left, newest first. */
@@ -39,7 +42,8 @@ export class LayerMerge {
     if (frozen !== undefined) this.#layers.push(cursorOf(frozen, Infinity, reverse));
     const spilled = this.#layers.filter((layer) => layer instanceof SpilledCursor);
     this.bytes = (1 + runs.tiers.length + 2 * spilled.length) * TIER_BYTES;
-    this.#layers.push(runs.cursor({ reverse }));
+    this.#runs = runs.cursor({ reverse });
+    this.#layers.push(this.#runs);
     this.#last = last;
     this.#step = reverse ? -1 : 1;
   }
@@ -58,6 +62,12 @@ export class LayerMerge {
       if (hasKey && !layer.next()) open.splice(index, 1);
       if (layer === current) return this.#select();
     }
+  }
+
+  /** The tiers in which `next` goes to another block. */
+  tiersToRead(): Tier[] {
+    const key = this.#current?.key;
+    return key && compareKeyWords(this.#runs.key, key) === 0 ? this.#runs.tiersToRead() : [];
   }
 
   close(): void {

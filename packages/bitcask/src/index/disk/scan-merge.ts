@@ -9,6 +9,7 @@ import { type LayerEntry, LayerMerge } from "./layer-merge.js";
 import type { MemoryPool } from "./memory-pool.js";
 import { copyLocation } from "./memtable-cursor.js";
 import type { Layers, View } from "./pinned-layers.js";
+import type { Tier } from "./runs/run.js";
 import { RunKey } from "./runs/run-key.js";
 
 /** About sixteen entries with short keys. */
@@ -45,6 +46,12 @@ export class ScanMerge {
       this.seek({ key: (this.current as LayerEntry).key, inclusive: false });
     }
     return this.current;
+  }
+
+  /** The tiers that `next` may have to read. */
+  tiersToRead(): readonly Tier[] {
+    if (this.#merge !== undefined) return this.#merge.tiersToRead();
+    return this.#parked?.hasNext ? [] : (this.#view.layers as Layers).runs.tiers;
   }
 
   /** Lets go of the layers, and keeps the position. */
@@ -118,8 +125,12 @@ class ParkedEntries implements LayerEntry {
     return true;
   }
 
+  get hasNext(): boolean {
+    return this.#at < this.#ahead.length;
+  }
+
   next(): boolean {
-    if (this.#at === this.#ahead.length) return false;
+    if (!this.hasNext) return false;
     const location = this.#location;
     this.isTombstone = this.#take() === 1;
     location.fileId = this.#take();

@@ -109,6 +109,14 @@ export class BlockReader {
     return this;
   }
 
+  get isFirst(): boolean {
+    return this.#at === this.#base + BLOCK_HEADER_BYTES;
+  }
+
+  get isLast(): boolean {
+    return this.#nextAt >= this.#end;
+  }
+
   next(): boolean {
     const at = this.#nextAt;
     if (at >= this.#end) return false;
@@ -128,7 +136,7 @@ export class BlockReader {
   }
 
   previous(): boolean {
-    if (this.#at === this.#base + BLOCK_HEADER_BYTES) return false;
+    if (this.isFirst) return false;
     this.#goBefore(this.#at);
     return true;
   }

@@ -5,7 +5,7 @@ import { type BlockCache, DATA, METADATA } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
 import { readLocation, Tag } from "./entry-value.js";
 import { type MergeInput, MergeQueue } from "./merge-queue.js";
-import { type Run, runIndexFor, type Tier } from "./run.js";
+import { type MissingBlock, type Run, runIndexFor, type Tier } from "./run.js";
 import { RunKey } from "./run-key.js";
 
 export interface MergeCursorOptions {
@@ -17,12 +17,17 @@ export interface MergeCursorOptions {
 /** A long scan caches only its first blocks, so that it does not displace the working set. */
 const CACHED_BLOCKS_PER_SEEK = 8;
 
+/** Ends a move of a cursor that may not read. */
+const NEEDS_READ = new Error("the block is not cached");
+
 /** Walks one tier. It holds copies of its blocks, so it pins nothing in the cache. */
 class TierCursor {
   readonly entry = new BlockReader();
   readonly #index = new BlockReader();
   readonly #directory = new BlockReader();
-  readonly #tier: Tier;
+  readonly tier: Tier;
+  /** Forbids reads, and receives the block that a move lacks. */
+  readonly #missing: MissingBlock | undefined;
   readonly #cache: BlockCache;
   readonly #isReverse: boolean;
   readonly #fillsCache: boolean;
@@ -31,18 +36,20 @@ class TierCursor {
   #runIndex = 0;
   #blocks = 0;
 
-  constructor(tier: Tier, cache: BlockCache, options: MergeCursorOptions) {
-    this.#tier = tier;
+  constructor(tier: Tier, cache: BlockCache, options: MergeCursorOptions, missing?: MissingBlock) {
+    this.tier = tier;
+    this.#missing = missing;
     this.#cache = cache;
     this.#isReverse = options.reverse ?? false;
     this.#fillsCache = options.fillCache ?? true;
   }
 
   seek(key: KeyWords | undefined, isInclusive: boolean): boolean {
-    const last = this.#tier.length - 1;
+    const last = this.tier.length - 1;
     this.#blocks = 0;
     if (key === undefined) return this.#enterRun(this.#isReverse ? last : 0);
-    const index = runIndexFor(this.#tier, key);
+    const index = runIndexFor(this.tier, key, this.#missing);
+    if (index < 0) throw NEEDS_READ;
     if (index > last) return this.#isReverse && this.#enterRun(last);
     this.#enterRun(index, key);
     const order = compareKeyWords(this.entry.key, key);
@@ -58,6 +65,10 @@ class TierCursor {
     return true;
   }
 
+  get isAtEndOfBlock(): boolean {
+    return this.#isReverse ? this.entry.isFirst : this.entry.isLast;
+  }
+
   close(): void {
     this.#cache.returnBuffer(this.#indexCopy);
     this.#cache.returnBuffer(this.#dataCopy);
@@ -70,8 +81,12 @@ class TierCursor {
   }
 
   #enterRun(index: number, key?: KeyWords): boolean {
-    const run = this.#tier[index];
+    const run = this.tier[index];
     if (run === undefined) return false;
+    if (this.#missing !== undefined && !run.isLoaded) {
+      this.#missing.set(run, -1, 0, METADATA);
+      throw NEEDS_READ;
+    }
     this.#runIndex = index;
     this.#position(this.#directory.open(run.tail.directory, 0), key);
     this.#enterIndex(key);
@@ -79,7 +94,8 @@ class TierCursor {
   }
 
   #enterIndex(key?: KeyWords): void {
-    const run = this.#tier[this.#runIndex] as Run;
+    const run = this.tier[this.#runIndex] as Run;
+    if (this.#missing && !run.hasCached(this.#directory, METADATA, this.#missing)) throw NEEDS_READ;
     const copy = run.copyBlock(this.#directory, this.#fillsCache ? METADATA : undefined);
     this.#cache.returnBuffer(this.#indexCopy);
     this.#indexCopy = copy;
@@ -88,7 +104,8 @@ class TierCursor {
   }
 
   #enterData(key?: KeyWords): void {
-    const run = this.#tier[this.#runIndex] as Run;
+    const run = this.tier[this.#runIndex] as Run;
+    if (this.#missing && !run.hasCached(this.#index, DATA, this.#missing)) throw NEEDS_READ;
     const isCached = this.#fillsCache && this.#blocks++ < CACHED_BLOCKS_PER_SEEK;
     const copy = run.copyBlock(this.#index, isCached ? DATA : undefined);
     this.#cache.returnBuffer(this.#dataCopy);
@@ -100,6 +117,26 @@ class TierCursor {
     if (key !== undefined) reader.seek(key);
     else if (this.#isReverse) reader.last();
     else reader.next();
+  }
+}
+
+interface Seek {
+  readonly key: KeyWords | undefined;
+  readonly isInclusive: boolean;
+  readonly reverse: boolean;
+}
+
+/** Whether the cache has all that a seek needs. If not, `missing` is the first block that it lacks. */
+export function canSeek(tier: Tier, cache: BlockCache, seek: Seek, missing: MissingBlock): boolean {
+  const cursor = new TierCursor(tier, cache, seek, missing);
+  try {
+    cursor.seek(seek.key, seek.isInclusive);
+    return true;
+  } catch (error) {
+    if (error === NEEDS_READ) return false;
+    throw error;
+  } finally {
+    cursor.close();
   }
 }
 
@@ -146,6 +183,16 @@ export class MergeCursor {
       throw error;
     }
     return this.#expose();
+  }
+
+  /** The tiers in which `next` goes to another block. */
+  tiersToRead(): Tier[] {
+    const tiers: Tier[] = [];
+    for (const { source, entry } of this.#queue.inputs) {
+      if (compareKeyWords(entry.key, this.key) !== 0) break;
+      if (source.isAtEndOfBlock) tiers.push(source.tier);
+    }
+    return tiers;
   }
 
   /** For a tombstone, only the sequence is set. */

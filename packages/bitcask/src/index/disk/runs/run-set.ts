@@ -1,11 +1,12 @@
 import type { RunLayout } from "../../../files/format/run-format.js";
 import { createLocation, type Location } from "../../key-index.js";
 import { compareKeyWords, type KeyWords } from "../../keys/key-words.js";
-import { pageStart } from "./block-cache.js";
+import { DATA, pageStart } from "./block-cache.js";
 import { BlockReader } from "./block-reader.js";
 import { filterHash, lineMayHold, lineOf } from "./bloom-filter.js";
+import { fetchMissing } from "./cold-blocks.js";
 import { expiryOf, readLocation } from "./entry-value.js";
-import { MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
+import { canSeek, MergeCursor, type MergeCursorOptions } from "./merge-cursor.js";
 import {
   ABSENT,
   type Lookup,
@@ -17,6 +18,7 @@ import {
   UNCACHED,
 } from "./run.js";
 import type { RunFiles } from "./run-files.js";
+import { RunKey } from "./run-key.js";
 import { TierScanner } from "./tier-scanner.js";
 
 /** As {@link RunLayout}. */
@@ -94,7 +96,7 @@ export class RunSet {
 
   /** As `get`, but returns `UNCACHED` instead of reading. */
   getCached(key: KeyWords, out: Location): Lookup {
-    return this.#findCached(key, out, true);
+    return this.#findCached(key, out, this.#missing, true);
   }
 
   /** Reads the blocks that lookups of `keys` need. Never rejects: the lookups report failures. */
@@ -109,6 +111,24 @@ export class RunSet {
     this.release();
   }
 
+  /** As `prefetch`, for a cursor that goes to `key`, or to its first entry, in each of `tiers`. */
+  async prefetchSeek(
+    key: KeyWords | undefined,
+    isInclusive: boolean,
+    reverse: boolean,
+    tiers: readonly Tier[] = this.tiers,
+  ): Promise<void> {
+    const { cache } = this.#files.options;
+    const target = key && new RunKey().copy(key);
+    const fetch = (tier: Tier): Promise<void> =>
+      fetchMissing((missing) =>
+        canSeek(tier, cache, { key: target, isInclusive, reverse }, missing),
+      );
+    this.retain();
+    await Promise.all(tiers.map(fetch));
+    this.release();
+  }
+
   /** The caller retains the set while it uses the cursor. */
   cursor(options: MergeCursorOptions = {}): MergeCursor {
     return new MergeCursor(this.tiers, this.#files.options.cache, options);
@@ -116,12 +136,14 @@ export class RunSet {
 
   /**
    * Visits the entries that expire at or before `time`, including shadowed ones. Reads only the
-   * blocks that have any, one in each step. @returns the earliest expiry that is left
+   * blocks that have any, one in each step. A step may yield a read of a slow disk.
+   * @returns the earliest expiry that is left
    */
-  *due(time: number, visit: ExpiryVisitor): Generator<void, number> {
+  *due(time: number, visit: ExpiryVisitor): Generator<Promise<void> | void, number> {
     for (const run of this.runs) {
       if (run.nextExpiry > time) continue;
-      run.nextExpiry = yield* visitDue(run, run.tail.directory, 2, time, visit);
+      if (this.#files.isSlow && !run.isLoaded) yield run.load().catch(() => undefined);
+      run.nextExpiry = yield* visitDue(this, run, run.tail.directory, 2, time, visit);
     }
     return this.earliestExpiry;
   }
@@ -193,10 +215,10 @@ export class RunSet {
   }
 
   /** An attempt that will be repeated does not count in the statistics. */
-  #findCached(key: KeyWords, out: Location, isCounted: boolean): Lookup {
+  #findCached(key: KeyWords, out: Location, missing: MissingBlock, isCounted: boolean): Lookup {
     const { counters } = this.#files;
     const { filterProbes, filterNegatives, filterFalsePositives, cacheHits } = counters;
-    const result = this.#find(key, out, this.#missing);
+    const result = this.#find(key, out, missing);
     if (isCounted && result !== UNCACHED) return result;
     counters.filterProbes = filterProbes;
     counters.filterNegatives = filterNegatives;
@@ -205,39 +227,31 @@ export class RunSet {
     return result;
   }
 
-  async #prefetchOne(key: KeyWords): Promise<void> {
-    const fetched: { run: Run; offset: number }[] = [];
-    try {
-      while (this.#findCached(key, scratch, false) === UNCACHED) {
-        const run = this.#missing.run as Run;
-        const { offset } = this.#missing;
-        // The cache cannot hold all that this key needs.
-        if (fetched.some((block) => block.run === run && block.offset === offset)) return;
-        fetched.push({ run, offset });
-        await run.fetch(this.#missing);
-      }
-    } catch {
-      // The lookup repeats the read and throws.
-    }
+  #prefetchOne(key: KeyWords): Promise<void> {
+    return fetchMissing((missing) => this.#findCached(key, scratch, missing, false) !== UNCACHED);
   }
 }
 
 /** @param height 0 for a data block @returns the earliest expiry that is left below `block` */
 function* visitDue(
+  set: RunSet,
   run: Run,
   block: DataView,
   height: number,
   time: number,
   visit: ExpiryVisitor,
-): Generator<void, number> {
+): Generator<Promise<void> | void, number> {
   const location = createLocation();
+  // The visitor looks each key up.
+  if (height === 0 && run.files.isSlow) yield set.prefetch(dueKeys(block, time));
   let earliest = Infinity;
   for (const reader = new BlockReader().open(block, 0); reader.next(); ) {
     let expiry = expiryOf(block, reader.valueAt);
     if (expiry === Infinity) continue;
     if (expiry <= time && height > 0) {
+      if (run.files.isSlow) yield fetchMissing((missing) => run.hasCached(reader, DATA, missing));
       const child = run.copyBlock(reader, undefined);
-      expiry = yield* visitDue(run, child.view, height - 1, time, visit);
+      expiry = yield* visitDue(set, run, child.view, height - 1, time, visit);
       run.files.options.cache.returnBuffer(child);
       yield;
     } else if (expiry <= time) {
@@ -248,4 +262,12 @@ function* visitDue(
     earliest = Math.min(earliest, expiry);
   }
   return earliest;
+}
+
+function dueKeys(block: DataView, time: number): RunKey[] {
+  const keys: RunKey[] = [];
+  for (const reader = new BlockReader().open(block, 0); reader.next(); ) {
+    if (expiryOf(block, reader.valueAt) <= time) keys.push(new RunKey().copy(reader.key));
+  }
+  return keys;
 }

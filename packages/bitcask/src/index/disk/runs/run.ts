@@ -147,6 +147,16 @@ export class Run {
     return ABSENT;
   }
 
+  /** Whether `copyBlock` needs no read that the cache could spare it. If not, sets `missing`. */
+  hasCached(pointer: BlockReader, blockClass: BlockClass, missing: MissingBlock): boolean {
+    const offset = pointerOffset(pointer.view, pointer.valueAt);
+    const size = pointerSize(pointer.view, pointer.valueAt);
+    if (!this.isLoaded) missing.set(this, -1, 0, METADATA);
+    else if (size > PAGE_BYTES || this.#cache.find(this.#owner, offset) >= 0) return true;
+    else missing.set(this, offset, size, blockClass);
+    return false;
+  }
+
   /** A private copy of the block that `pointer` is at. @param blockClass none: do not cache it */
   copyBlock(pointer: BlockReader, blockClass: BlockClass | undefined): ByteView {
     // Loading may resize the cache, so it must not happen while a page is being filled.

@@ -1,0 +1,59 @@
+/**
+ * Visits records whose keys are looked up in a disk index. While its disk is slow, records are held
+ * back until the blocks of their keys have been read in the thread pool, several at a time.
+ */
+import type { RecordHeader } from "../../files/format/record-format.js";
+import type { RecordVisitor } from "../../files/record-scanner.js";
+import type { KeyIndex } from "../../index/key-index.js";
+import { KeySlice } from "../../index/keys/key-probe.js";
+
+const MAX_RECORDS = 48;
+const MAX_BYTES = 256 * 1024;
+
+interface HeldRecord {
+  readonly header: RecordHeader;
+  readonly bytes: Buffer;
+  readonly position: number;
+}
+
+export class LookupQueue {
+  readonly #keydir: KeyIndex;
+  readonly #visit: RecordVisitor;
+  readonly #needsLookup: (key: KeySlice) => boolean;
+  readonly #held: HeldRecord[] = [];
+  #bytes = 0;
+
+  constructor(keydir: KeyIndex, visit: RecordVisitor, needsLookup: (key: KeySlice) => boolean) {
+    this.#keydir = keydir;
+    this.#visit = visit;
+    this.#needsLookup = needsLookup;
+  }
+
+  /** If so, `drain` must come before the scan reads on. */
+  get isFull(): boolean {
+    return this.#held.length >= MAX_RECORDS || this.#bytes >= MAX_BYTES;
+  }
+
+  /** Records keep their order. */
+  readonly add: RecordVisitor = (header, buffer, at, position) => {
+    if (this.#held.length === 0 && !this.#keydir.persistent?.isSlow) {
+      this.#visit(header, buffer, at, position);
+      return;
+    }
+    const record = buffer.subarray(at, at + header.recordSize);
+    // The scan pauses after a large record, so its buffer lasts until that is visited.
+    const bytes = record.length >= MAX_BYTES ? record : Buffer.from(record);
+    this.#held.push({ header: { ...header }, bytes, position });
+    this.#bytes += bytes.length;
+  };
+
+  async drain(): Promise<void> {
+    const held = this.#held.splice(0);
+    this.#bytes = 0;
+    const keys = held.map(({ header, bytes }) =>
+      new KeySlice().set(bytes, header.keyStart, header.keySize),
+    );
+    await this.#keydir.prefetch?.(keys.filter(this.#needsLookup));
+    for (const { header, bytes, position } of held) this.#visit(header, bytes, 0, position);
+  }
+}
