@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { DeferredCounts } from "../../src/index/disk/deferred-counts.js";
+import { Memtable } from "../../src/index/disk/memtable.js";
 import { Run } from "../../src/index/disk/runs/run.js";
 import { Bench } from "../behaviour/bench-store.js";
 import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
@@ -26,8 +27,9 @@ test("opening after a crash looks up no key in the runs, and stats() is exact at
   using lookups = vi.spyOn(Run.prototype, "get");
   await using db = await bench.open(OPTIONS);
   expect(lookups).not.toHaveBeenCalled();
+  using counted = vi.spyOn(Memtable.prototype, "markCounted");
   expect(db.stats()).toMatchObject(counts);
-  expect(lookups).toHaveBeenCalledTimes(103);
+  expect(counted).toHaveBeenCalledTimes(103);
 });
 
 test.each(["close", "merge", "flush"])(
