@@ -85,9 +85,18 @@ export class CallLimiter {
 
   /** Gives a slot back, and hands it to the first in line. */
   release(): void {
-    const first = this.#line.next;
-    if (this.#running <= this.#maxRunning && this.#remove(first)) first.grant();
+    if (this.#running <= this.#maxRunning && this.hasWaiting) this.grantFirst();
     else this.#running -= 1;
+  }
+
+  get hasWaiting(): boolean {
+    return this.#waiting > 0;
+  }
+
+  /** Ends the wait of the first in line, with a slot that the caller accounts for. */
+  grantFirst(): void {
+    const first = this.#line.next;
+    if (this.#remove(first)) first.grant();
   }
 
   load(): { readonly running: number; readonly waiting: number } {

@@ -1,6 +1,9 @@
 /**
- * Keeps calls that wait for a failed shard from taking all slots. A quarter of the slots is divided
- * among the shards, and a call takes one of its shard's when the common ones are in use.
+ * Keeps calls that wait for a failed shard from taking all slots. A quarter of the slots is a
+ * reserve, of which each shard may use a share when the common slots are in use.
+ *
+ * Load is never exactly even, so with fixed shares some calls would wait while slots are free, and
+ * frames would get smaller. A shard that answers its calls from the reserve may use two shares.
  */
 import type { GetClusterMapResponse } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
@@ -10,16 +13,30 @@ import { CallLimiter } from "./call-limiter.js";
 
 const RESERVED_SHARE = 0.25;
 
-/** Each slot is given back with `release()` of the limiter that granted it. */
+export interface Slot {
+  /** @param isAnswered whether the call has succeeded */
+  release(isAnswered: boolean): void;
+}
+
+/** One shard's use of the reserve. */
+interface Share extends Slot {
+  /** It has no slots of its own, and only keeps the order of the shard's waiting calls. */
+  readonly line: CallLimiter;
+  held: number;
+  limit: number;
+}
+
 export class CallSlots {
-  readonly #most: number;
+  readonly #max: number;
   readonly #common: CallLimiter;
   #ranges: TokenRanges | undefined;
   /** By shard, and one more for calls without a shard. */
-  #reserves: readonly CallLimiter[] = [];
+  #shares: readonly Share[] = [];
+  /** The slots of the reserve that are not in use. */
+  #free = 0;
 
   constructor(maxRunning: number, maxWaiting: number) {
-    this.#most = maxRunning;
+    this.#max = maxRunning;
     this.#common = new CallLimiter(maxRunning, maxWaiting);
   }
 
@@ -27,29 +44,64 @@ export class CallSlots {
   learn(map: GetClusterMapResponse): void {
     if (this.#ranges !== undefined || map.shards.length < 2) return;
     const length = map.shards.length + 1;
-    const each = Math.floor((RESERVED_SHARE * this.#most) / length);
+    const each = Math.floor((RESERVED_SHARE * this.#max) / length);
     if (each === 0) return;
     this.#ranges = shardRangesOf(map);
-    this.#reserves = Array.from({ length }, () => new CallLimiter(each, Infinity));
-    this.#common.shrink(each * length);
+    this.#shares = Array.from({ length }, () => this.#createShare(each));
+    this.#free = each * length;
+    this.#common.shrink(this.#free);
   }
 
-  tryAcquire(key: Uint8Array | undefined): CallLimiter | undefined {
+  tryAcquire(key: Uint8Array | undefined): Slot | undefined {
     if (this.#common.tryAcquire()) return this.#common;
-    const reserve = this.#reserveOf(key);
-    return reserve?.tryAcquire() === true ? reserve : undefined;
+    const share = this.#free > 0 ? this.#shareOf(key) : undefined;
+    if (share === undefined || share.held >= share.limit) return undefined;
+    this.#take(share);
+    return share;
   }
 
   hasRoom(): boolean {
     return this.#common.hasRoom();
   }
 
-  wait(key: Uint8Array | undefined, scope: CallScope): Promise<CallLimiter> {
-    const reserve = this.#reserveOf(key);
-    return CallLimiter.waitForAny(reserve ? [this.#common, reserve] : [this.#common], scope);
+  wait(key: Uint8Array | undefined, scope: CallScope): Promise<Slot> {
+    const share = this.#shareOf(key);
+    if (share === undefined) return CallLimiter.waitForAny([this.#common], scope);
+    const granted = CallLimiter.waitForAny([this.#common, share.line], scope);
+    return granted.then((line) => (line === share.line ? share : line));
   }
 
-  #reserveOf(key: Uint8Array | undefined): CallLimiter | undefined {
-    return this.#reserves.at((key && this.#ranges?.rangeOf(key)) ?? -1);
+  #shareOf(key: Uint8Array | undefined): Share | undefined {
+    return this.#shares.at((key && this.#ranges?.rangeOf(key)) ?? -1);
+  }
+
+  #createShare(size: number): Share {
+    const release = (isAnswered: boolean): void => {
+      share.limit = isAnswered ? 2 * size : size;
+      share.held -= 1;
+      this.#free += 1;
+      this.#grant();
+    };
+    const share: Share = { line: new CallLimiter(0, Infinity), held: 0, limit: size, release };
+    return share;
+  }
+
+  #take(share: Share): void {
+    share.held += 1;
+    this.#free -= 1;
+  }
+
+  /** Hands free slots to the waiting shards that hold the fewest. All wait in the common line too. */
+  #grant(): void {
+    while (this.#free > 0 && this.#common.hasWaiting) {
+      let next: Share | undefined;
+      for (const share of this.#shares) {
+        const isEligible = share.line.hasWaiting && share.held < share.limit;
+        if (isEligible && share.held < (next?.held ?? Infinity)) next = share;
+      }
+      if (next === undefined) return;
+      this.#take(next);
+      next.line.grantFirst();
+    }
   }
 }

@@ -18,8 +18,7 @@ import { ClusterIdentity, WITHOUT_WAITING } from "../routing/cluster-identity.js
 import { EndpointPool } from "../routing/endpoint-pool.js";
 import { LeaderRoutes } from "../routing/leader-routes.js";
 import { Attempts, type CallContext, type Destination } from "./attempts.js";
-import type { CallLimiter } from "./call-limiter.js";
-import { CallSlots } from "./call-slots.js";
+import { CallSlots, type Slot } from "./call-slots.js";
 import { type InterceptedCall, InterceptorChain, withTraceparent } from "./interceptors.js";
 import { KeyspaceKinds, type KeyspaceRequest, needsConsensus } from "./keyspace-kinds.js";
 import { natureOf, READ, RECOGNISED_WRITE } from "./natures.js";
@@ -173,7 +172,8 @@ export class Caller {
     const attempts = new Attempts(this.context, scope, safely, destination);
     // Quorum calls need no leader, so they must not wait behind the calls that do.
     const slotKey = isQuorum ? undefined : key;
-    let slot: CallLimiter | undefined;
+    let slot: Slot | undefined;
+    let hasFailed = false;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
       slot = this.#slots.tryAcquire(slotKey) ?? (await this.#queue(slotKey, scope, attempts));
@@ -184,9 +184,10 @@ export class Caller {
       if (hedgeAfterMs === undefined) return await sending.send();
       return await sending.sendHedged(hedgeAfterMs, this.context.clock);
     } catch (error) {
+      hasFailed = true;
       return answerOr<M>(scope, error);
     } finally {
-      slot?.release();
+      slot?.release(!hasFailed);
       scope.finish();
     }
   }

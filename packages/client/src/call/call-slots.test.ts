@@ -1,0 +1,69 @@
+import { ChurnSet } from "@titan/platform";
+import type { GetClusterMapResponse } from "@titan/proto";
+import { expect, test } from "vitest";
+import { CallScope, nothing } from "../retry/call-scope.js";
+import { shardRangesOf } from "../routing/leader-routes.js";
+import { CallSlots, type Slot } from "./call-slots.js";
+
+const [LIMIT, SHARDS, SHARE] = [1_024, 16, 15];
+const COMMON = LIMIT - (SHARDS + 1) * SHARE;
+const shards = Array.from({ length: SHARDS }, (_, at) => ({
+  start: at.toString(16).padEnd(16, "0"),
+}));
+const ranges = shardRangesOf({ shards });
+const keys = Array.from({ length: 3 * LIMIT }, (_, at) => Buffer.from(`key-${at}`));
+const keyOf = (shard: number) => keys.find((key) => ranges.rangeOf(key) === shard);
+const clock = { monotonicMs: () => 0, schedule: () => nothing };
+const scope = () => new CallScope(clock, 1_000, undefined, new ChurnSet());
+
+function open(): CallSlots {
+  const slots = new CallSlots(LIMIT, 100);
+  slots.learn({ shards } as GetClusterMapResponse);
+  return slots;
+}
+
+function takeAll(slots: CallSlots, shard: number): Slot[] {
+  const key = keyOf(shard);
+  return Array.from({ length: LIMIT }, () => slots.tryAcquire(key)).filter((slot) => !!slot);
+}
+
+test("as many callers as there are slots do not wait while the shards answer", () => {
+  const slots = open();
+  const round = (first: number) =>
+    keys.slice(first, first + LIMIT).flatMap((key) => slots.tryAcquire(key) ?? []);
+  for (const slot of round(0)) slot.release(true);
+  expect(round(LIMIT)).toHaveLength(LIMIT);
+  expect([keyOf(0), undefined].map((key) => slots.tryAcquire(key))).toEqual([undefined, undefined]);
+});
+
+test("shards that do not answer leave the last one its share", () => {
+  const slots = open();
+  for (let shard = 1; shard < SHARDS; shard += 1) takeAll(slots, shard);
+  expect(takeAll(slots, 0)).toHaveLength(SHARE);
+});
+
+test("a shard has a second share only until one of its calls fails", () => {
+  const slots = open();
+  for (const slot of takeAll(slots, 0)) slot.release(true);
+  const held = takeAll(slots, 0);
+  expect(held).toHaveLength(COMMON + 2 * SHARE);
+  for (const slot of held) slot.release(false);
+  expect(takeAll(slots, 0)).toHaveLength(COMMON + SHARE);
+});
+
+test("a freed slot of the reserve goes to the waiting shard that holds the fewest", async () => {
+  const slots = open();
+  for (let shard = 1; shard < SHARDS; shard += 1) {
+    for (const slot of takeAll(slots, shard)) slot.release(true);
+  }
+  const held = shards.slice(1).map((_, at) => takeAll(slots, at + 1));
+  const granted: number[] = [];
+  const waits = [1, 0].map(async (shard) => {
+    const slot = await slots.wait(keyOf(shard), scope());
+    granted.push(shard);
+    slot.release(true);
+  });
+  held[0]?.at(-1)?.release(true);
+  await Promise.all(waits);
+  expect(granted).toEqual([0, 1]);
+});
