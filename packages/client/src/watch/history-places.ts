@@ -29,9 +29,9 @@ export type WatchPosition = readonly {
 
 interface Place {
   /** Every change up to this revision has been delivered. */
-  readonly revision: number;
+  revision: number;
   /** This many changes of the next revision have been delivered. */
-  readonly changes: number;
+  changes: number;
 }
 
 /**
@@ -108,23 +108,18 @@ export class HistoryPlaces {
 
   /** Notes that every change up to these revisions has been delivered. */
   reach(progress: readonly ShardRevision[]): void {
-    for (const { shard, revision } of progress) {
-      const place = this.#places.get(shard);
-      if (place === undefined || place.revision < revision) {
-        this.#places.set(shard, { revision, changes: 0 });
-      }
-    }
+    for (const { shard, revision } of progress) this.#reach(shard, revision);
   }
 
   /** `change` comes next in its shard, so all revisions before its own are complete. */
   begin({ shard, entry }: Change): void {
-    this.reach([{ shard, revision: (entry?.revision ?? 1) - 1 }]);
+    this.#reach(shard, (entry?.revision ?? 1) - 1);
   }
 
   /** Counts `change` as delivered. */
   finish({ shard }: Change): void {
     const place = this.#places.get(shard);
-    if (place !== undefined) this.#places.set(shard, { ...place, changes: place.changes + 1 });
+    if (place !== undefined) place.changes += 1;
   }
 
   /** Moves past one change of a frame, and past its revision if the frame shows that it is over. */
@@ -137,7 +132,17 @@ export class HistoryPlaces {
 
   /** Returns the changes that a stream from this position will send again. */
   repeats(): Repeats {
-    return new Repeats(new Map(this.#places));
+    const unfinished = [...this.#places].filter(([, { changes }]) => changes > 0);
+    return new Repeats(new Map(unfinished.map(([shard, place]) => [shard, { ...place }])));
+  }
+
+  #reach(shard: number, revision: number): void {
+    const place = this.#places.get(shard);
+    if (place === undefined) this.#places.set(shard, { revision, changes: 0 });
+    else if (place.revision < revision) {
+      place.revision = revision;
+      place.changes = 0;
+    }
   }
 }
 
@@ -149,15 +154,17 @@ export class Repeats {
     this.#places = places;
   }
 
-  /** Must be called once for each change, in the order of arrival. */
-  has({ shard, entry }: Change): boolean {
+  /** The changes that are no repeats. Must be called once for each frame, in the order of arrival. */
+  without(changes: readonly Change[]): readonly Change[] {
+    return this.#places.size === 0 ? changes : changes.filter((change) => !this.#has(change));
+  }
+
+  #has({ shard, entry }: Change): boolean {
     const place = this.#places.get(shard);
-    if (place === undefined || place.changes === 0) return false;
-    if (entry?.revision !== place.revision + 1) {
-      this.#places.delete(shard);
-      return false;
-    }
-    this.#places.set(shard, { ...place, changes: place.changes - 1 });
-    return true;
+    if (place === undefined) return false;
+    const isRepeat = entry?.revision === place.revision + 1;
+    if (isRepeat) place.changes -= 1;
+    if (!isRepeat || place.changes === 0) this.#places.delete(shard);
+    return isRepeat;
   }
 }

@@ -1,7 +1,7 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
 import { guardListener, type OptionNames, onAbort } from "@titan/platform";
-import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
+import { type Change, ChangeKind, type ShardRevision, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import type { Caller } from "../call/caller.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../errors.js";
@@ -227,8 +227,10 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
       for await (const { changes, progress, keyspace, cluster } of groups) {
         taken.keyspace = keyspace;
         taken.cluster = cluster;
-        for (const [at, change] of changes.entries()) {
-          await Promise.resolve();
+        for (let at = 0; at < changes.length; at += 1) {
+          const change = changes[at] as Change;
+          // The first change has waited for its group.
+          if (at > 0) await Promise.resolve();
           const event = this.#deliver(change, passing(change, changes[at + 1], progress));
           if (event !== undefined) yield event;
           this.#finishEvent();
@@ -308,7 +310,10 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     const { key, value, revision } = entry;
     try {
       if (type !== "put") return { type, shard, key: codec.key(key), revision };
-      return { type, shard, ...(keysOnly ? codec.keyEntry(entry) : codec.entry(entry)) };
+      if (keysOnly) return { type, shard, ...codec.keyEntry(entry) };
+      // A spread would take longer than decoding.
+      const put = { type, shard, key: codec.key(key), value: codec.decode(value, key), revision };
+      return entry.ttlMs === undefined ? put : { ...put, ttlMs: entry.ttlMs };
     } catch (error) {
       if (onError === undefined || !isClientError(error)) throw error;
       guardListener("onError of a watch", onError)(error, { type, shard, key, value, revision });
@@ -317,9 +322,13 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   }
 }
 
-function passing(...frame: Parameters<HistoryPlaces["pass"]>): Advance {
+function passing(
+  change: Change,
+  following: Change | undefined,
+  progress: readonly ShardRevision[],
+): Advance {
   return (places) => {
-    places?.pass(...frame);
+    places?.pass(change, following, progress);
     return places;
   };
 }

@@ -10,8 +10,9 @@ import type { Caller } from "../call/caller.js";
 import { tracedStream } from "../call/interceptors.js";
 import { READ } from "../call/natures.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
-import { type CallScope, nothing } from "../retry/call-scope.js";
-import type { HistoryPlaces } from "./history-places.js";
+import { type CallScope, nothing, takesScopes } from "../retry/call-scope.js";
+import type { Route } from "../routing/endpoint-pool.js";
+import type { HistoryPlaces, Repeats } from "./history-places.js";
 
 /** One frame of a watch: changes in order within each shard, or only progress. */
 export interface ChangeGroup {
@@ -164,11 +165,30 @@ class WatchRun {
     try {
       for (;;) {
         let failure: ClientError | undefined;
+        const stream = new WatchAttempt(this.#caller, this.#startQueue, this.#bounds);
+        // Each further generator or async function in this loop would add to every event's cost.
         try {
-          yield* this.#stream();
+          const repeats = await this.#open(stream);
+          for (;;) {
+            let result: IteratorResult<WatchResponse>;
+            try {
+              result = await stream.next();
+            } catch (error) {
+              await stream.recover(error);
+              break;
+            }
+            stream.heard();
+            if (result.done === true) break;
+            const group = this.#groupOf(result.value, repeats);
+            if (group === undefined) continue;
+            yield group;
+            this.#heardAtMs = clock.monotonicMs();
+          }
         } catch (error) {
           if (!isTransient(error)) throw error;
           failure = error;
+        } finally {
+          stream.close();
         }
         if (clock.monotonicMs() - this.#heardAtMs >= this.#bounds.giveUpAfterMs) {
           throw (
@@ -187,90 +207,132 @@ class WatchRun {
     }
   }
 
-  /** Yields the frames of one stream, and returns when another stream should follow. */
-  async *#stream(): AsyncGenerator<ChangeGroup, void> {
-    const { silenceMs, signal } = this.#bounds;
-    const { context } = this.#caller;
-    const scope = this.#caller.openScope({ timeoutMs: silenceMs, signal });
-    const attempts = new Attempts(context, scope, READ, { maxAttempts: TRIES });
-    let frames: AsyncIterator<WatchResponse> | undefined;
-    let isStarting = false;
-    const endTurn = (): void => {
-      if (isStarting) this.#startQueue.turns.release();
-      isStarting = false;
-    };
-    try {
-      await this.#turn(scope, attempts);
-      isStarting = true;
-      const route = await attempts.route();
-      const { revisions: from, keyspace: keyspaceNumber } = this.#places;
-      const request = { ...this.#request, from, keyspaceNumber };
-      const repeats = this.#places.repeats();
-      let hasLeft = false;
-      scope.onSlow = () => {
-        hasLeft ||= attempts.isOnUnfitNode;
-        if (hasLeft) scope.close();
-      };
-      frames = route.connection.watch(request, scope.signal)[Symbol.asyncIterator]();
-      for (;;) {
-        scope.arm();
-        let result: IteratorResult<WatchResponse>;
-        try {
-          result = await scope.race(frames.next());
-        } catch (error) {
-          if (hasLeft) return;
-          if (scope.end?.kind === "timeout") {
-            route.link.broke(route.connection, `no response for ${silenceMs} ms on a watch`);
-          }
-          // Recovering may wait, and the stream is already gone.
-          if (scope.end === undefined) this.#bounds.onBreak?.();
-          await attempts.recover(error, route);
-          return;
-        }
-        // The reader's time does not count as silence of the server.
-        scope.disarm();
-        route.link.heard();
-        if (result.done === true) return;
-        this.#heardAtMs = context.clock.monotonicMs();
-        this.#startQueue.heardAtMs = this.#heardAtMs;
-        endTurn();
-        this.#failures = 0;
-        const { changes, progress, compacted, keyspaceNumber: keyspace, clusterId } = result.value;
-        if (compacted !== undefined) throw compactedError(compacted.oldest);
-        this.#places.cluster ??= clusterId;
-        const { cluster } = this.#places;
-        if (clusterId !== undefined && clusterId !== cluster) throw compactedError(progress);
-        const fresh = changes.filter((change) => !repeats.has(change));
-        for (const change of fresh) {
-          this.#places.begin(change);
-          this.#places.finish(change);
-        }
-        this.#places.reach(progress);
-        if (!isDefault(request.keyspace)) this.#places.keyspace ??= keyspace;
-        if (fresh.length === 0 && changes.length > 0) continue;
-        yield { changes: fresh, progress, keyspace: this.#places.keyspace, cluster };
-        this.#heardAtMs = context.clock.monotonicMs();
+  /** @returns the changes that the stream will send again */
+  async #open(stream: WatchAttempt): Promise<Repeats> {
+    if (!stream.tryTurn()) {
+      try {
+        await stream.waitForTurn();
+      } finally {
+        // Nodes that answer the others are not silent.
+        this.#heardAtMs = Math.max(this.#heardAtMs, this.#startQueue.heardAtMs);
       }
-    } finally {
-      endTurn();
-      // Closing the scope cancels the stream.
-      scope.close();
-      scope.finish();
-      frames?.return?.().catch(nothing);
     }
+    const { revisions: from, keyspace: keyspaceNumber } = this.#places;
+    await stream.open({ ...this.#request, from, keyspaceNumber });
+    return this.#places.repeats();
   }
 
-  /** Waits for this watch's turn to open a stream. */
-  async #turn(scope: CallScope, attempts: Attempts): Promise<void> {
-    if (this.#startQueue.turns.tryAcquire()) return;
-    try {
-      await this.#startQueue.turns.wait(scope.signal);
-    } catch {
-      throw attempts.ended("queued");
-    } finally {
-      // Nodes that answer the others are not silent.
-      this.#heardAtMs = Math.max(this.#heardAtMs, this.#startQueue.heardAtMs);
+  /** Moves the position past a frame. @returns undefined if all its changes were delivered before */
+  #groupOf(frame: WatchResponse, repeats: Repeats): ChangeGroup | undefined {
+    const places = this.#places;
+    this.#heardAtMs = this.#caller.context.clock.monotonicMs();
+    this.#startQueue.heardAtMs = this.#heardAtMs;
+    this.#failures = 0;
+    const { changes, progress, compacted, keyspaceNumber, clusterId } = frame;
+    if (compacted !== undefined) throw compactedError(compacted.oldest);
+    places.cluster ??= clusterId;
+    const { cluster } = places;
+    if (clusterId !== undefined && clusterId !== cluster) throw compactedError(progress);
+    const fresh = repeats.without(changes);
+    for (const change of fresh) {
+      places.begin(change);
+      places.finish(change);
     }
+    places.reach(progress);
+    if (!isDefault(this.#request.keyspace)) places.keyspace ??= keyspaceNumber;
+    if (fresh.length === 0 && changes.length > 0) return undefined;
+    return { changes: fresh, progress, keyspace: places.keyspace, cluster };
+  }
+}
+
+/** One stream of a watch, from its wait for a turn until it is closed. */
+class WatchAttempt {
+  readonly #turns: CallLimiter;
+  readonly #bounds: WatchBounds;
+  readonly #scope: CallScope;
+  readonly #attempts: Attempts;
+  #open: { readonly route: Route; readonly frames: AsyncIterator<WatchResponse> } | undefined;
+  #hasTurn = false;
+  #hasLeft = false;
+
+  constructor(caller: Caller, { turns }: StartQueue, bounds: WatchBounds) {
+    this.#turns = turns;
+    this.#bounds = bounds;
+    this.#scope = caller.openScope({ timeoutMs: bounds.silenceMs, signal: bounds.signal });
+    this.#attempts = new Attempts(caller.context, this.#scope, READ, { maxAttempts: TRIES });
+  }
+
+  tryTurn(): boolean {
+    this.#hasTurn = this.#turns.tryAcquire();
+    return this.#hasTurn;
+  }
+
+  async waitForTurn(): Promise<void> {
+    try {
+      await this.#turns.wait(this.#scope.signal);
+    } catch {
+      throw this.#attempts.ended("queued");
+    }
+    this.#hasTurn = true;
+  }
+
+  async open(request: WatchRequest): Promise<void> {
+    const scope = this.#scope;
+    const route = await this.#attempts.route();
+    scope.onSlow = () => {
+      this.#hasLeft ||= this.#attempts.isOnUnfitNode;
+      if (this.#hasLeft) scope.close();
+    };
+    const frames = route.connection.watch(request, scope.signal)[Symbol.asyncIterator]();
+    this.#open = { route, frames };
+  }
+
+  /** Its result goes to `heard`, and its failure to `recover`. */
+  next(): Promise<IteratorResult<WatchResponse>> {
+    const { route, frames } = this.#opened;
+    const scope = this.#scope;
+    if (scope.end !== undefined) return Promise.reject(scope.end);
+    scope.arm();
+    // This package's own connections fail as soon as the signal fires.
+    return takesScopes(route.connection) ? frames.next() : scope.race(frames.next());
+  }
+
+  heard(): void {
+    // The reader's time does not count as silence of the server.
+    this.#scope.disarm();
+    this.#opened.route.link.heard();
+    this.#endTurn();
+  }
+
+  /** Resolves when another stream should follow. */
+  async recover(error: unknown): Promise<void> {
+    if (this.#hasLeft) return;
+    const { route } = this.#opened;
+    const { end } = this.#scope;
+    if (end?.kind === "timeout") {
+      route.link.broke(route.connection, `no response for ${this.#bounds.silenceMs} ms on a watch`);
+    }
+    // Recovering may wait, and the stream is already gone.
+    if (end === undefined) this.#bounds.onBreak?.();
+    await this.#attempts.recover(error, route);
+  }
+
+  close(): void {
+    this.#endTurn();
+    // Closing the scope cancels the stream.
+    this.#scope.close();
+    this.#scope.finish();
+    this.#open?.frames.return?.().catch(nothing);
+  }
+
+  get #opened() {
+    if (this.#open === undefined) throw new Error("assertion: a stream is opened first");
+    return this.#open;
+  }
+
+  #endTurn(): void {
+    if (this.#hasTurn) this.#turns.release();
+    this.#hasTurn = false;
   }
 }
 

@@ -83,7 +83,8 @@ export class ShardFollower implements FeedMember {
     this.#at = this.#held.progress;
     this.#held = undefined;
     this.#memory?.resize(0);
-    this.#wake();
+    // A member of a feed has nothing to do until it leaves.
+    if (this.#feed === undefined) this.#wake();
   }
 
   /** Reads until `signal` fires, or the history is gone. @throws what is no failure of the shard */
