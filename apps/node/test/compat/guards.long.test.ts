@@ -1,0 +1,174 @@
+/** Access rules, TLS, quotas and mixed modes on the services of the compatibility modes. */
+
+import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { credentials } from "@grpc/grpc-js";
+import { TestAuthority } from "@titan/testkit";
+import { expect, test } from "vitest";
+import {
+  consecutiveAddresses,
+  dial,
+  patiently,
+  startProcess,
+  temporaryDirectory,
+  titanClient,
+  until,
+} from "./rig.js";
+
+const BUF = join(
+  dirname(createRequire(import.meta.url).resolve("@bufbuild/buf/package.json")),
+  "bin/buf",
+);
+const ROOT_TOKEN = "a-root-token-for-this-test-only-0123456789";
+const [UNAUTHENTICATED, DENIED] = [{ code: 16 }, { code: 7 }];
+const value = Buffer.from("v");
+
+const MODES = [
+  { mode: "titan-kv", service: "kvstore.KeyValueStore", keyspace: "default", admin: [] },
+  {
+    mode: "kvstore",
+    service: "kvstore.KVStore",
+    keyspace: "kvstore",
+    admin: ["Membership/GetMembership", "Membership/GetRing", "Membership/Health"],
+  },
+  {
+    mode: "distkv",
+    service: "distkv.DistKV",
+    keyspace: "distkv",
+    admin: ["AddNode", "RemoveNode", "Rebalance", "GetClusterStatus"].map(
+      (name) => `AdminService/${name}`,
+    ),
+  },
+];
+
+test.each(MODES)(
+  "$mode obeys TLS, access rules and quotas",
+  async ({ mode, service, keyspace, admin }) => {
+    const directory = temporaryDirectory();
+    const [address = "", raft = ""] = await consecutiveAddresses();
+    const files = await (await TestAuthority.create(directory)).node();
+    writeFileSync(join(directory, "token"), ROOT_TOKEN, { mode: 0o600 });
+    const args = [
+      ...["--compat", mode, "-grpc-addr", address, "-raft-addr", raft, "-bootstrap"],
+      ...[
+        "-tls-enabled=true",
+        "-tls-cert-file",
+        files.tlsCertFile,
+        "-tls-key-file",
+        files.tlsKeyFile,
+      ],
+      ...["-data-dir", join(directory, "data"), "-root-token-file", join(directory, "token")],
+    ];
+    await startProcess({ args }).listening();
+    const root = titanClient({
+      endpoints: [address],
+      token: ROOT_TOKEN,
+      tls: { caFile: files.tlsCaFile },
+    });
+    await root.access.grantRole("app", [
+      { permission: "write", prefix: "app/", keyspace },
+      { permission: "read", prefix: "app/read", keyspace },
+    ]);
+    await root.access.createUser("app", { roles: ["app"] });
+    const { token } = await root.access.createToken("app");
+    const security = credentials.createSsl(readFileSync(files.tlsCaFile));
+    const secure = address.replace("127.0.0.1", "localhost");
+    const stranger = patiently(await dial(secure, service, { security }));
+    const app = patiently(await dial(secure, service, { security, token }));
+    const [put = "", get = "", remove = ""] = ["Put", "Get", "Delete"].map(
+      (name) => `${service.split(".")[1]}/${name}`,
+    );
+
+    for (const method of [put, get, remove, ...admin])
+      await expect(stranger(method, { key: "app/read" })).rejects.toMatchObject(UNAUTHENTICATED);
+    for (const method of [put, get, remove])
+      await expect(app(method, { key: "other" })).rejects.toMatchObject(DENIED);
+    await app(put, { key: "app/secret", value });
+    await expect(app(get, { key: "app/secret" })).rejects.toMatchObject(DENIED);
+    if (mode === "distkv") {
+      await expect(app("AdminService/Rebalance")).rejects.toMatchObject(DENIED);
+      await expect(app("AdminService/RemoveNode", { node_address: address })).rejects.toMatchObject(
+        DENIED,
+      );
+      const items = ["app/batch", "other"].map((key) => ({ key, value }));
+      await expect(stranger("DistKV/BatchPut", { items })).rejects.toMatchObject(UNAUTHENTICATED);
+      expect(await app("DistKV/BatchPut", { items })).toMatchObject({ failed_keys: ["other"] });
+    }
+
+    // An independent implementation reads the descriptors, and plaintext is refused.
+    const curl = (...words: string[]) =>
+      promisify(execFile)(process.execPath, [
+        BUF,
+        "curl",
+        "--protocol=grpc",
+        "-H",
+        `authorization: Bearer ${token}`,
+        "-d",
+        '{"key":"app/read"}',
+        ...words,
+      ]);
+    await curl("--cacert", files.tlsCaFile, `https://${secure}/${service}/Put`);
+    expect(await root.keyspace(keyspace).get("app/read")).toBe("");
+    await expect(
+      curl("--http2-prior-knowledge", `http://${address}/${service}/Get`),
+    ).rejects.toThrow(/TLS/);
+
+    await root.admin.quotas.set(keyspace, { maxKeys: 1 });
+    let count = 0;
+    const refusal = await until("the quota to apply", async () => {
+      const response = await app(put, { key: `app/${(count += 1)}`, value });
+      return response["error"] || response["error_message"] || undefined;
+    });
+    expect(refusal).toContain("quota");
+    expect(await root.keyspace(keyspace).get(`app/${count}`)).toBeUndefined();
+  },
+  600_000,
+);
+
+test("nodes in different modes form one cluster, keep their keys apart and say so", async () => {
+  const directory = temporaryDirectory();
+  const [one = "", other = ""] = await consecutiveAddresses();
+  const start = (...args: string[]) =>
+    startProcess({ args: [...args, "-data-dir", join(directory, args[1] ?? "")] });
+  await start("--compat", "kvstore", "-listen", one).listening();
+  const kvstore = patiently(await dial(one, "kvstore.KVStore"));
+  await kvstore("KVStore/Put", { key: "k", value });
+  const second = start("--compat", "distkv", "-address", other, "-seed-nodes", one);
+  await second.listening();
+  await until("the warning", async () => second.output.includes("Modes do not share keys"));
+  const distkv = patiently(await dial(other, "distkv.DistKV"));
+  expect(await distkv("DistKV/Get", { key: "k" })).toMatchObject({ found: false });
+  await distkv("DistKV/Put", { key: "k", value: Buffer.from("other") });
+  expect((await kvstore("KVStore/Get", { key: "k" }))["value"].value).toEqual(value);
+}, 600_000);
+
+test("a call waits for a starting cluster, and a write needs only its own W", async () => {
+  const directory = temporaryDirectory();
+  const addresses = (await consecutiveAddresses()).slice(0, 2);
+  const peers = addresses.map((address, at) => `n${at}=${address}`).join(",");
+  const start = (at: number) =>
+    startProcess({
+      args: [
+        "--compat=kvstore",
+        `--node-id=n${at}`,
+        `--listen=${addresses[at]}`,
+        `--peers=${peers}`,
+      ],
+      env: { TITAN_DATA_DIR: join(directory, String(at)), TITAN_REQUEST_TIMEOUT: "5m" },
+    });
+  start(0);
+  const call = await dial(addresses[0] ?? "", "kvstore.KVStore");
+  expect(await call("Membership/Health")).toMatchObject({ status: "DOWN" });
+  const early = call("Membership/GetMembership");
+  const second = start(1);
+  expect((await early)["members"]).toHaveLength(2);
+  await second.listening();
+  await second.kill();
+  await expect(call("KVStore/Put", { key: "k", value })).rejects.toMatchObject({ code: 14 });
+  const put = await patiently(call)("KVStore/Put", { key: "k", value, consistency_w: 1 });
+  expect(put).toMatchObject({ status: "SUCCESS" });
+  await expect(call("KVStore/Get", { key: "k" })).rejects.toMatchObject({ code: 14 });
+}, 600_000);
