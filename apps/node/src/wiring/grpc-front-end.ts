@@ -348,6 +348,7 @@ function admissionOf(settings: Settings, { clock }: StorePorts, budgets: CallBud
   return new Admission({
     concurrentRequests: settings.maxConcurrentRequests,
     concurrentScans: settings.maxConcurrentScans,
+    concurrentWatches: callPlanOf(memoryPlanOf(settings)).watches,
     requestBytes: memoryPlanOf(settings).requestBytes,
     clientRequests: settings.maxClientRequests,
     clientWatches: settings.maxClientWatches,
