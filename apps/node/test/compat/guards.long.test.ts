@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { credentials } from "@grpc/grpc-js";
+import { Client, credentials } from "@grpc/grpc-js";
 import { TestAuthority } from "@titan/testkit";
 import { expect, test } from "vitest";
 import {
@@ -112,9 +112,13 @@ test.each(MODES)(
       ]);
     await curl("--cacert", files.tlsCaFile, `https://${secure}/${service}/Put`);
     expect(await root.keyspace(keyspace).get("app/read")).toBe("");
-    await expect(
-      curl("--http2-prior-knowledge", `http://${address}/${service}/Get`),
-    ).rejects.toThrow(/TLS/);
+    const plain = new Client(address, credentials.createInsecure());
+    const same = (bytes: Buffer): Buffer => bytes;
+    const failure = await new Promise((resolve) => {
+      plain.makeUnaryRequest(`/${service}/Get`, same, same, Buffer.alloc(0), resolve);
+    });
+    plain.close();
+    expect(failure).toMatchObject({ ...UNAUTHENTICATED, details: expect.stringContaining("TLS") });
 
     await root.admin.quotas.set(keyspace, { maxKeys: 1 });
     let count = 0;
