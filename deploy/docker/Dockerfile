@@ -25,9 +25,9 @@ COPY --from=files / /usr/local/lib/titan/
 # A new volume inherits the mode of /data, so any user can write to it.
 RUN ln -s ../lib/titan/node_modules/@titan/node/bin/titan-node.js /usr/local/bin/titan-node \
   && ln -s ../lib/titan/node_modules/@titan/cli/bin/titan.js /usr/local/bin/titan \
+  && for name in server client; do install -m 0755 /dev/null /distkv-$name; done \
   && printf '#!/bin/sh\nexec /usr/local/lib/titan/entrypoint.sh --compat distkv "$@"\n' >/distkv-server \
   && printf '#!/bin/sh\nexec titan --compat distkv "$@"\n' >/distkv-client \
-  && chmod 0755 /distkv-server /distkv-client \
   && install -d -o 1000 -g 1000 -m 0777 /data
 # Kubernetes can verify runAsNonRoot only for a numeric user.
 USER 1000:1000
