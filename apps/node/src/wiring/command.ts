@@ -158,8 +158,8 @@ async function serve(
   });
   const deps = { ports, logger, signal: stop.signal };
   try {
-    const waits = isContainer(io.environment) || input.mode?.variables.includes("WAIT_FOR");
-    if (waits && !settings.autoJoin) {
+    const modeWaits = input.mode?.variables.includes("WAIT_FOR") && io.environment["WAIT_FOR"];
+    if ((isContainer(io.environment) || modeWaits) && !settings.autoJoin) {
       const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
       if (code !== undefined) return code;
     }

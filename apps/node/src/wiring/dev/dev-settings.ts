@@ -2,6 +2,7 @@
 
 import { type SettingName, variableOf } from "../../model/settings/settings.js";
 import { CONFIG_VARIABLE, CONTAINER_VARIABLE, readVariable } from "../config/environment.js";
+import { selectMode } from "../config/foreign-settings.js";
 import { type Config, configInput, loadConfig } from "../config/load-config.js";
 import { ConfigError, type Environment } from "../config/sources.js";
 
@@ -37,7 +38,9 @@ export function ignoredVariableWarnings(environment: Environment): string[] {
 
 /** The settings that a node would load. @throws ConfigError */
 export function loadNodeConfig(args: readonly string[], environment: Environment): Config {
-  const command = loadConfig(configInput(args, sharedEnvironment(environment)));
+  // The nodes apply a mode themselves, and take only Titan's own flags from here.
+  const { rest } = selectMode(args, environment);
+  const command = loadConfig(configInput(rest, sharedEnvironment(environment)));
   if (command.type === "serve") return command;
   throw new ConfigError(`titan-node dev does not support --${command.type}`);
 }
