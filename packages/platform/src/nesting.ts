@@ -25,9 +25,9 @@ export function runCallback<T>(
   attempt: { close(hasReturned: boolean): void },
 ): Promise<Settled<T>> {
   const run: Run = { owner };
-  const outer = ancestors.getStore()?.filter((one) => one.owner !== undefined) ?? [];
+  const outer = ancestors.getStore()?.filter((one) => one.owner !== undefined);
   runs += 1;
-  return ancestors.run([...outer, run], async () => {
+  return ancestors.run(outer === undefined ? [run] : [...outer, run], async () => {
     try {
       const value = await callback();
       attempt.close(true);

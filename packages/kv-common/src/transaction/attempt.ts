@@ -43,7 +43,6 @@ const RANGE_OPTIONS: OptionNames<TransactionRange> = {
 };
 /** A loop over `tx` may never let the deadline's timer run, so the clock is read this often. */
 const CALLS_PER_CHECK = 64;
-const ASCII = /^[ -~]*$/;
 
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
   readonly backend: TransactionBackend<Read>;
@@ -150,12 +149,12 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     const missing: Uint8Array[] = [];
     const names: string[] = [];
     // Writes are looked up now, so that a later put does not change this read.
-    const sources: { name: string; write: BufferedWrite | undefined }[] = [];
+    const sources: (string | BufferedWrite)[] = [];
     for (const key of keys as readonly Key[]) {
       const bytes = this.#keyBytes(key);
       const name = nameOfGiven(key, bytes);
       const write = this.#writes.get(name);
-      sources.push({ name, write });
+      sources.push(write ?? name);
       if (this.#reads.has(name) || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
       missing.push(bytes);
       names.push(name);
@@ -165,22 +164,23 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
       if (turn !== undefined) await turn;
       const found = await (names.length > 0 ? owner.backend.read(missing, owner, names) : []);
-      names.forEach((name, index) => {
+      for (let index = 0; index < names.length; index++) {
+        const name = names[index] as string;
         // Of two overlapping reads of a key, the first result counts for both.
-        if (this.#reads.has(name)) return;
+        if (this.#reads.has(name)) continue;
         this.#count(found[index] as Read);
         this.#reads.set(name, found[index] as Read);
-      });
+      }
     } catch (error) {
       throw this.#fail(error);
     }
-    return pick(
-      sources.map(({ name, write }) => {
-        const read = this.#reads.get(name);
-        return write === undefined ? (read as Read) : afterWrite(write, read);
-      }),
-    );
+    return pick(sources.map(this.#resolve));
   }
+
+  readonly #resolve = (source: string | BufferedWrite): KeyRead => {
+    if (typeof source === "string") return this.#reads.get(source) as Read;
+    return source.keepTtl ? afterWrite(source, this.#reads.get(toLatin1(source.key))) : source;
+  };
 
   #entries(
     coding: TransactionCoding<V, K, W>,
@@ -292,7 +292,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
 
   #keyBytes(key: Key): Uint8Array {
     const read = typeof key === "string" ? this.#reads.get(key) : undefined;
-    if (read !== undefined && ASCII.test(key as string)) return read.key;
+    if (read !== undefined && isAscii(read.key)) return read.key;
     const bytes = this.#owner.coding.encodeKey(key);
     return bytes === key ? copyOf(bytes) : bytes;
   }
@@ -334,6 +334,12 @@ function expiryAfter(old: BufferedWrite | undefined, given: Expiry): Expiry {
 /** An ASCII string is its own name. */
 function nameOfGiven(key: Key, bytes: Uint8Array): string {
   return typeof key === "string" && key.length === bytes.length ? key : toLatin1(bytes);
+}
+
+function isAscii(bytes: Uint8Array): boolean {
+  let seen = 0;
+  for (const byte of bytes) seen |= byte;
+  return seen < 0x80;
 }
 
 export function checkPositive(value: number | undefined, name: string): void {

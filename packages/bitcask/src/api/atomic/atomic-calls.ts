@@ -7,7 +7,7 @@ import {
   type TransactionRunner,
   takeDecodable,
 } from "@titan/kv-common";
-import { ChurnSet, checkOptions, type OptionNames } from "@titan/platform";
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import type { Store } from "../../engine/store.js";
 import { type Coding, decodeEntry } from "../../model/coding.js";
@@ -252,7 +252,8 @@ export class Changes {
   /** @internal */
   readonly store: Store;
   /** Calls of several steps that are under way. Closing the store waits for them. */
-  readonly #running = new ChurnSet<Promise<unknown>>();
+  #running = 0;
+  #onIdle: (() => void) | undefined;
   readonly #admit: (access: Access) => void;
   /** Made on first use, so that a store without atomic changes pays nothing for them. */
   #parts: Parts | undefined;
@@ -282,26 +283,29 @@ export class Changes {
     return this.#parts;
   }
 
-  /** Ends the waiting of takes. @returns the calls that closing has to wait for */
+  /** Ends the waiting of takes. Called once. @returns what closing has to wait for */
   stop(): Iterable<Promise<unknown>> {
     this.#parts?.takes.waiting.stop();
-    return this.#running.values();
+    if (this.#running === 0) return [];
+    const idle = new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+    return [idle];
   }
 
   /** @internal Admits and runs a call of several steps. */
   async run<T>(call: (parts: Parts) => Promise<T>, access?: Access): Promise<T> {
     const parts = this.begin(access);
-    const { size } = this.#running;
-    if (size >= this.store.options.maxQueuedWrites) {
-      const message = `${size} changes are in flight (maxQueuedWrites); await earlier ones`;
+    if (this.#running >= this.store.options.maxQueuedWrites) {
+      const message = `${this.#running} changes are in flight (maxQueuedWrites); await earlier ones`;
       throw notApplied("BITCASK_OVERLOADED", message);
     }
     const work = call(parts);
-    this.#running.add(work);
+    this.#running += 1;
     try {
       return await work;
     } finally {
-      this.#running.delete(work);
+      if (--this.#running === 0) this.#onIdle?.();
     }
   }
 }

@@ -228,7 +228,7 @@ class QueuedWrites {
     records.readHeader(offset, this.#header);
     const { flags, keyStart, keySize, valueSize } = this.#header;
     const start = offset + keyStart + keySize;
-    const stored = new Uint8Array(records.viewOf(start, valueSize));
+    const stored = records.copyOf(start, valueSize);
     if (!(flags & COMPRESSED)) return stored;
     const value = this.#unpacker.unpack(stored, { file: "the write queue", offset });
     if (typeof value !== "string") return value;
@@ -238,7 +238,11 @@ class QueuedWrites {
   /** @param isApplied whether the writes are visible already, so that only observers need them */
   #index(cohort: WriteCohort, records: RecordBuffer, isApplied = false): void {
     const header = this.#header;
-    const known = this.#indexed.get(cohort) ?? { end: cohort.start, writes: [] };
+    let known = this.#indexed.get(cohort);
+    if (known === undefined) {
+      known = { end: cohort.start, writes: [] };
+      this.#indexed.set(cohort, known);
+    }
     for (let offset = known.end; offset < cohort.end; offset += header.recordSize) {
       records.readHeader(offset, header);
       if (header.flags & CONTROL) continue;
@@ -254,7 +258,6 @@ class QueuedWrites {
       else this.#sortedPuts?.set(keyText, keyText);
     }
     known.end = cohort.end;
-    this.#indexed.set(cohort, known);
   }
 
   #forget(cohort: WriteCohort, applied: RecordBuffer | undefined): void {

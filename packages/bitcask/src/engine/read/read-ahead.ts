@@ -8,7 +8,7 @@ import type { FileHandle } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import type { Location } from "../../index/key-index.js";
 
-const MIN_WINDOW_BYTES = 2048;
+const MIN_WINDOW_BYTES = 4096;
 const MAX_WINDOW_BYTES = 32 * 1024;
 /** For larger records, the extra copy costs about as much as the system call. */
 const MAX_RECORD_BYTES = 4096;

@@ -51,35 +51,36 @@ function toIteratorResult<T>(row: T | typeof END): IteratorResult<T> {
   return row === END ? { done: true, value: undefined } : { done: false, value: row };
 }
 
-function returnThis<T>(this: T): T {
-  return this;
-}
+// These are classes, because a literal with a symbol key is built by a slow path. Their calls are
+// fields, so that they work without their `this`.
 
-export function walkAsync<W extends Steps, T>(
-  walk: W,
-  toResult: ToResult<W, T>,
-): AsyncIterableIterator<T> {
-  return {
-    next() {
+export class AsyncScan<W extends Steps, T> implements AsyncIterableIterator<T> {
+  readonly next: () => Promise<IteratorResult<T>>;
+  readonly return: () => Promise<IteratorResult<T>>;
+
+  constructor(walk: W, toResult: ToResult<W, T>) {
+    this.next = () => {
       const row = takeRow(walk, toResult);
-      return row instanceof Promise
-        ? row.then(toIteratorResult)
-        : Promise.resolve(toIteratorResult(row));
-    },
-    return() {
+      if (row instanceof Promise) return row.then(toIteratorResult);
+      return Promise.resolve(toIteratorResult(row));
+    };
+    this.return = () => {
       walk.end();
       return Promise.resolve({ done: true, value: undefined });
-    },
-    [Symbol.asyncIterator]: returnThis<AsyncIterableIterator<T>>,
-  };
+    };
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
 }
 
-export function walkSync<W extends Steps, T>(
-  walk: W,
-  toResult: (walk: W) => T,
-): IterableIterator<T> {
-  return {
-    next() {
+export class SyncScan<W extends Steps, T> implements IterableIterator<T> {
+  readonly next: () => IteratorResult<T>;
+  readonly return: () => IteratorResult<T>;
+
+  constructor(walk: W, toResult: (walk: W) => T) {
+    this.next = () => {
       try {
         const row = walk.step(toResult);
         walk.endIfLast();
@@ -88,13 +89,16 @@ export function walkSync<W extends Steps, T>(
         walk.end();
         throw error;
       }
-    },
-    return() {
+    };
+    this.return = () => {
       walk.end();
       return { done: true, value: undefined };
-    },
-    [Symbol.iterator]: returnThis<IterableIterator<T>>,
-  };
+    };
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
 }
 
 /**

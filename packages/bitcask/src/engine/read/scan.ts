@@ -20,7 +20,7 @@ import { SCAN_OPTIONS } from "../call-arguments.js";
 import type { StoreParts } from "../store-parts.js";
 import { ScanHistory } from "./read-ahead.js";
 import { isLostValue, type RecordReader } from "./record-reader.js";
-import { DecodedScan, END, walkAsync, walkSync } from "./scan-iterators.js";
+import { AsyncScan, DecodedScan, END, SyncScan } from "./scan-iterators.js";
 
 const NO_KEY = new Uint8Array(0);
 const ROWS_PER_STEP = 32;
@@ -62,11 +62,11 @@ export class Scans {
   }
 
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
-    return walkAsync(this.#walk(options, true), toEntry);
+    return new AsyncScan(this.#walk(options, true), toEntry);
   }
 
   values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return walkAsync(this.#walk(options, true), (walk) => walk.readSoon());
+    return new AsyncScan(this.#walk(options, true), (walk) => walk.readSoon());
   }
 
   /** The rows as `decode` converts them. With "keys", their values are empty. */
@@ -80,12 +80,12 @@ export class Scans {
   }
 
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return walkAsync(this.#walk(options, false), ({ key }) => key);
+    return new AsyncScan(this.#walk(options, false), ({ key }) => key);
   }
 
   /** Entries with their sequence numbers, and their expiries in the store's time. */
   records(options: ScanOptions, hasValues: boolean): AsyncIterableIterator<ScannedRecord> {
-    return walkAsync<Walk, ScannedRecord>(this.#walk(options, hasValues), async (row) => {
+    return new AsyncScan<Walk, ScannedRecord>(this.#walk(options, hasValues), async (row) => {
       const { key, location } = row;
       const { sequence, expiresAt } = location;
       const value = hasValues ? await row.readSoon() : undefined;
@@ -94,11 +94,11 @@ export class Scans {
   }
 
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
-    return walkSync(this.#walk(options, true), toEntrySync);
+    return new SyncScan(this.#walk(options, true), toEntrySync);
   }
 
   keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
-    return walkSync(this.#walk(options, false), ({ key }) => key);
+    return new SyncScan(this.#walk(options, false), ({ key }) => key);
   }
 
   #walk(options: ScanOptions = {}, hasValues: boolean): Walk {
@@ -295,25 +295,42 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
   if (reverse !== undefined && typeof reverse !== "boolean") {
     throw new TypeError("reverse must be a boolean");
   }
-  const range: { -readonly [Bound in BoundName]?: Uint8Array } & { reverse: boolean } = {
+  const gt = toBound(options.gt, "gt");
+  const gte = toBound(options.gte, "gte");
+  const lt = toBound(options.lt, "lt");
+  const lte = toBound(options.lte, "lte");
+  const prefix = toBound(options.prefix, "prefix");
+  if (isTooLong(prefix)) return undefined;
+  // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
+  return {
+    gt: tighter(gt, isTooLong(gte) ? gte : undefined, 1),
+    gte: isTooLong(gte) ? undefined : gte,
+    lt: isTooLong(lt) ? undefined : lt,
+    lte: tighter(lte, isTooLong(lt) ? lt : undefined, -1),
+    prefix,
     reverse: reverse ?? false,
   };
-  for (const name of BOUND_NAMES) {
-    const given = options[name];
-    if (given === undefined) continue;
-    const bytes = toBytes(given, name);
-    const isReachable = bytes.length <= MAX_KEY_BYTES;
-    if (!isReachable && name === "prefix") return undefined;
-    // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
-    const side = isReachable ? name : name.startsWith("g") ? "gt" : "lte";
-    const cut = isReachable ? bytes : bytes.subarray(0, MAX_KEY_BYTES);
-    // The caller's bytes are copied, because they may change before the first step.
-    const bound = bytes === given ? new Uint8Array(cut) : cut;
-    const other = range[side];
-    const direction = side.startsWith("g") ? 1 : -1;
-    if (other === undefined || Buffer.compare(bound, other) * direction > 0) range[side] = bound;
-  }
-  return range;
+}
+
+/** The caller's bytes are copied, because they may change before the first step. */
+function toBound(given: Uint8Array | string | undefined, name: BoundName): Uint8Array | undefined {
+  if (given === undefined) return undefined;
+  const bytes = toBytes(given, name);
+  return bytes === given ? new Uint8Array(bytes) : bytes;
+}
+
+function isTooLong(bound: Uint8Array | undefined): boolean {
+  return bound !== undefined && bound.length > MAX_KEY_BYTES;
+}
+
+/** The narrower bound, cut to the length of a key; `direction` is 1 for lower bounds. */
+function tighter(
+  a: Uint8Array | undefined,
+  b: Uint8Array | undefined,
+  direction: 1 | -1,
+): Uint8Array | undefined {
+  const bound = a && b && Buffer.compare(b, a) * direction > 0 ? b : (a ?? b);
+  return isTooLong(bound) ? bound?.subarray(0, MAX_KEY_BYTES) : bound;
 }
 
 function toLimit({ limit }: ScanOptions): number {

@@ -128,6 +128,14 @@ export class RecordBuffer {
     return new Uint8Array(this.#memory.buffer, this.#memory.byteOffset + from, size);
   }
 
+  copyOf(from: number, size: number): Uint8Array {
+    if (size > SHORT_STRING) return new Uint8Array(this.viewOf(from, size));
+    const { bytes } = this.#memory;
+    const copy = new Uint8Array(size);
+    for (let at = 0; at < size; at++) copy[at] = bytes[from + at] as number;
+    return copy;
+  }
+
   /** Decodes the header of the sealed record at `at`. */
   readHeader(at: number, out: RecordHeader): void {
     decodeRecordHeader(this.#memory, at, out);
