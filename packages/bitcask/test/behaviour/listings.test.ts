@@ -14,7 +14,7 @@ async function filled(count: number, options: Parameters<Bench["open"]>[0] = {})
   const handle = await bench.fileSystem.open(bench.path("probe"), "read");
   const handles = Object.getPrototypeOf(handle) as typeof handle;
   vi.restoreAllMocks();
-  const { readSync } = handles;
+  const readSync = Reflect.get(handles, "readSync");
   return { db, readSync, reads: vi.spyOn(handles, "readSync") };
 }
 
@@ -95,4 +95,14 @@ test("overlapping calls of a typed scan are answered in order, and an error ends
   expect(await take(typed.entries())).toEqual(["k0000", "k0001", "error", undefined]);
   const skipping = typed.entries({ onError: () => {} });
   expect(await take(skipping)).toEqual(["k0000", "k0001", "k0003", undefined]);
+});
+
+test("a typed scan waits for a promise that its codec returns", async () => {
+  const { db } = await filled(2);
+  const values = {
+    name: "later",
+    encode: () => new Uint8Array(0),
+    decode: (bytes: Uint8Array) => Promise.resolve(bytes.length),
+  };
+  expect(await collect(db.view({ values }).values())).toEqual([7, 7]);
 });

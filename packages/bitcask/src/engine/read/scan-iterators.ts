@@ -149,15 +149,22 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
   }
 
   /** @returns `undefined` for a row that is skipped */
-  #toResult(row: Row | typeof END): IteratorResult<T> | Promise<never> | undefined {
+  #toResult(row: Row | typeof END): IteratorResult<T> | Promise<IteratorResult<T>> | undefined {
     if (row === END) return { done: true, value: undefined };
     try {
       const value = this.#decode(row);
-      return value === SKIPPED ? undefined : { done: false, value };
+      if (value === SKIPPED) return undefined;
+      if (!(value instanceof Promise)) return { done: false, value };
+      // Like `yield`, it waits for a promise that a codec returns.
+      return (value as Promise<T>).then(toIteratorResult, (error: unknown) => this.#fail(error));
     } catch (error) {
-      this.#walk.end();
-      return rejection(error);
+      return this.#fail(error);
     }
+  }
+
+  #fail(error: unknown): Promise<never> {
+    this.#walk.end();
+    return rejection(error);
   }
 
   #wait<R>(answer: Promise<R>): Promise<R> {
@@ -166,7 +173,8 @@ export class DecodedScan<W extends Steps, Row, T> implements AsyncIterableIterat
     };
     const waiting = answer.then(forget, forget);
     this.#waiting = waiting;
-    return answer.then();
+    // A promise of its own, so that a rejection which the caller ignores is still reported.
+    return answer.then((result) => result);
   }
 }
 
