@@ -25,6 +25,14 @@ const BACKUPS_IN_MEMORY: Plugin = {
     ),
 };
 
+/** With the real credit, the simulation's few small changes would never make a watch wait. */
+const SMALL_WATCH_CREDIT = {
+  name: "small watch credit",
+  file: "packages/client/src/transport/watch-stream.ts",
+  before: "const CREDIT_BYTES = 128 * 1024;",
+  after: "const CREDIT_BYTES = 128;",
+};
+
 async function bundle(name: string, options: BuildOptions): Promise<string> {
   const outfile = join(SCRATCH, `${name}.cjs`);
   await build({
@@ -48,7 +56,11 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
     stdin: { contents: readFileSync(ENTRY, "utf8") + INTERNALS, resolveDir: SIM },
     tsconfig: join(SIM, "tsconfig.sources.json"),
     packages: "external",
-    plugins: [BACKUPS_IN_MEMORY, ...(bug === undefined ? [] : [planting(bug)])],
+    plugins: [
+      BACKUPS_IN_MEMORY,
+      planting(SMALL_WATCH_CREDIT),
+      ...(bug === undefined ? [] : [planting(bug)]),
+    ],
   });
 }
 
@@ -66,7 +78,7 @@ export async function bundleFirstRelease(): Promise<string> {
   });
 }
 
-function planting(bug: PlantedBug): Plugin {
+function planting(bug: Pick<PlantedBug, "name" | "file" | "before" | "after">): Plugin {
   const path = join(ROOT, bug.file);
   const contents = plant(bug.name, bug, readFileSync(path, "utf8"));
   const filter = new RegExp(`${bug.file.replaceAll("/", ".")}$`);

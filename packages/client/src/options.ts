@@ -62,8 +62,8 @@ export interface ClientOptions<
   readonly maxMessageBytes?: number | undefined;
   /**
    * Sends the calls of one turn of the event loop together over one stream, which is several times
-   * as fast. Turn it off for proxies that do not carry long streams. It is also off if
-   * `maxMessageBytes` is below 8 MiB. @default true
+   * as fast, and carries all watches on another. Turn it off for proxies that do not carry long
+   * streams. It is also off if `maxMessageBytes` is below 8 MiB. @default true
    */
   readonly pipelining?: boolean | undefined;
   /**

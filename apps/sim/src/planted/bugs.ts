@@ -279,6 +279,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     needs: ["watches", "all stop", "reset connections"],
   },
   {
+    name: "watch-without-credit-loses-frames",
+    part: "watches",
+    file: "apps/node/src/services/rpc/multiplexed-watch.ts",
+    before: "if (this.#frame === undefined) this.#poll();",
+    after: "this.#poll();",
+    needs: ["watches"],
+  },
+  {
     name: "expiry-is-not-told-to-watches",
     part: "watches",
     file: "apps/node/src/shard/state/shard-state.ts",

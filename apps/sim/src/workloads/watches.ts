@@ -5,6 +5,8 @@ import type { SimClient } from "../cluster/sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const CATCH_UP_WITHIN_MS = 60_000;
+/** One watch for each, all of one client and so on one stream: how often its reader pauses. */
+const PAUSE_CHANCES = [0, 0, 0.3];
 
 /** An acknowledged change. */
 interface Change {
@@ -30,14 +32,16 @@ async function eventually(
 /** One unbroken history, read by watches that each go on where the last one was left. */
 class Follower {
   readonly #client: SimClient;
+  readonly #pauseChance: number;
   readonly #values = new Map<string, string>();
   readonly #revisions = new Map<number, number>();
   #position: WatchPosition = [];
   #begunMs = Infinity;
   #isCompacted = false;
 
-  constructor(client: SimClient) {
+  constructor(client: SimClient, pauseChance: number) {
     this.#client = client;
+    this.#pauseChance = pauseChance;
   }
 
   /** @returns true if the history is gone, false once the client is closed */
@@ -82,6 +86,7 @@ class Follower {
       for await (const event of watch) {
         this.#take(event);
         if (event.type !== "progress" && dice.chance(0.05)) return;
+        if (dice.chance(this.#pauseChance)) await this.#client.sleep(dice.between(0, 300));
       }
     } finally {
       this.#position = watch.position;
@@ -113,10 +118,12 @@ export const watches: Workload = (cluster) => {
   const refused: string[] = [];
   const followers: Follower[] = [];
   const watcher = cluster.world.dice.pick(cluster.clients);
-  watcher.process.post(async () => {
+  const latest = new Map<number, Follower>();
+  const keepFollowing = async (lane: number, pauseChance: number): Promise<void> => {
     for (;;) {
-      const follower = new Follower(watcher);
+      const follower = new Follower(watcher, pauseChance);
       followers.push(follower);
+      latest.set(lane, follower);
       if (!(await follower.follow())) return;
       cluster.count("watches compacted");
       // The history is far from full, and survives everything but crashes and disk errors.
@@ -125,7 +132,10 @@ export const watches: Workload = (cluster) => {
         watcher.fail("watches complete", "the history was lost although no node crashed");
       }
     }
-  });
+  };
+  for (const [lane, chance] of PAUSE_CHANCES.entries()) {
+    watcher.process.post(() => keepFollowing(lane, chance));
+  }
   for (const client of cluster.clients) {
     client.repeat(async () => {
       const { dice, nowMs: beganMs } = client;
@@ -144,7 +154,8 @@ export const watches: Workload = (cluster) => {
   }
   return (judge) =>
     eventually(judge, "watches complete", async () => {
-      if (watcher.process.isAlive && !followers.at(-1)?.hasBegun) return "the watch did not start";
+      const haveBegun = PAUSE_CHANCES.every((_, lane) => latest.get(lane)?.hasBegun);
+      if (watcher.process.isAlive && !haveBegun) return "a watch did not start";
       const phantom = refused.find((value) => followers.some((one) => one.wasTold(value)));
       if (phantom !== undefined)
         return `${watcher.name} received ${phantom}, which was not applied`;
