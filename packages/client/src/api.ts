@@ -9,6 +9,7 @@ import type {
   ValuesOption,
 } from "@titan/kv-common";
 import type { AccessAdmin } from "./admin/access-admin.js";
+import type { AlterAdmin } from "./admin/alter-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";
 import type { KeyLocation } from "./admin/key-location.js";
@@ -250,6 +251,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** Administers nodes, leaders, the balancer and keyspaces. */
   readonly admin: ClusterAdmin;
+
+  /** Changes the replication factor and the settings of keyspaces. */
+  readonly alter: AlterAdmin;
 
   /** Asks any node for its status, or the one at `endpoint`, which must be one of the client's. */
   status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;

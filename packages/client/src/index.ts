@@ -30,6 +30,7 @@ export type {
   UserInfo,
   UserOptions,
 } from "./admin/access-admin.js";
+export type { AlterAdmin, AlterOptions, KeyspaceChanges } from "./admin/alter-admin.js";
 export type {
   ClusterAdmin,
   CreateKeyspaceOptions,

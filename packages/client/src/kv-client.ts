@@ -14,6 +14,7 @@ import {
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
 import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
+import type { AlterAdmin } from "./admin/alter-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
 import { type KeyLocation, locateKey } from "./admin/key-location.js";
@@ -116,6 +117,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   readonly logs: LogAdmin;
   readonly access: AccessAdmin;
   readonly admin: ClusterAdmin;
+  readonly alter: AlterAdmin;
   readonly quotas: QuotaAdmin;
   private readonly shared: View<V, K>;
   private readonly codec: MessageCodec<V, K>;
@@ -131,6 +133,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     this.logs = shared.logs;
     this.access = new CallingAccessAdmin(shared.caller, keyspace);
     this.admin = shared.admin;
+    this.alter = shared.alter;
     this.quotas = shared.quotas;
     this.codec = codec;
   }

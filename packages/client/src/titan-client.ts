@@ -1,6 +1,7 @@
 /** Puts a client together from its options and ports. */
 
 import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/kv-common";
+import { createAlterAdmin } from "./admin/alter-admin.js";
 import { createClusterAdmin } from "./admin/cluster-admin.js";
 import { createLogAdmin } from "./admin/log-admin.js";
 import { createQuotaAdmin } from "./admin/quota-admin.js";
@@ -75,6 +76,7 @@ function share(options: ResolvedOptions, given: Partial<ClientPorts>): Shared {
     updater: new Updater(caller),
     watcher: new Watcher(caller),
     admin: createClusterAdmin(caller),
+    alter: createAlterAdmin(caller),
     logs: createLogAdmin(caller),
     quotas: createQuotaAdmin(caller),
   };

@@ -1,3 +1,4 @@
+import type { AlterAdmin } from "./admin/alter-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
@@ -12,6 +13,7 @@ import type { Watcher } from "./watch/watcher.js";
 /** State shared by a client and its views. */
 export interface Shared {
   readonly admin: ClusterAdmin;
+  readonly alter: AlterAdmin;
   readonly logs: LogAdmin;
   readonly quotas: QuotaAdmin;
   readonly caller: Caller;

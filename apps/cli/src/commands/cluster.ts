@@ -63,7 +63,7 @@ export function registerCluster(program: CliCommand): void {
     });
 }
 
-async function clusterOf({ client, call }: CommandContext): Promise<ClusterStatus> {
+export async function clusterOf({ client, call }: CommandContext): Promise<ClusterStatus> {
   const { cluster, endpoint } = await client.status(undefined, call);
   if (cluster !== undefined) return cluster;
   throw new UsageError(

@@ -1,13 +1,15 @@
-/** Commands that list, create and drop keyspaces, and that show and change their quotas. */
+/** Commands that list, create, alter and drop keyspaces, and that show and change their quotas. */
 
-import type { KeyspaceInfo, QuorumSettings, QuotaInfo } from "@titan/client";
+import type { KeyspaceChanges, KeyspaceInfo, QuorumSettings, QuotaInfo } from "@titan/client";
 import { Argument } from "commander";
 import { UsageError } from "../errors.js";
 import { formatCount, formatSize, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
-import type { CliCommand, Work } from "../parse/command.js";
+import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { MAX_REPLICAS } from "../parse/consistency.js";
-import { parseCount, parseSize } from "../quantities.js";
+import { parseCount, parseDuration, parseSize } from "../quantities.js";
+
+const ORDERS = ["create", "alter", "drop"];
 
 export function registerKeyspaces(program: CliCommand): void {
   program
@@ -19,60 +21,95 @@ export function registerKeyspaces(program: CliCommand): void {
       const keyspaces = await client.admin.listKeyspaces(call);
       await print.answer({ keyspaces }, (colors) => keyspacesText(keyspaces, colors));
     });
-  const summary = "create a keyspace, or drop one with all its keys";
   program
-    .define("keyspace", "<create|drop> <name> [options]", summary)
+    .define("keyspace", "<create|alter|drop> <name>", "create, change or drop a keyspace")
     .description(
-      "Creates a keyspace, or permanently drops one with all its keys. Select one with --keyspace <name>.",
+      "Creates a keyspace, changes its default TTL, R or W, or permanently drops it with all its " +
+        "keys. Select one with --keyspace <name>.",
     )
-    .choiceArgument("<order>", "the action", ["create", "drop"], "keyspace")
+    .addArgument(new Argument("<order>", "the action").choices(ORDERS).argParser(parseOrder))
     .argument("<name>", "1 to 64 of a-z, 0-9, - and _, beginning with a letter")
-    .durationOption(
+    .option(
       "--default-ttl <duration>",
-      "create: time to live of values written without one (default: no expiry)",
+      "time to live of values written without one, or 'none' (create: none)",
+      (text) => (text === "none" ? text : parseDuration(text, "--default-ttl")),
     )
     .option("--quorum", "create: a quorum keyspace, which needs no leader but is not linearizable")
-    .countOption(
+    .option(
       "--r <count>",
-      "with --quorum: replicas per read (default: a majority)",
-      MAX_REPLICAS,
+      "quorum keyspace: replicas per read, or 'majority' (create: majority)",
+      (text) => parseLevel(text, "--r"),
     )
-    .countOption(
+    .option(
       "--w <count>",
-      "with --quorum: replicas per write (default: a majority)",
-      MAX_REPLICAS,
+      "quorum keyspace: replicas per write, or 'majority' (create: majority)",
+      (text) => parseLevel(text, "--w"),
     )
     .option("--sloppy", "with --quorum: other nodes stand in for unreachable replicas")
     .option("--saved-rules", "with --quorum: a node that is cut off uses its saved access rules")
+    .option("--force", "alter: accept an R with which reads can miss earlier writes for a while")
     .run(async (context, order: string, keyspace: string, flags: KeyspaceFlags) => {
+      if (order === "alter") return alter(context, keyspace, flags);
       const { client, call, print } = context;
       const quorum = toQuorumSettings(flags);
+      if (flags.force) throw new UsageError("--force applies only to alter");
       if (order === "create") {
-        await client.admin.createKeyspace(keyspace, {
-          ...call,
-          defaultTtlMs: flags.defaultTtl,
-          quorum,
-        });
+        const defaultTtlMs = numberIn(flags.defaultTtl);
+        await client.admin.createKeyspace(keyspace, { ...call, defaultTtlMs, quorum });
         return print.done(`Created keyspace '${keyspace}'`, { keyspace, created: true });
       }
       if (flags.defaultTtl !== undefined)
-        throw new UsageError("--default-ttl applies only to create");
+        throw new UsageError("--default-ttl applies only to create and alter");
       if (quorum) throw new UsageError("--quorum applies only to create");
       await client.admin.dropKeyspace(keyspace, call);
       await print.done(`Dropped keyspace '${keyspace}'`, { keyspace, dropped: true });
     });
 }
 
-interface KeyspaceFlags extends QuorumSettings {
-  readonly defaultTtl?: number;
+interface KeyspaceFlags extends Omit<QuorumSettings, "r" | "w">, Pick<KeyspaceChanges, "r" | "w"> {
+  readonly defaultTtl?: number | "none";
   readonly quorum?: true;
+  readonly force?: true;
+}
+
+function parseOrder(text: string): string {
+  if (ORDERS.includes(text)) return text;
+  throw new UsageError(`keyspace takes create or drop, or alter to change one, not '${text}'`);
+}
+
+function parseLevel(text: string, name: string): number | "majority" {
+  return text === "majority" ? text : parseCount(text, name, MAX_REPLICAS);
+}
+
+/** The words stand for the defaults of a new keyspace. */
+function numberIn(value: number | string | undefined): number | undefined {
+  return typeof value === "number" ? value : undefined;
+}
+
+async function alter(
+  { client, call, print }: CommandContext,
+  keyspace: string,
+  { defaultTtl, r, w, force, quorum, sloppy, savedRules }: KeyspaceFlags,
+): Ending {
+  if (quorum ?? sloppy ?? savedRules) {
+    throw new UsageError("--quorum, --sloppy and --saved-rules apply only to create");
+  }
+  if (keyspace === "") throw new UsageError("the name of the keyspace is empty");
+  if ((defaultTtl ?? r ?? w) === undefined) {
+    throw new UsageError("keyspace alter needs --default-ttl, --r or --w");
+  }
+  const defaultTtlMs = defaultTtl === "none" ? null : defaultTtl;
+  await client.alter.keyspace(keyspace, { defaultTtlMs, r, w }, { ...call, force });
+  await print.done(`Altered keyspace '${keyspace}'`, { keyspace, altered: true });
 }
 
 function toQuorumSettings(flags: KeyspaceFlags): QuorumSettings | undefined {
   const { quorum, r, w, sloppy, savedRules } = flags;
-  if (quorum) return { r, w, sloppy, savedRules };
+  if (quorum) return { r: numberIn(r), w: numberIn(w), sloppy, savedRules };
   if ((r ?? w ?? sloppy ?? savedRules) === undefined) return undefined;
-  throw new UsageError("--r, --w, --sloppy and --saved-rules apply only to create --quorum");
+  throw new UsageError(
+    "--r, --w, --sloppy and --saved-rules apply only to create --quorum, and --r and --w to alter",
+  );
 }
 
 /** The kind is shown only if there are both kinds. */

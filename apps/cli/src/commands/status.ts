@@ -18,6 +18,7 @@ import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
+import { pendingShards } from "./replication.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;
 
@@ -270,10 +271,13 @@ function nodesText({ nodes }: ClusterStatus): string {
   ].join("; ");
 }
 
-function shardsText({ shards, replicationFactor }: ClusterStatus): string {
+function shardsText(cluster: ClusterStatus): string {
+  const { shards, replicationFactor } = cluster;
   const orphans = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard);
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
+  const pending = pendingShards(cluster);
+  if (pending > 0) parts.push(`${pending} yet to gain or lose replicas`);
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return parts.join("; ");

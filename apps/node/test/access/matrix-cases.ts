@@ -118,6 +118,12 @@ export const CASES: {
     { request: { name: "unborn" }, allowed: [...ADMINS, "owner"] },
     { request: { name: "other" }, allowed: ADMINS },
   ],
+  alterKeyspace: [
+    { request: { name: "app" }, allowed: [...ADMINS, "owner"] },
+    { request: { name: "other" }, allowed: ADMINS },
+    { request: { name: "" }, allowed: ADMINS },
+  ],
+  setReplicationFactor: [{ request: { replicationFactor: 9 }, allowed: ADMINS }],
   leave: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],
   setBalancer: ADMIN,
   transferLeader: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],

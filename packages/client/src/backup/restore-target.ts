@@ -31,6 +31,7 @@ interface Support {
 }
 
 export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
+const DEFAULT_KEYSPACE = "default";
 const CHECKPOINT_KEY = "checkpoint";
 const MAX_KEYSPACES = 1024;
 
@@ -83,7 +84,11 @@ export class RestoreTarget {
         await this.#checkEmpty(name, quorum && level);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
-      if (!isResumed && this.#plan.prefix.length === 0) throw mismatch(`${difference}: drop it`);
+      if (!isResumed && this.#plan.prefix.length === 0) {
+        // It cannot be dropped, so `createKeyspaces` alters it.
+        if (name === DEFAULT_KEYSPACE) continue;
+        throw mismatch(`${difference}: drop it`);
+      }
       this.warnings.push(`${difference}, and keeps it`);
     }
     for (const saved of this.#plan.keyspaces) {
@@ -105,12 +110,22 @@ export class RestoreTarget {
   async createKeyspaces(): Promise<void> {
     const own = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
+    const isResumed = keyspaces.some(({ name }) => name === own.name);
+    if (!isResumed && this.#plan.prefix.length === 0) await this.#restoreDefaultTtl(keyspaces);
     for (const { name, defaultTtlMs, quorum } of [own, ...this.#plan.keyspaces]) {
       if (keyspaces.some((present) => present.name === name)) continue;
       const keyspace = { name, defaultTtlMs, quorum };
       const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
       await this.#calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
     }
+  }
+
+  async #restoreDefaultTtl(present: readonly Keyspace[]): Promise<void> {
+    const name = DEFAULT_KEYSPACE;
+    const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
+    const current = present.find((one) => one.name === name)?.defaultTtlMs ?? 0;
+    if (defaultTtlMs === undefined || defaultTtlMs === current) return;
+    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
   }
 
   #compareKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {

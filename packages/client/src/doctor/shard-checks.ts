@@ -68,6 +68,11 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
     found.push(warning("replicas", sentence(meaning), advice, { cause: OUTAGE }));
   }
   if (few.length > 0) found.push(tooFew(few, cluster));
+  // A move has one voter too many for a moment.
+  const many = shards.filter(
+    (shard) => votersOf(shard).length > replicationFactor + Number(shard.move?.to !== undefined),
+  );
+  if (many.length > 0) found.push(tooMany(many, cluster));
   // `checkTroubles` reports damaged replicas, so the replicas must not be called fine here.
   if (cluster.nodes.some(({ troubles }) => troubles?.some(isOfReplica))) return found;
   const each = counted(replicationFactor, "replica");
@@ -94,6 +99,19 @@ function tooFew(
     : "The balancer creates them one at a time: `titan status` shows its progress.";
   const cause = balancer.paused ? PAUSED_BALANCER : undefined;
   return problem("replicas", sentence(meaning), advice, { ...relation, cause });
+}
+
+function tooMany(
+  many: readonly ShardStatus[],
+  { shards, replicationFactor, balancer }: ClusterStatus,
+): Observation {
+  const verb = plural(many, "still has", "still have");
+  const meaning = `${shardsNamed(many, shards.length)} ${verb} more replicas than the replication factor, ${replicationFactor}.`;
+  const advice = balancer.paused
+    ? "The paused balancer cannot remove them: run `titan balancer resume`."
+    : "The balancer removes them one at a time: `titan replication` shows its progress.";
+  const cause = balancer.paused ? PAUSED_BALANCER : undefined;
+  return warning("replicas", sentence(meaning), advice, { delaysRestart: false, cause });
 }
 
 export function checkLag({ shards }: ClusterStatus): readonly Observation[] {

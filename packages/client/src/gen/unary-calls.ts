@@ -14,6 +14,8 @@ export interface UnaryCalls {
   revokeToken: [proto.RevokeTokenRequest, proto.RevokeTokenResponse];
   exportAccess: [proto.ExportAccessRequest, proto.ExportAccessResponse];
   importAccess: [proto.ImportAccessRequest, proto.ImportAccessResponse];
+  alterKeyspace: [proto.AlterKeyspaceRequest, proto.AlterKeyspaceResponse];
+  setReplicationFactor: [proto.SetReplicationFactorRequest, proto.SetReplicationFactorResponse];
   getStatus: [proto.GetStatusRequest, proto.GetStatusResponse];
   listKeyspaces: [proto.ListKeyspacesRequest, proto.ListKeyspacesResponse];
   createKeyspace: [proto.CreateKeyspaceRequest, proto.CreateKeyspaceResponse];

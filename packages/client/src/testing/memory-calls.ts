@@ -113,6 +113,16 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     keyspaces.create(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
     return {};
   },
+  alterKeyspace({ keyspaces }, request) {
+    checkCounts({ r: request.r ?? 0, w: request.w ?? 0 });
+    keyspaces.alter(request);
+    return {};
+  },
+  setReplicationFactor(_state, { replicationFactor: factor }) {
+    if (factor === 1) return {};
+    const message = `a replication factor of ${factor} needs ${factor} active nodes, and the cluster has 1: add nodes first`;
+    throw new Refusal("CLUSTER_STATE", message);
+  },
   dropKeyspace({ store, keyspaces }, { name }) {
     store.drop(keyspaces.drop(name).number);
     return {};

@@ -1,5 +1,5 @@
 /** The keyspaces of a test server. */
-import type { QuorumSettings } from "@titan/proto";
+import type { AlterKeyspaceRequest, QuorumSettings } from "@titan/proto";
 import { checkTtl, invalidField, Refusal } from "./refusal.js";
 
 export interface MemoryKeyspace {
@@ -51,6 +51,22 @@ export class MemoryKeyspaces {
     }
     this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs, quorum });
     this.#nextNumber += 1;
+  }
+
+  /** @throws Refusal `FIELD_INVALID`, `KEYSPACE_UNKNOWN`, `NOT_QUORUM_KEYSPACE` */
+  alter({ name: given, defaultTtlMs: ttlMs, r, w }: AlterKeyspaceRequest): void {
+    const { name, number, defaultTtlMs, quorum } = this.get(given);
+    checkTtl(ttlMs ?? 0);
+    if (quorum === undefined && (r ?? w) !== undefined) {
+      const message = `keyspace ${name} is replicated by Raft: only a quorum keyspace has R and W`;
+      throw new Refusal("NOT_QUORUM_KEYSPACE", message, { keyspace: name });
+    }
+    this.#byName.set(name, {
+      name,
+      number,
+      defaultTtlMs: ttlMs ?? defaultTtlMs,
+      quorum: quorum && { ...quorum, r: r ?? quorum.r, w: w ?? quorum.w },
+    });
   }
 
   /** @returns the dropped keyspace, whose keys the caller has to remove */

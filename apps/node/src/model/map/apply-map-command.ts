@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import { shownName } from "../kv/kv-error.js";
+import { alterKeyspace, checkLevels, setReplicationFactor } from "./alter.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
   assertMap,
@@ -92,6 +93,10 @@ function change(
       return createKeyspace(map, command);
     case "create-quorum-keyspace":
       return createQuorumKeyspace(map, command);
+    case "alter-keyspace":
+      return alterKeyspace(map, command);
+    case "set-replication-factor":
+      return setReplicationFactor(map, command);
     case "fence-quorum":
       return fenced(changed(map, {}));
     case "set-quota":
@@ -260,6 +265,8 @@ function createQuorumKeyspace(
   { quorum, secret, ...command }: PartOf<MapCommand, "create-quorum-keyspace">,
 ): MapChange {
   const { map, number } = createKeyspace(before, command);
+  // The replication factor may have changed since the request was checked.
+  if (featureLevelOf(map) >= FEATURE_LEVELS.corrections) checkLevels(map, quorum);
   const keyspaces = map.keyspaces.map((one) => (one.number === number ? { ...one, quorum } : one));
   const quorumSecret = map.quorumSecret ?? secret;
   return { map: { ...map, keyspaces, quorumSecret, quorumFence: map.epoch }, number };

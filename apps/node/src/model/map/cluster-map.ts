@@ -76,7 +76,7 @@ const shardSchema = record({
 export type MapShard = z.output<typeof shardSchema>;
 
 /** How many of a key's replicas must respond: a count, a majority, or all. */
-const quorumLevel = z.union([count, z.enum(["quorum", "all"])]);
+export const quorumLevel = z.union([count, z.enum(["quorum", "all"])]);
 export type QuorumLevel = z.output<typeof quorumLevel>;
 
 export const quorumSchema = record({

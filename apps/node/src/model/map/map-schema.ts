@@ -13,6 +13,7 @@ import {
   moveSchema,
   nodeFacts,
   nodeState,
+  quorumLevel,
   quorumSchema,
   quotaSchema,
   text,
@@ -59,6 +60,16 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     quorum: quorumSchema,
     secret: text,
   }),
+  // From feature level 7. A setting that is left out stays as it is.
+  command("alter-keyspace", {
+    name: z.string().max(64),
+    defaultTtlMs: z.int().min(0).optional(),
+    r: quorumLevel.optional(),
+    w: quorumLevel.optional(),
+    isForced: z.boolean(),
+  }),
+  // From feature level 7.
+  command("set-replication-factor", { factor: count, isForced: z.boolean() }),
   command("fence-quorum", { ifEpoch: count.optional() }),
   setQuotaSchema,
   command("drop-keyspace", { name: text }),

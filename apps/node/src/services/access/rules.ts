@@ -137,6 +137,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
     isAudited: true,
   },
   dropKeyspace: keyspaceAdmin(({ name }) => name),
+  alterKeyspace: keyspaceAdmin(({ name }) => name),
+  setReplicationFactor: ADMIN,
   leave: ADMIN,
   setBalancer: ADMIN,
   transferLeader: ADMIN,

@@ -1,10 +1,16 @@
 /** What people and joining nodes ask of the cluster, on any node of it. */
 
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
-import { holdersOf, type MapNode, nodeById, nodeOf } from "../../model/map/cluster-map.js";
+import {
+  holdersOf,
+  type MapNode,
+  nodeById,
+  nodeOf,
+  presentNodes,
+} from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
-import { factsOf } from "../../model/map/map-command.js";
+import { factsOf, type MapCommand } from "../../model/map/map-command.js";
 import { encodeMap } from "../../model/map/map-schema.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { encodeTransfer } from "../balancer/replica-change.js";
@@ -16,6 +22,22 @@ import type { ClusterParts } from "./cluster.js";
  * A change of the map takes one round of its group, so a longer wait means there is no majority.
  */
 export const ADMIN_CHANGE: RequestScope = { timeoutMs: 10_000 };
+
+/** How long a change waits for a node to learn of it. */
+const SYNC_LIMITS = { timeoutMs: 1_000 };
+
+/** Changes the map, and waits briefly until every node acts on the change. */
+export async function changeEverywhere(cluster: ClusterParts, command: MapCommand): Promise<void> {
+  const { map, meta, calls, self } = cluster;
+  await meta.change(command, ADMIN_CHANGE);
+  await Promise.allSettled(
+    presentNodes(map.current).map(async ({ number }) =>
+      number === self
+        ? meta.refresh(SYNC_LIMITS)
+        : calls.call(number, "syncMap", new Uint8Array(0), SYNC_LIMITS),
+    ),
+  );
+}
 
 /**
  * Marks a node as draining, so that it is emptied and removed, or cancels that.

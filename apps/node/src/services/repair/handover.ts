@@ -22,6 +22,11 @@ export async function copyMovingShards(
     if (only !== undefined && shard !== only) continue;
     const remaining = replicas.filter((node) => node !== self && node !== move.remove);
     const targets = move.add === undefined ? remaining.filter(isReachable) : [move.add];
+    if (move.add === undefined) {
+      // With a replica less, a read may ask one less, so a majority must have every record.
+      const own = Number(self !== move.remove);
+      if ((targets.length + own) * 2 <= remaining.length + own) throw tooFewReachable(shard);
+    }
     for await (const runs of records.scan([rangeOf(map, shard)])) {
       for (const target of targets) await push(context, map, target, runs);
     }
@@ -42,10 +47,7 @@ export async function handOver(
   if (holders.includes(self)) return;
   for await (const runs of records.scan([rangeOf(map, place.shard)])) {
     const targets = holders.filter(isReachable);
-    if (targets.length * 2 <= holders.length) {
-      const message = `too few replicas of shard ${place.shard} are reachable`;
-      throw new KvError({ code: "PEER_UNREACHABLE", message });
-    }
+    if (targets.length * 2 <= holders.length) throw tooFewReachable(place.shard);
     for (const target of targets) await push(context, map, target, runs);
     // This node may have become a holder again.
     epochs.check(map.epoch);
@@ -57,4 +59,9 @@ export async function handOver(
       throw new KvError({ code: "CLUSTER_STATE", message });
     }
   }
+}
+
+function tooFewReachable(shard: number): KvError {
+  const message = `too few replicas of shard ${shard} are reachable`;
+  return new KvError({ code: "PEER_UNREACHABLE", message });
 }

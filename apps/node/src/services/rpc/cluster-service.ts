@@ -1,4 +1,4 @@
-/** ClusterService and QuorumService: the status of a node and its cluster, and their administration. */
+/** ClusterService, QuorumService and AlterService: the status and administration of a cluster. */
 import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
@@ -10,6 +10,7 @@ import { countKeys } from "../admin/count-keys.js";
 import { createQuorumKeyspace } from "../admin/quorum-keyspaces.js";
 import { removePredecessor } from "../admin/replace-member.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
+import { createAlterService } from "./alter-service.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 
@@ -28,12 +29,13 @@ interface ClusterServiceDeps {
 export function createClusterService(
   { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
   calls: Calls,
-): ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
+): ServiceHandlers<"alter"> & ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
   const change = async (command: MapCommand) => {
     await cluster().meta.change(command, ADMIN_CHANGE);
     return {};
   };
   return {
+    ...createAlterService(cluster, calls),
     getStatus: calls.read(status),
     listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(cluster()).keyspaces })),
     createKeyspace: calls.write(({ keyspace }) => {

@@ -3,15 +3,11 @@
 import type { SetQuotaRequest } from "@titan/proto";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
-import { presentNodes } from "../../model/map/cluster-map.js";
 import { setQuotaSchema } from "../../model/map/map-schema.js";
 import type { ClusterParts } from "../admin/cluster.js";
-import { ADMIN_CHANGE } from "../admin/cluster-admin.js";
+import { changeEverywhere } from "../admin/cluster-admin.js";
 import { requireOperationsLevel } from "../admin/raise-feature-level.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
-
-/** How long a change waits for a node to learn of it. */
-const SYNC_LIMITS = { timeoutMs: 1_000 };
 
 export function createQuotaService(
   cluster: () => ClusterParts,
@@ -40,14 +36,6 @@ async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Pro
     );
   }
   await requireOperationsLevel(cluster, "quotas need");
-  await cluster.meta.change(command.data, ADMIN_CHANGE);
   // A node that has not heard of the quota would admit a whole burst.
-  const { map, meta, calls, self } = cluster;
-  await Promise.allSettled(
-    presentNodes(map.current).map(async ({ number }) =>
-      number === self
-        ? meta.refresh(SYNC_LIMITS)
-        : calls.call(number, "syncMap", new Uint8Array(0), SYNC_LIMITS),
-    ),
-  );
+  await changeEverywhere(cluster, command.data);
 }

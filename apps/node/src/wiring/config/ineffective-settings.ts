@@ -62,7 +62,7 @@ export function ineffectiveSettings(settings: Settings): string[] {
   return [...ineffective, ...unreachable, ...memoryWarnings(settings)];
 }
 
-/** The given settings that are fixed when a cluster is created, and differ from the cluster's. */
+/** The given settings that apply only when a cluster is created, and differ from the cluster's. */
 export function settingsFixedByCluster(
   settings: Settings,
   isGiven: (name: SettingName) => boolean,
@@ -74,6 +74,8 @@ export function settingsFixedByCluster(
     .map(
       (name) =>
         `${flagOf(name)} ${settings[name]} has no effect: it applies only to a new cluster, and ` +
-        `this cluster was created with ${actual[name]}`,
+        (name === "replicationFactor"
+          ? `this cluster has ${actual[name]}; change that with \`titan replication ${settings[name]}\``
+          : `this cluster was created with ${actual[name]}`),
     );
 }

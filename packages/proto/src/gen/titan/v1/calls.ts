@@ -5,6 +5,7 @@ import * as codec from "./codec.js";
 /** The services of titan.v1. Later releases add to it. No two methods have the same name. */
 export const SERVICES = {
   access: codec.AccessServiceDefinition,
+  alter: codec.AlterServiceDefinition,
   cluster: codec.ClusterServiceDefinition,
   kv: codec.KvServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
@@ -30,6 +31,8 @@ export type Methods = {
   readonly revokeToken: codec.AccessServiceDefinition["methods"]["revokeToken"];
   readonly exportAccess: codec.AccessServiceDefinition["methods"]["exportAccess"];
   readonly importAccess: codec.AccessServiceDefinition["methods"]["importAccess"];
+  readonly alterKeyspace: codec.AlterServiceDefinition["methods"]["alterKeyspace"];
+  readonly setReplicationFactor: codec.AlterServiceDefinition["methods"]["setReplicationFactor"];
   readonly getStatus: codec.ClusterServiceDefinition["methods"]["getStatus"];
   readonly listKeyspaces: codec.ClusterServiceDefinition["methods"]["listKeyspaces"];
   readonly createKeyspace: codec.ClusterServiceDefinition["methods"]["createKeyspace"];
@@ -72,6 +75,7 @@ export type Methods = {
 /** The definitions of the methods of all {@link SERVICES}. */
 export const METHODS: Methods = {
   ...codec.AccessServiceDefinition.methods,
+  ...codec.AlterServiceDefinition.methods,
   ...codec.ClusterServiceDefinition.methods,
   ...codec.KvServiceDefinition.methods,
   ...codec.KvExtensionServiceDefinition.methods,
@@ -199,6 +203,26 @@ export const CALLS = {
   importAccess: {
     service: "access",
     kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  alterKeyspace: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  setReplicationFactor: {
+    service: "alter",
+    kind: "repeatable",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

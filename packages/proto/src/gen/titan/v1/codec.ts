@@ -4,6 +4,7 @@ import { messageType, onTheWire } from "../../../message-type.js";
 import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
 import type * as access from "./access.js";
+import type * as alter from "./alter.js";
 import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
 import type * as backup from "./backup.js";
@@ -1019,6 +1020,156 @@ export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAcc
   completeImportAccessResponse,
   writeImportAccessResponse,
   readImportAccessResponse,
+);
+
+function writeAlterKeyspaceRequest($w: WireWriter, $m: alter.DeepPartial<alter.AlterKeyspaceRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.defaultTtlMs != null) { $w.uint64(16, $m.defaultTtlMs); }
+  if ($m.r != null) { $w.uint32(24, $m.r); }
+  if ($m.w != null) { $w.uint32(32, $m.w); }
+  if ($m.force != null && !($m.force === false)) $w.bool(40, $m.force);
+}
+
+function readAlterKeyspaceRequest($r: WireReader, $end: number): alter.AlterKeyspaceRequest {
+  let name: alter.AlterKeyspaceRequest["name"] = "";
+  let defaultTtlMs: alter.AlterKeyspaceRequest["defaultTtlMs"] = undefined;
+  let r: alter.AlterKeyspaceRequest["r"] = undefined;
+  let w: alter.AlterKeyspaceRequest["w"] = undefined;
+  let force: alter.AlterKeyspaceRequest["force"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        name = $r.stringVerify();
+        break;
+      case 16:
+        defaultTtlMs = $r.safeUint64();
+        break;
+      case 24:
+        r = $r.uint32();
+        break;
+      case 32:
+        w = $r.uint32();
+        break;
+      case 40:
+        force = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, defaultTtlMs, r, w, force };
+}
+
+function completeAlterKeyspaceRequest($m: alter.DeepPartial<alter.AlterKeyspaceRequest>): alter.AlterKeyspaceRequest {
+  return {
+    name: $m.name ?? "",
+    defaultTtlMs: $m.defaultTtlMs ?? undefined,
+    r: $m.r ?? undefined,
+    w: $m.w ?? undefined,
+    force: $m.force ?? false,
+  };
+}
+
+export type AlterKeyspaceRequest = alter.AlterKeyspaceRequest;
+export const AlterKeyspaceRequest = /* @__PURE__ */ messageType<alter.AlterKeyspaceRequest, alter.DeepPartial<alter.AlterKeyspaceRequest>>(
+  completeAlterKeyspaceRequest,
+  writeAlterKeyspaceRequest,
+  readAlterKeyspaceRequest,
+);
+
+function writeAlterKeyspaceResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): void {
+}
+
+function readAlterKeyspaceResponse($r: WireReader, $end: number): alter.AlterKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeAlterKeyspaceResponse(_$m: alter.DeepPartial<alter.AlterKeyspaceResponse>): alter.AlterKeyspaceResponse {
+  return {
+  };
+}
+
+export type AlterKeyspaceResponse = alter.AlterKeyspaceResponse;
+export const AlterKeyspaceResponse = /* @__PURE__ */ messageType<alter.AlterKeyspaceResponse, alter.DeepPartial<alter.AlterKeyspaceResponse>>(
+  completeAlterKeyspaceResponse,
+  writeAlterKeyspaceResponse,
+  readAlterKeyspaceResponse,
+);
+
+function writeSetReplicationFactorRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetReplicationFactorRequest>): void {
+  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(8, $m.replicationFactor);
+  if ($m.force != null && !($m.force === false)) $w.bool(16, $m.force);
+}
+
+function readSetReplicationFactorRequest($r: WireReader, $end: number): alter.SetReplicationFactorRequest {
+  let replicationFactor: alter.SetReplicationFactorRequest["replicationFactor"] = 0;
+  let force: alter.SetReplicationFactorRequest["force"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        replicationFactor = $r.uint32();
+        break;
+      case 16:
+        force = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { replicationFactor, force };
+}
+
+function completeSetReplicationFactorRequest($m: alter.DeepPartial<alter.SetReplicationFactorRequest>): alter.SetReplicationFactorRequest {
+  return {
+    replicationFactor: $m.replicationFactor ?? 0,
+    force: $m.force ?? false,
+  };
+}
+
+export type SetReplicationFactorRequest = alter.SetReplicationFactorRequest;
+export const SetReplicationFactorRequest = /* @__PURE__ */ messageType<alter.SetReplicationFactorRequest, alter.DeepPartial<alter.SetReplicationFactorRequest>>(
+  completeSetReplicationFactorRequest,
+  writeSetReplicationFactorRequest,
+  readSetReplicationFactorRequest,
+);
+
+function writeSetReplicationFactorResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): void {
+}
+
+function readSetReplicationFactorResponse($r: WireReader, $end: number): alter.SetReplicationFactorResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetReplicationFactorResponse(_$m: alter.DeepPartial<alter.SetReplicationFactorResponse>): alter.SetReplicationFactorResponse {
+  return {
+  };
+}
+
+export type SetReplicationFactorResponse = alter.SetReplicationFactorResponse;
+export const SetReplicationFactorResponse = /* @__PURE__ */ messageType<alter.SetReplicationFactorResponse, alter.DeepPartial<alter.SetReplicationFactorResponse>>(
+  completeSetReplicationFactorResponse,
+  writeSetReplicationFactorResponse,
+  readSetReplicationFactorResponse,
 );
 
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
@@ -8167,6 +8318,30 @@ export const AccessServiceDefinition = {
   },
 } as const;
 export type AccessServiceDefinition = typeof AccessServiceDefinition;
+
+export const AlterServiceDefinition = {
+  name: "AlterService",
+  fullName: "titan.v1.AlterService",
+  methods: {
+    alterKeyspace: {
+      name: "AlterKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(AlterKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(AlterKeyspaceResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    setReplicationFactor: {
+      name: "SetReplicationFactor",
+      requestType: /* @__PURE__ */ onTheWire(SetReplicationFactorRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetReplicationFactorResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+  },
+} as const;
+export type AlterServiceDefinition = typeof AlterServiceDefinition;
 
 export const ClusterServiceDefinition = {
   name: "ClusterService",

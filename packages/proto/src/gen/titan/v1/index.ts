@@ -9,6 +9,7 @@ export { QuorumLevel } from "./kv.js";
 export { CompareOperator } from "./kv.js";
 export { ChangeKind } from "./kv.js";
 export type { AccessServiceClient, AccessServiceImplementation } from "./access.js";
+export type { AlterServiceClient, AlterServiceImplementation } from "./alter.js";
 export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
 export type { KvServiceClient, KvServiceImplementation } from "./kv.js";
 export type { KvExtensionServiceClient, KvExtensionServiceImplementation } from "./kv.js";

@@ -1,0 +1,52 @@
+/** AlterService: changes the replication factor and the settings of keyspaces. */
+
+import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { checkTtl } from "../../model/kv/limits.js";
+import type { QuorumLevel } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import type { MapCommand } from "../../model/map/map-command.js";
+import type { ClusterParts } from "../admin/cluster.js";
+import { changeEverywhere } from "../admin/cluster-admin.js";
+import { requireFeatureLevel } from "../admin/raise-feature-level.js";
+import type { Calls, ServiceHandlers } from "./calls.js";
+
+/** As for `--replication-factor`. */
+const MAX_FACTOR = 9;
+const MAX_NAME_LENGTH = 64;
+
+export function createAlterService(
+  cluster: () => ClusterParts,
+  calls: Calls,
+): ServiceHandlers<"alter"> {
+  const change = async (need: string, command: MapCommand) => {
+    await requireFeatureLevel(cluster(), FEATURE_LEVELS.corrections, need);
+    await changeEverywhere(cluster(), command);
+    return {};
+  };
+  return {
+    alterKeyspace: calls.write(({ name, defaultTtlMs, r, w, force }) => {
+      if (name.length > MAX_NAME_LENGTH)
+        throw invalidField("name", `has at most ${MAX_NAME_LENGTH} characters`);
+      checkTtl(defaultTtlMs ?? 0, "default_ttl_ms");
+      return change("altering a keyspace needs", {
+        type: "alter-keyspace",
+        name: name || DEFAULT_KEYSPACE,
+        defaultTtlMs,
+        r: toLevel(r),
+        w: toLevel(w),
+        isForced: force,
+      });
+    }),
+    setReplicationFactor: calls.write(({ replicationFactor: factor, force }) => {
+      if (factor < 1 || factor > MAX_FACTOR)
+        throw invalidField("replication_factor", `must be from 1 to ${MAX_FACTOR}, not ${factor}`);
+      const command = { type: "set-replication-factor", factor, isForced: force } as const;
+      return change("changing the replication factor needs", command);
+    }),
+  };
+}
+
+function toLevel(count: number | undefined): QuorumLevel | undefined {
+  return count === 0 ? "quorum" : count;
+}

@@ -1,0 +1,91 @@
+/** Changes the replication factor of a cluster and the settings of its keyspaces. */
+
+import { checkOptions } from "@titan/platform";
+import type { Caller } from "../call/caller.js";
+import { isClientError, withOutcome } from "../errors.js";
+import { checkOptional } from "../options.js";
+import { checkCount } from "../quorum/options.js";
+import type { CallOptions } from "../requests.js";
+
+/**
+ * Both calls may be repeated. They reject with `CLIENT_FAILED_PRECONDITION` if the change is unsafe
+ * or a node runs an older release, and with `CLIENT_UNIMPLEMENTED` if the node that is asked does.
+ */
+export interface AlterAdmin {
+  /** Changes a keyspace for all clients. Stored values keep their time to live. */
+  keyspace(name: string, changes: KeyspaceChanges, options?: AlterOptions): Promise<void>;
+  /**
+   * Sets the number of replicas of each shard, from 1 to 9. It resolves once the cluster has
+   * recorded that; `status()` shows how many replicas the shards have so far.
+   */
+  replicationFactor(factor: number, options?: AlterOptions): Promise<void>;
+}
+
+/** A setting that is left out stays as it is. */
+export interface KeyspaceChanges {
+  /** The time to live of values that name none; with `null` they do not expire. */
+  readonly defaultTtlMs?: number | null | undefined;
+  /** Replicas that must answer a read of a quorum keyspace; 1 to N. */
+  readonly r?: number | "majority" | undefined;
+  /** Replicas that must make a write durable in a quorum keyspace; 1 to N. */
+  readonly w?: number | "majority" | undefined;
+}
+
+export interface AlterOptions extends CallOptions {
+  /**
+   * Accepts a lower replication factor, or a change after which reads can miss acknowledged
+   * writes. @default false
+   */
+  readonly force?: boolean | undefined;
+}
+
+const CHANGES = { defaultTtlMs: true, r: true, w: true } as const;
+const MAX_FACTOR = 9;
+
+export function createAlterAdmin(caller: Caller): AlterAdmin {
+  return {
+    async keyspace(name, changes, options) {
+      if (typeof name !== "string" || name === "") {
+        throw new TypeError("a keyspace name is required");
+      }
+      checkOptions(changes, CHANGES, "alter.keyspace()");
+      const { defaultTtlMs: ttlMs, r, w } = changes ?? {};
+      if (ttlMs === undefined && r === undefined && w === undefined) {
+        throw new TypeError("alter.keyspace() needs defaultTtlMs, r or w");
+      }
+      const request = {
+        name,
+        defaultTtlMs:
+          ttlMs === undefined ? undefined : checkOptional(ttlMs ?? undefined, "defaultTtlMs"),
+        r: toCount(r, "r"),
+        w: toCount(w, "w"),
+        force: options?.force === true,
+      };
+      await caller.call("alterKeyspace", request, options).catch(explain("altering keyspaces"));
+    },
+    async replicationFactor(factor, options) {
+      if (factor === undefined) throw new TypeError("a replication factor is required");
+      const replicationFactor = checkOptional(factor, "the replication factor", MAX_FACTOR);
+      await caller
+        .call(
+          "setReplicationFactor",
+          { replicationFactor, force: options?.force === true },
+          options,
+        )
+        .catch(explain("changing the replication factor"));
+    },
+  };
+}
+
+function toCount(level: KeyspaceChanges["r"], name: "r" | "w"): number | undefined {
+  if (level === undefined) return undefined;
+  return level === "majority" ? 0 : checkCount(level, name);
+}
+
+function explain(feature: string): (error: unknown) => never {
+  return (error) => {
+    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
+    const message = `${error.endpoint} does not support ${feature}: upgrade every node`;
+    throw withOutcome(error, "not-applied", message);
+  };
+}
