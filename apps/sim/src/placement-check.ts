@@ -46,7 +46,7 @@ function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Ge
   const { nodes, scenario } = cluster;
   const { replicas, move } = map.shards[shard] as ClusterMap["shards"][number];
   const group = FIRST_SHARD_GROUP + shard;
-  const wanted = Math.min(nodes.length, scenario.settings.replicationFactor);
+  const wanted = Math.min(nodes.length, map.replicationFactor);
   if (move !== undefined) yield `shard ${shard} is moving`;
   if (replicas.length !== wanted)
     yield `shard ${shard} has ${replicas.length} of ${wanted} replicas`;

@@ -9,10 +9,16 @@ import type { ClusterPlan } from "./cluster/cluster-plan.js";
 import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
+import { REPLICATION_FAULTS } from "./replication.js";
 import { TRANSACTION_FAULTS } from "./transactions/faults.js";
 import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
-export const ALL_FAULTS = { ...FAULTS, ...QUORUM_FAULTS, ...TRANSACTION_FAULTS };
+export const ALL_FAULTS = {
+  ...FAULTS,
+  ...QUORUM_FAULTS,
+  ...TRANSACTION_FAULTS,
+  ...REPLICATION_FAULTS,
+};
 export type FaultName = keyof typeof ALL_FAULTS;
 
 /** In each mode, a seed stands for a different scenario. */
@@ -63,6 +69,7 @@ const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
 const FREQUENT_IMAGES = { imageTailRecords: 1, imageCheckMs: 200 };
 const DISK_INDEX_EVERY = 5;
 const LONG_EVERY = 20;
+const NEW_FACTOR_EVERY = 50;
 const MAX_CALM_MS = 3_600_000;
 /** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
@@ -117,7 +124,9 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     };
   }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
-  const whole = mixesModes ? withDiskIndex(plain, dice) : plain;
+  const indexed = mixesModes ? withDiskIndex(plain, dice) : plain;
+  const changesFactor = seed % NEW_FACTOR_EVERY === 28 && !plain.isUpgrade;
+  const whole = changesFactor ? withNewFactor(indexed, dice) : indexed;
   return {
     ...whole,
     ...(mode === "transactions" && {
@@ -140,6 +149,18 @@ function withDiskIndex(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scen
     faults.push({ number: faults.length + 1, name, atMs, forMs: 900, seed: dice.fork().seed });
   }
   return { ...plain, faults, diskIndex: { memtableEntries: dice.pick([4, 16, 16, 64]) } };
+}
+
+function withNewFactor(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const change = {
+    number: plain.faults.length + 1,
+    name: "replication factor",
+    atMs: dice.nextInt(1_000),
+    forMs: 12_000,
+    seed: dice.fork().seed,
+  } as const;
+  const settings = { ...plain.settings, replicationFactor: 3 };
+  return { ...plain, nodes: dice.pick([5, 5, 6]), settings, faults: [...plain.faults, change] };
 }
 
 function some<Item>(dice: Dice, items: readonly Item[], most: number): Item[] {
@@ -287,7 +308,10 @@ function turnsOf({ faults, workloads }: Omit<Scenario, "burstsMs">, dice: Dice) 
 }
 
 /** When a fault begins and ends, and in between once another node has had time to take over. */
-function burstsOf({ atMs, forMs }: PlannedFault): number[] {
+function burstsOf({ name, atMs, forMs }: PlannedFault): number[] {
+  // Its moves follow each other all the while.
+  if (name === "replication factor")
+    return Array.from({ length: 7 }, (_, at) => atMs + (at * forMs) / 6);
   return [atMs, atMs + forMs, ...(forMs > 2_500 ? [atMs + forMs - 1_000] : [])];
 }
 

@@ -15,6 +15,7 @@ const DIGEST_EVERY = 32;
 export interface ClusterMap {
   readonly clusterId: string;
   readonly epoch: number;
+  readonly replicationFactor: number;
   readonly featureLevel?: number;
   readonly nodes: readonly {
     readonly id: string;

@@ -153,6 +153,14 @@ export const QUORUM_BUGS: readonly PlantedBug[] = [
     suits: isScript(93),
   },
   {
+    name: "lowering-the-factor-skips-the-quorum-copy",
+    part: "quorum",
+    file: `${REPAIR}/handover.ts`,
+    before: "if (move === undefined) continue;",
+    after: "if (move?.add === undefined) continue;",
+    suits: isScript(97),
+  },
+  {
     name: "absent-node-leaves-without-a-handover",
     part: "quorum",
     file: "apps/node/src/services/balancer/quorum-gates.ts",

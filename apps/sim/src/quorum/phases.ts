@@ -30,8 +30,8 @@ export async function awaitRepair(cluster: SimCluster): Promise<void> {
 
 /** A replica that reboots without reaching any other node must serve at `one`, and not trust its clock. */
 export async function checkLoneNode(cluster: SimCluster): Promise<void> {
-  const { nodes, scenario, time, world } = cluster;
-  if (nodes.length > scenario.settings.replicationFactor) return;
+  const { nodes, replicas, time, world } = cluster;
+  if (nodes.length > (replicas.map?.replicationFactor ?? 0)) return;
   // A store that the reboot finds damaged refuses reads until the others have refilled it.
   const node = world.dice.pick(nodes.filter((one) => one !== cluster.victim));
   const endpoints = [node.address];

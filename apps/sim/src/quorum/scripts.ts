@@ -4,6 +4,7 @@
  */
 import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import { expiryAcrossReboots } from "./expiry-script.js";
+import { lowerFactor } from "./replication-script.js";
 import type { Stage } from "./stage.js";
 
 interface Script {
@@ -105,4 +106,5 @@ export const SCRIPTS: Readonly<Record<number, Script>> = {
   94: { nodes: 4, settings: { replaceAfter: 4_000 }, run: absentWriter },
   95: { nodes: 3, settings: {}, run: expiryAcrossReboots },
   96: { nodes: 3, settings: {}, run: staleCoordinator },
+  97: { nodes: 5, settings: { maxHintBytes: 0 }, run: lowerFactor },
 };

@@ -1,0 +1,42 @@
+/** Changes of the replication factor, beside the other faults of a run. */
+import { SimClient } from "./cluster/sim-client.js";
+import type { SimCluster } from "./cluster/sim-cluster.js";
+import type { Strike } from "./faults.js";
+
+const CHANGE_WITHIN_MS = 15_000;
+
+export function hasReplicas({ replicas }: SimCluster, count: number): boolean {
+  return (replicas.map?.shards ?? []).every(
+    (shard) => shard.replicas.length === count && shard.move === undefined,
+  );
+}
+
+/** `titan replication`, repeated for a while. The faults may keep the cluster from accepting it. */
+export async function setFactor(cluster: SimCluster, factor: number): Promise<void> {
+  const operator = new SimClient(cluster, "operator");
+  const endMs = operator.nowMs + CHANGE_WITHIN_MS;
+  operator.run(async () => {
+    while (cluster.replicas.map?.replicationFactor !== factor && operator.nowMs < endMs) {
+      await operator.call(`replication ${factor}`, (sdk) =>
+        sdk.alter.replicationFactor(factor, { force: true }),
+      );
+      await operator.sleep(200);
+    }
+    await operator.close();
+  });
+  await cluster.until(() => !operator.isBusy);
+}
+
+export const REPLICATION_FAULTS = {
+  /** 3 → 5 → 3. Now and then the second change does not wait for the first. */
+  async "replication factor"({ cluster, dice, tell }: Strike) {
+    const withinMs = dice.chance(0.25) ? dice.nextInt(2_000) : CHANGE_WITHIN_MS;
+    tell("5");
+    await setFactor(cluster, 5);
+    const isRaised = await cluster.until(() => hasReplicas(cluster, 5), withinMs);
+    tell("3");
+    await setFactor(cluster, 3);
+    const isLowered = await cluster.until(() => hasReplicas(cluster, 3), CHANGE_WITHIN_MS);
+    if (isRaised && isLowered) cluster.count("replication factor: 3 to 5 to 3");
+  },
+};
