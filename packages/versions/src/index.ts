@@ -3,6 +3,7 @@ export { decodeContext, decodeVersioned, encodeContext, encodeVersioned } from "
 export { LWW } from "./merges/lww.js";
 export { ORMap } from "./merges/or-map.js";
 export { ORSet } from "./merges/or-set.js";
+export { PNCounter } from "./merges/pn-counter.js";
 export type { ChangeOptions, Merge } from "./merges/tag.js";
 export {
   type Actor,
