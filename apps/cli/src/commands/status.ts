@@ -277,7 +277,8 @@ function shardsText(cluster: ClusterStatus): string {
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
   const pending = pendingShards(cluster);
-  if (pending > 0) parts.push(`${pending} yet to gain or lose replicas`);
+  const isResizing = cluster.nodes.some(({ state }) => state === "draining");
+  if (pending > 0 && !isResizing) parts.push(`${pending} yet to gain or lose replicas`);
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return parts.join("; ");

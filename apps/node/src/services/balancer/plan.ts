@@ -112,7 +112,15 @@ function withinZone(move: Move, target: Target, map: ClusterMap): Move {
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
   if (stalledOnTarget(move, facts.map) >= MOST_STALLED) return false;
-  return group !== undefined && keepsMajority(move, group, facts);
+  if (group === undefined) return false;
+  // A lower replication factor must not cost a working replica while it keeps one that is down.
+  const isSurplus = move.add === undefined && isWorking(facts, move.remove);
+  if (isSurplus && !group.voters.every((node) => facts.reachable.has(node))) return false;
+  return keepsMajority(move, group, facts);
+}
+
+function isWorking({ map, reachable }: ClusterFacts, node: number | undefined): boolean {
+  return node !== undefined && reachable.has(node) && stateOf(map, node) === "active";
 }
 
 /** A move begins only when all moves in the map have stalled. */

@@ -1,0 +1,59 @@
+import { expect, test, vi } from "vitest";
+import { THREE } from "./cluster-of-three.js";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+async function start() {
+  const client = testClient();
+  const run = (line: string) => titan(line.split(" "), { client });
+  await run("keyspace create carts --quorum --w 1 --sloppy");
+  return { client, run };
+}
+
+test("keyspace alter changes what is given, and resets it with none or majority", async () => {
+  const { run } = await start();
+  const altered = await run("keyspace alter carts --r 3 --default-ttl 2s");
+  expect(altered).toMatchObject({ code: 0, stdout: "OK: Altered keyspace 'carts'\n" });
+  expect((await run("keyspaces")).stdout).toMatch(/carts +expire after 2000 ms +quorum, R=3, W=1,/);
+  await run("keyspace alter carts --w majority --default-ttl none");
+  expect((await run("keyspaces")).stdout).toMatch(/carts +do not expire +quorum, R=3, W=majority,/);
+});
+
+test.each([
+  ["keyspace alter carts", "needs --default-ttl, --r or --w"],
+  ["keyspace alter carts --r 0", "--r"],
+  ["keyspace alter carts --r 4", "replication factor"],
+  ["keyspace alter carts --sloppy", "only to create"],
+  ["keyspace alter default --w 1", "only a quorum keyspace has R and W"],
+  ["keyspace alter other --w 1", "no keyspace"],
+  ["keyspace drop carts --force", "only to alter"],
+  ["replication 0", "the replication factor"],
+  ["replication 10", "the replication factor"],
+  ["replication 3", "needs 3 active nodes"],
+])("%s is refused", async (line, message) => {
+  const { code, stderr } = await (await start()).run(line);
+  expect(code).not.toBe(0);
+  expect(stderr).toContain(message);
+});
+
+test("replication and status show the progress of a change", async () => {
+  const { client, run } = await start();
+  const [first, ...rest] = THREE.shards;
+  const shards = [{ ...first!, replicas: first!.replicas.slice(1) }, ...rest];
+  client.cluster = { ...THREE, replicationFactor: 2, shards };
+  const { stdout } = await run("replication");
+  expect(stdout).toBe("Replication factor 2: 1 of 6 shards at 2 replicas\n");
+  expect((await run("status")).stdout).toContain("6 with 2 replicas; 5 yet to gain or lose");
+  expect((await run("doctor")).stdout).toMatch(/still have more replicas/);
+});
+
+test("replication --wait ends when all shards have their replicas", async () => {
+  const { client, run } = await start();
+  const set = vi.spyOn(client.alter, "replicationFactor").mockResolvedValue();
+  client.cluster = THREE;
+  expect((await run("replication 2 --force --wait 1ms")).code).toBe(7);
+  expect(set).toHaveBeenCalledWith(2, expect.objectContaining({ force: true }));
+  const { code, stdout } = await run("replication 3 --wait 1h --json");
+  expect(code).toBe(0);
+  expect(JSON.parse(stdout)).toEqual({ replicationFactor: 3, shards: 6, pendingShards: 0 });
+});

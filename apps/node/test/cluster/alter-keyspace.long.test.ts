@@ -1,0 +1,56 @@
+import { join } from "node:path";
+import { backup, restore } from "@titan/client/backup";
+import { withTemporaryDirectory } from "@titan/testkit";
+import { expect, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+
+vi.setConfig({ testTimeout: 180_000 });
+
+const HOUR_MS = 3_600_000;
+const PATIENT = { timeout: 60_000, interval: 100 };
+
+test("a client that has used a keyspace gets its new TTL and W", async () => {
+  await using cluster = await TestCluster.start({ shards: 1 });
+  const [admin, user] = [cluster.client("n1"), cluster.client("n2")];
+  await admin.admin.createKeyspace("carts", { quorum: true });
+  for (const name of ["default", "carts"]) {
+    const view = user.keyspace(name);
+    await view.put("old", "v");
+    await admin.alter.keyspace(name, { defaultTtlMs: HOUR_MS });
+    // A node that is too slow to confirm the change learns of it a little later.
+    const ttlOfNew = () => view.put("new", "v").then(() => view.getEntry("new"));
+    await expect.poll(async () => (await ttlOfNew())?.ttlMs, PATIENT).toBeGreaterThan(HOUR_MS / 2);
+    expect((await view.getEntry("old"))?.ttlMs).toBeUndefined();
+    await admin.alter.keyspace(name, { defaultTtlMs: null });
+    await expect.poll(async () => (await ttlOfNew())?.ttlMs, PATIENT).toBeUndefined();
+  }
+
+  const invalid = { code: "CLIENT_INVALID_ARGUMENT", outcome: "not-applied" };
+  await expect(admin.alter.keyspace("carts", { w: 4 })).rejects.toMatchObject(invalid);
+  await admin.alter.keyspace("carts", { w: 3 });
+  await cluster.stop("n3");
+  const put = () =>
+    user
+      .keyspace("carts")
+      .put("k", "v", { timeoutMs: 2_000 })
+      .then(
+        () => "ok",
+        (error: { reason?: string }) => error.reason,
+      );
+  await expect.poll(put, PATIENT).toBe("QUORUM_UNAVAILABLE");
+  await admin.alter.keyspace("carts", { w: "majority" }, { timeoutMs: 60_000 });
+  await expect.poll(put, PATIENT).toBe("ok");
+});
+
+test("a restore brings back the default TTL of the keyspace default", () =>
+  withTemporaryDirectory("titan-alter", async (directory) => {
+    await using source = await TestCluster.start({ nodes: 1, shards: 1 });
+    await using target = await TestCluster.start({ nodes: 1, shards: 1 });
+    const [from, to] = [source.client("n1"), target.client("n1")];
+    await from.put("lasting", "v");
+    await from.alter.keyspace("default", { defaultTtlMs: HOUR_MS });
+    await backup(from, join(directory, "backup"));
+    await restore(to, join(directory, "backup"));
+    expect(await to.admin.listKeyspaces()).toEqual([{ name: "default", defaultTtlMs: HOUR_MS }]);
+    expect(await to.getEntry("lasting")).toMatchObject({ value: "v", ttlMs: undefined });
+  }));
