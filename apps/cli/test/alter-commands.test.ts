@@ -5,7 +5,15 @@ import { testClient } from "./test-client.js";
 
 async function start() {
   const client = testClient();
-  const run = (line: string) => titan(line.split(" "), { client });
+  let nowMs = 0;
+  const schedule = (delayMs: number, callback: () => void) => {
+    nowMs += delayMs;
+    queueMicrotask(callback);
+    return () => undefined;
+  };
+  const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs, schedule };
+  const run = (line: string) =>
+    titan(line.split(" "), { client, ...(line.includes("--wait") && { ports: { clock } }) });
   await run("keyspace create carts --quorum --w 1 --sloppy");
   return { client, run };
 }
@@ -43,7 +51,7 @@ test("replication and status show the progress of a change", async () => {
   client.cluster = { ...THREE, replicationFactor: 2, shards };
   const { stdout } = await run("replication");
   expect(stdout).toBe("Replication factor 2: 1 of 6 shards at 2 replicas\n");
-  expect((await run("status")).stdout).toContain("6 with 2 replicas; 5 yet to gain or lose");
+  expect((await run("status")).stdout).toMatch(/^replicas +1 of 6 shards at 2 replicas$/m);
   expect((await run("doctor")).stdout).toMatch(/still have more replicas/);
 });
 
@@ -51,7 +59,7 @@ test("replication --wait ends when all shards have their replicas", async () => 
   const { client, run } = await start();
   const set = vi.spyOn(client.alter, "replicationFactor").mockResolvedValue();
   client.cluster = THREE;
-  expect((await run("replication 2 --force --wait 1ms")).code).toBe(7);
+  expect((await run("replication 2 --force --wait 2s")).code).toBe(7);
   expect(set).toHaveBeenCalledWith(2, expect.objectContaining({ force: true }));
   const { code, stdout } = await run("replication 3 --wait 1h --json");
   expect(code).toBe(0);

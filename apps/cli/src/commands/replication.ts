@@ -63,7 +63,8 @@ async function replication(
       return cluster;
     });
   }
-  await print.answer(progressOf(current()), () => `${progressText(current())}\n`);
+  const summary = `Replication factor ${current().replicationFactor}: ${progressText(current())}\n`;
+  await print.answer(progressOf(current()), () => summary);
   if (wait === undefined || pendingShards(current()) === 0) return;
   await print.warn("timed out; `titan doctor` shows why");
   return EXIT.problemFound;
@@ -87,7 +88,7 @@ function progressOf(cluster: ClusterStatus) {
   return { replicationFactor, shards: shards.length, pendingShards: pendingShards(cluster) };
 }
 
-function progressText(cluster: ClusterStatus): string {
+export function progressText(cluster: ClusterStatus): string {
   const { replicationFactor, shards, pendingShards: pending } = progressOf(cluster);
   const replicas = replicasOf(cluster);
   const notes = [
@@ -95,5 +96,5 @@ function progressText(cluster: ClusterStatus): string {
     ...(replicas < replicationFactor ? ["more need more nodes"] : []),
     ...(pending > 0 && cluster.balancer.paused ? ["the balancer is paused"] : []),
   ];
-  return `Replication factor ${replicationFactor}: ${notes.join("; ")}`;
+  return notes.join("; ");
 }

@@ -18,7 +18,7 @@ import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
-import { pendingShards } from "./replication.js";
+import { pendingShards, progressText } from "./replication.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;
 
@@ -244,6 +244,7 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   const rows: Row[] = [["cluster", `${cluster.clusterId}, epoch ${cluster.epoch}`]];
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
+  if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
   if (nodes.length > 1 && cluster.leaderPlacement) rows.push(["leaders", leadersText(cluster)]);
   rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "unknown"]);
   if (divergent.length > 0) {
@@ -271,14 +272,10 @@ function nodesText({ nodes }: ClusterStatus): string {
   ].join("; ");
 }
 
-function shardsText(cluster: ClusterStatus): string {
-  const { shards, replicationFactor } = cluster;
+function shardsText({ shards, replicationFactor }: ClusterStatus): string {
   const orphans = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard);
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
-  const pending = pendingShards(cluster);
-  const isResizing = cluster.nodes.some(({ state }) => state === "draining");
-  if (pending > 0 && !isResizing) parts.push(`${pending} yet to gain or lose replicas`);
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
   return parts.join("; ");
