@@ -79,6 +79,7 @@ type Component = (typeof COMPONENTS)[number];
 
 interface LevelSettings {
   readonly logLevel: LogLevel;
+  readonly logCaller?: boolean | undefined;
   readonly logLevels?: Readonly<Partial<Record<Component, LogLevel>>> | undefined;
 }
 
@@ -89,6 +90,10 @@ export class LogLevels {
 
   constructor(settings: LevelSettings) {
     this.#settings = settings;
+  }
+
+  get namesCaller(): boolean {
+    return this.#settings.logCaller === true;
   }
 
   get(component: Component): LogLevel {
@@ -147,8 +152,18 @@ export class ComponentLogger implements Logger {
   #log(level: keyof Logger, fields: object, message: string): void {
     const component = this.#component;
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(this.levels.get(component))) return;
-    this.#output[level](component === "node" ? fields : { component, ...fields }, message);
+    const line = component === "node" ? fields : { component, ...fields };
+    const caller = this.levels.namesCaller ? callerOf(this, level) : undefined;
+    this.#output[level](caller === undefined ? line : { ...line, caller }, message);
   }
+}
+
+/** `function (file:line)` of the code that is calling this method, without the directory. */
+function callerOf(logger: Logger, method: keyof Logger): string | undefined {
+  const trace = { stack: "" };
+  Error.captureStackTrace(trace, logger[method]);
+  const frame = /^\s*at (?:(.+?) \()?(?:.*[\\/])?([^\\/]+:\d+):\d+\)?$/m.exec(trace.stack);
+  return frame?.[1] === undefined ? frame?.[2] : `${frame[1]} (${frame[2]})`;
 }
 
 /** The root logger of a node. `output` should let every level through. */

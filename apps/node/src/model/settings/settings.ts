@@ -107,7 +107,7 @@ const CLUSTER_SETTINGS = {
   replicationFactor: setting(
     wholeNumber(1, 9).default(3),
     "COUNT",
-    "Number of replicas of each shard in a new cluster, limited by the number of nodes.",
+    "Number of replicas of each shard in a new cluster, limited by the number of nodes. titan replication changes it later.",
   ),
   virtualNodes: setting(
     wholeNumber(1, 10_000).default(150),
@@ -332,6 +332,11 @@ const MONITORING_SETTINGS = {
     choice("json", "pretty").default("json"),
     "FORMAT",
     "Log format: json (one object per line) or pretty (human-readable).",
+  ),
+  logCaller: setting(
+    yesOrNo().default(false),
+    "",
+    "Add the function, file and line that wrote it to each log line. This slows logging.",
   ),
 };
 

@@ -71,6 +71,16 @@ function declareNode(add: Sampler<Watched>): void {
     "Calls in flight.",
     ({ calls }) => calls.open.unary + calls.open.scan,
   );
+  add.one(
+    "titan_connections",
+    "Open connections to the gRPC port.",
+    ({ server }) => server?.connections.open,
+  );
+  add.one(
+    "titan_connections_accepted_total",
+    "Connections that the gRPC port has accepted.",
+    ({ server }) => server?.connections.accepted,
+  );
   add.one("titan_watches", "Open watches.", ({ calls }) => calls.open.watch);
   add.one("titan_slow_calls_total", "Slow calls.", ({ calls }) => calls.deps.slowLog?.total);
   add.one("titan_log_size_bytes", "Size of the log's files.", ({ log }) => log?.stats().fileBytes);

@@ -3,6 +3,7 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../admin/cluster.js";
 import type { RolloutGate } from "../admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/store-failure.js";
+import type { GrpcServer } from "../grpc/grpc-server.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import type { Page } from "./http-port.js";
 
@@ -13,6 +14,7 @@ export interface WatchedParts {
   readonly failure?: StoreFailure;
   readonly health?: { readonly isServing: boolean };
   readonly freeBytes?: () => Promise<number>;
+  readonly server?: Pick<GrpcServer, "connections">;
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
   readonly gate?: RolloutGate | undefined;
