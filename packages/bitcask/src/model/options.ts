@@ -115,7 +115,7 @@ export interface BitcaskOptions {
   readonly maxKeydirBytes?: number | undefined;
   /**
    * Memory for recently read values of up to 64 KiB, at most 4 GiB; 0 turns the cache off. Each
-   * value counts with its key and 4 bytes; 10 to 20 more bytes come on top. A scan evicts nothing.
+   * value counts with its key and 4 bytes; 10 to 20 more bytes come on top. Long scans evict nothing.
    * @default one budget shared with other stores: a sixteenth of the memory of the machine or
    * container, at most 1 GiB, allocated as values are read. With a disk index, a quarter of its
    * memory in addition
