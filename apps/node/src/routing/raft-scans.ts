@@ -22,6 +22,7 @@ const SCAN_BYTES = 4 * 1024 * 1024;
 const MIN_PAGE_BYTES = 2 * 1024;
 /** Keys spread evenly over shards, so a little more than a share avoids most second calls. */
 const SPARE = { factor: 1.5, keys: 8 };
+const PAGES_PER_FETCH = 4;
 const FIRST_KEY = { maxKeys: 1, maxBytes: MIN_PAGE_BYTES, keysOnly: true };
 
 export interface RaftScansDeps extends Pick<RoutingDeps, "view" | "clock" | "access"> {
@@ -97,9 +98,13 @@ export class RaftScans {
   }
 
   #groupFetcher(scan: Scan, group: ScanGroup): FetchPage {
+    const count = group.shards.length;
+    // Each fetch seeks in every shard, so a long scan reads several pages at once if it may.
+    const pageBytes = scan.pageBytes * (scan.shards.length > 1 ? PAGES_PER_FETCH : 1);
     return this.#groups.fetcher(group, {
       level: scan.level,
-      page: this.#shareOf(scan, group.shards.length),
+      page: this.#shareOf(scan, count),
+      laterBytes: this.#shareOf({ ...scan, pageBytes }, count).maxBytes,
       maxValueBytes: this.#shareOf(scan, 1).maxBytes,
       limits: scan.limits,
     });

@@ -39,6 +39,8 @@ export class GroupDeclined extends Error {
 export interface GroupFetch {
   readonly level: ReadLevel;
   readonly page: PageSize;
+  /** Replaces the bytes of `page` after the first fetch. */
+  readonly laterBytes: number;
   readonly maxValueBytes: number;
   readonly limits: RequestScope;
 }
@@ -73,11 +75,13 @@ export class ScanGroups {
   }
 
   /** The fetches of one scan. They fail with {@link GroupDeclined}. */
-  fetcher(group: ScanGroup, { level, page, maxValueBytes, limits }: GroupFetch): FetchPage {
+  fetcher(group: ScanGroup, fetch: GroupFetch): FetchPage {
+    const { level, page, maxValueBytes, limits } = fetch;
     const { clock } = this.#deps;
     const { maxStalenessMs } = level;
     const isStale = level.consistency === "stale";
     let shards = group.shards.map((shard) => ({ shard, atLeast: level.atLeast.get(shard) ?? 0 }));
+    let { maxBytes } = page;
     let confirmedMs = -Infinity;
     return async (range, { wanted = Infinity }) => {
       const startMs = clock.monotonicMs();
@@ -86,13 +90,14 @@ export class ScanGroups {
         shards,
         range,
         maxKeys: Math.min(page.maxKeys, wanted),
-        maxBytes: page.maxBytes,
+        maxBytes,
         maxValueBytes,
         keysOnly: page.keysOnly,
         isStale,
         maxStalenessMs,
         isConfirmed,
       };
+      maxBytes = fetch.laterBytes;
       let answer: GroupAnswer;
       try {
         answer = await this.#ask(group.node, call, limits);

@@ -1,6 +1,7 @@
 /** Bounds the work that is in flight at once, and shares it fairly among clients. */
 
 import { setMaxListeners } from "node:events";
+import type { ScanRequest, ScanResponse } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { KvLimits } from "../../model/kv/limits.js";
 import type { MemoryBudget } from "../../model/memory-budget.js";
@@ -33,6 +34,7 @@ interface AnswerLimits extends Pick<KvLimits, "valueBytes" | "responseBytes"> {
 }
 
 const DEFAULT_WATCHES = 4096;
+const MAX_BEGUN_SCANS = 256;
 
 /** A client is a user or, without access control, a connection. */
 export function clientOf(caller: Pick<Caller, "user" | "address">): string {
@@ -49,6 +51,8 @@ export class Admission {
   readonly #scans: FairShare;
   readonly #watches: FairShare;
   readonly #bytes: FairShare;
+  /** The scans whose first page was charged to the rates, and whose stream is still to come. */
+  readonly #begunScans: string[] = [];
   #refusal: KvError | undefined;
   readonly #stopping = new AbortController();
 
@@ -87,12 +91,12 @@ export class Admission {
    * Counts a request in. Every `enter` that returns needs one `leave` with its bytes and client.
    * @throws KvError `OVERLOADED`, `RATE_LIMITED`, or what {@link Admission.stop} was given
    */
-  enter(bytes: number, client: string, request: unknown): void {
+  enter(bytes: number, client: string, request: unknown, isCharged = false): void {
     this.check();
     checkClient(this.#requests, client, this.#limits.clientRequests, "requests");
     checkShare(this.#requests, client, 1, "requests");
     checkShare(this.#bytes, client, bytes, "bytes of requests");
-    this.#checkRates(client, request);
+    if (!isCharged) this.#checkRates(client, request);
     this.#requests.add(client, 1);
     this.#bytes.add(client, bytes);
   }
@@ -102,12 +106,17 @@ export class Admission {
     this.#bytes.add(client, -bytes);
   }
 
-  /** As {@link Admission.enter}. A scan counts as a request, too; a watch does not. */
-  enterStream(kind: "scan" | "watch", client: string, request: unknown): void {
+  /**
+   * As {@link Admission.enter}. A scan counts as a request, too; a watch does not.
+   * @param kind "page" is the first page of a scan in a pipeline, and leaves as a scan
+   */
+  enterStream(kind: "scan" | "page" | "watch", client: string, request: unknown): void {
     this.check();
-    if (kind === "scan") {
+    if (kind !== "watch") {
       checkShare(this.#scans, client, 1, "scans");
-      this.enter(0, client, request);
+      const begun = kind === "scan" ? this.#begunScans.indexOf(scanName(client, request)) : -1;
+      this.enter(0, client, request, begun >= 0);
+      if (begun >= 0) this.#begunScans.splice(begun, 1);
       this.#scans.add(client, 1);
       return;
     }
@@ -115,6 +124,15 @@ export class Admission {
     checkShare(this.#watches, client, 1, "watches");
     this.#checkRates(client, request);
     this.#watches.add(client, 1);
+  }
+
+  /** A page and the stream that continues it count as one call toward the rates. */
+  expectRest(client: string, request: unknown, page: unknown): void {
+    const { limit } = request as ScanRequest;
+    const { cursor, entries } = (page ?? {}) as Partial<ScanResponse>;
+    if (cursor?.length === 0 || entries?.length === limit) return;
+    if (this.#begunScans.push(scanName(client, request)) > MAX_BEGUN_SCANS)
+      this.#begunScans.shift();
   }
 
   leaveStream(kind: "scan" | "watch", client: string): void {
@@ -127,6 +145,10 @@ export class Admission {
     this.#limits.clientRates?.admit(client);
     this.quotas?.admitCall(request as { readonly keyspace?: string });
   }
+}
+
+function scanName(client: string, request: unknown): string {
+  return `${client} ${(request as { readonly keyspace?: string } | undefined)?.keyspace ?? ""}`;
 }
 
 function checkShare(share: FairShare, client: string, amount: number, what: string): void {

@@ -48,6 +48,10 @@ function pagesOf({ router }: Shards, request: ScanRequest, limits: RequestScope)
 function toResponse({ clusterClock }: Shards, request: ScanRequest, page: MergedPage) {
   const nowMs = clusterClock.nowMs();
   const entries = page.entries.map((entry): ScanResponse["entries"][number] => {
+    // Most rows are encoded as the store gave them.
+    if (entry.expiresAtMs === undefined && entry.versions === undefined) {
+      return entry as Omit<typeof entry, "versions">;
+    }
     const message = fromEntry(entry.key, entry, Math.max(entry.nowMs, nowMs));
     return entry.versions ? withVersions(message, entry.versions, request.quorum) : message;
   });

@@ -275,7 +275,7 @@ export class BufferedStore implements StoreReader {
     toRow: (key: Uint8Array, value: Uint8Array) => Row,
   ): Generator<Row, void, undefined> {
     this.#throwIfFailed();
-    const names = namesIn(range, this.#namesNear(range));
+    const names = this.#buffer.size === 0 ? [] : namesIn(range, this.#namesNear(range));
     if (this.#walkCost < MAX_WALK_COST && this.#writing === undefined) {
       this.#walkCost += this.#buffer.size + names.length * SEEK_COST;
       if (this.#walkCost >= MAX_WALK_COST) this.#scheduleWrite(true);

@@ -1,0 +1,184 @@
+/** Scans that ask each node once for all its shards, over real replicas on virtual time. */
+import { SeededRandom } from "@titan/bitcask/testing";
+import { afterEach, expect, test, vi } from "vitest";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import type { ScanRequest } from "../../src/model/kv/requests.js";
+import type { RequestScope } from "../../src/model/request-scope.js";
+import type { MergedPage } from "../../src/routing/merged-scan.js";
+import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
+import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
+import { Router } from "../../src/routing/router.js";
+import { servePeers } from "../../src/routing/shard-access.js";
+import { RowScan } from "../../src/shard/shard-scan.js";
+import { FakeCluster } from "../support/fake-cluster.js";
+import { KV_LIMITS } from "../support/kv-limits.js";
+import { ShardWorld } from "../support/shard-world.js";
+import { finish, prepare, put } from "../support/transaction-commands.js";
+
+const NOTHING = new Uint8Array(0);
+const RANGE = { prefix: NOTHING, start: NOTHING, end: NOTHING, cursor: NOTHING };
+const ALL = { keyspace: 1, ...RANGE, reverse: false, limit: 0, keysOnly: false, pageSize: 0 };
+const KEYS = Array.from({ length: 60 }, (_, n) => `k${String(n).padStart(2, "0")}`);
+const worlds: ShardWorld[] = [];
+
+afterEach(async () => {
+  vi.restoreAllMocks();
+  for (const world of worlds.splice(0)) await world.close();
+});
+
+/** Four shards. Node 1, which coordinates, has the first `here`, and node 2 has the others. */
+async function open(here: number, featureLevel = 7) {
+  const { map } = new FakeCluster({ nodes: 1, shards: 4 });
+  for (const _ of map.shards) worlds.push(new ShardWorld());
+  const replicas = (await Promise.all(worlds.map((world) => world.found(1)))).flat();
+  const shards = map.shards.map((one) => ({ ...one, replicas: [one.shard < here ? 1 : 2] }));
+  const handlers = new Map<PeerMethod, PeerHandler>();
+  servePeers({ serve: handlers.set.bind(handlers) }, { replica: (shard) => replicas[shard] });
+  const calls: PeerMethod[] = [];
+  const peer: { failure?: KvError } = {};
+  const call = async (_to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope) => {
+    calls.push(method);
+    if (method === "scanGroup" && peer.failure !== undefined) throw peer.failure;
+    return handlers.get(method)!(1, body, limits);
+  };
+  const view = {
+    nodeNumber: 1,
+    map: { ...map, shards, featureLevel },
+    replica: (shard: number) => (shard < here ? replicas[shard] : undefined),
+    raiseFeatureLevel: () => Promise.resolve(),
+    peers: { isReachable: () => true, call },
+  };
+  const { clock } = worlds[0]!;
+  const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);
+  const worldOf = (key: string) => worlds[router.shardOf(Buffer.from(key))]!;
+  for (const key of KEYS) await worldOf(key).put(key, key);
+  const pages = async (
+    request: Partial<ScanRequest> = {},
+    { level = LINEARIZABLE, isOnePage }: { level?: ReadLevel; isOnePage?: boolean } = {},
+  ) => {
+    const found: MergedPage[] = [];
+    const scan = router.scan({ ...ALL, ...request }, level, { timeoutMs: 5_000, isOnePage });
+    for await (const page of scan) found.push(page);
+    return found;
+  };
+  const barriers = replicas.map(({ group }) => vi.spyOn(group, "readIndex"));
+  const countBarriers = () => barriers.map(({ mock }) => mock.calls.length);
+  return { pages, calls, peer, worldOf, countBarriers };
+}
+
+function rowsOf(pages: readonly MergedPage[], field: "key" | "value" = "key"): string[] {
+  return pages.flatMap(({ entries }) => entries.map((one) => Buffer.from(one[field]).toString()));
+}
+
+async function settled<Result>(promise: Promise<Result>): Promise<Result> {
+  const state = { isDone: false };
+  void Promise.allSettled([promise]).then(() => (state.isDone = true));
+  while (!state.isDone) await Promise.all(worlds.map((world) => world.run(1)));
+  return promise;
+}
+
+test.each([4, 1, 0])("with %i shards here, pages are those of one sorted list", async (here) => {
+  const { pages, calls } = await open(here);
+  for (const reverse of [false, true]) {
+    const expected = reverse ? [...KEYS].reverse() : KEYS;
+    for (const [limit, pageSize] of [
+      [0, 0],
+      [0, 7],
+      [1, 0],
+      [25, 10],
+      [60, 0],
+      [61, 20],
+    ] as const) {
+      const found = await pages({ reverse, limit, pageSize });
+      expect(rowsOf(found, "value")).toEqual(expected.slice(0, limit || undefined));
+      const { cursor } = found.at(-1)!;
+      expect(cursor.length > 0).toBe(limit > 0 && limit < KEYS.length);
+      if (cursor.length === 0) continue;
+      expect(rowsOf(await pages({ reverse, cursor }))).toEqual(expected.slice(limit));
+    }
+  }
+  expect(calls).not.toContain("scan");
+});
+
+test("a peer is asked once for all its shards, and below level 7 for each", async () => {
+  const current = await open(1);
+  await current.pages();
+  expect(current.calls).toEqual(["scanGroup"]);
+  for (const world of worlds.splice(0)) await world.close();
+  const older = await open(1, 6);
+  expect(rowsOf(await older.pages())).toEqual(KEYS);
+  expect(older.calls).toEqual(["scan", "scan", "scan"]);
+});
+
+test("a limit or a single page reads two rows and one per shard more than it returns", async () => {
+  const { pages } = await open(4);
+  const steps = vi.spyOn(RowScan.prototype, "step");
+  expect(rowsOf(await pages({ limit: 10 }))).toEqual(KEYS.slice(0, 10));
+  expect(steps.mock.calls.length).toBeLessThanOrEqual(10 + 2 + 4);
+  steps.mockClear();
+  expect(rowsOf(await pages({ pageSize: 10 }, { isOnePage: true }))).toEqual(KEYS.slice(0, 10));
+  expect(steps.mock.calls.length).toBeLessThanOrEqual(10 + 2 + 4);
+});
+
+test("scans that arrive together, and their pages, share barriers; a later scan does not", async () => {
+  const { pages, countBarriers } = await open(2);
+  await Promise.all([pages({ pageSize: 5 }), pages(), pages({ limit: 3 })]);
+  expect(countBarriers()).toEqual([1, 1, 1, 1]);
+  await pages();
+  expect(countBarriers()).toEqual([2, 2, 2, 2]);
+});
+
+test.each([4, 0])("a lock holds up only the page that reaches it (%i here)", async (here) => {
+  const { pages, worldOf } = await open(here);
+  const world = worldOf("k40+");
+  const vote = await world.run1(prepare([put("k40+", "new")]));
+  expect(rowsOf(await pages({ limit: 10 }))).toEqual(KEYS.slice(0, 10));
+  let found: MergedPage[] | undefined;
+  const scan = pages({ pageSize: 10, limit: 50 }).then((all) => (found = all));
+  await world.run(20);
+  expect(found).toBeUndefined();
+  await world.run1(finish(vote));
+  expect(rowsOf(await settled(scan))).toEqual([...KEYS, "k40+"].sort().slice(0, 50));
+});
+
+test("a key that is due is not returned, and a live one has its shard's time", async () => {
+  const { pages, worldOf } = await open(0);
+  await worldOf("k10").put("k10", "due", 50);
+  await worldOf("k20").put("k20", "live", 60_000);
+  // The clocks move before the leader can log the expiry.
+  for (const { clock } of worlds) clock.advance(60);
+  const stale = { ...LINEARIZABLE, consistency: "stale" } as const;
+  const both = await settled(Promise.all([pages({}, { level: stale }), pages()]));
+  for (const found of both) expect(rowsOf(found)).toEqual(KEYS.filter((key) => key !== "k10"));
+  const [page] = await pages({ prefix: Buffer.from("k20") });
+  const { expiresAtMs, nowMs } = page!.entries[0]!;
+  expect(expiresAtMs! - nowMs).toBeGreaterThan(59_000);
+  expect(expiresAtMs! - nowMs).toBeLessThanOrEqual(59_940);
+});
+
+test("a large value is read shard by shard, and a single page leaves it to a stream", async () => {
+  const { pages, worldOf } = await open(2);
+  const large = "x".repeat(70_000);
+  await worldOf("k45").put("k45", large);
+  const values = rowsOf(await settled(pages({ pageSize: 10 })), "value");
+  expect(values).toEqual(KEYS.map((key) => (key === "k45" ? large : key)));
+  expect(await pages({}, { isOnePage: true })).toEqual([]);
+  expect(rowsOf(await pages({ keysOnly: true }, { isOnePage: true }))).toEqual(KEYS);
+});
+
+test.each(["PEER_UNREACHABLE", "TIMED_OUT"] as const)(
+  "after %s the scan goes on shard by shard, and so does the next",
+  async (code) => {
+    const { pages, calls, peer } = await open(2);
+    peer.failure = new KvError({ code, message: "failed" });
+    expect(rowsOf(await settled(pages()))).toEqual(KEYS);
+    expect(rowsOf(await settled(pages()))).toEqual(KEYS);
+    expect(calls.filter((method) => method === "scanGroup")).toHaveLength(1);
+  },
+);
+
+test("a revision that a shard has not reached fails the scan", async () => {
+  const { pages } = await open(2);
+  const level = { ...LINEARIZABLE, atLeast: new Map([[3, 1_000_000]]) };
+  await expect(settled(pages({}, { level }))).rejects.toMatchObject({ code: "TOO_STALE" });
+});
