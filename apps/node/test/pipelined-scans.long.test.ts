@@ -67,7 +67,8 @@ test("a page and the stream that continues it are one call toward a quota", () =
 
 test("nodes take turns as coordinator, and scans go on when one has crashed", async () => {
   await using cluster = await TestCluster.start({ nodes: 4, shards: 4 });
-  await using client = new TitanClient({ endpoints: cluster.endpoint, timeoutMs: 60_000 });
+  const endpoints = cluster.running.map((id) => cluster.endpoint(id));
+  await using client = new TitanClient({ endpoints, timeoutMs: 60_000 });
   for (const key of KEYS) await client.put(key, key, { retryUnknown: true });
   const { mock } = vi.spyOn(Router.prototype, "scan");
   const listAtOnce = async () => {
