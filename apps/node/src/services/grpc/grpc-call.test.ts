@@ -4,7 +4,8 @@ import { gzipSync } from "node:zlib";
 import { status } from "@grpc/grpc-js";
 import { BaseServerInterceptingCall } from "@grpc/grpc-js/build/src/server-interceptors.js";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MemoryBudget } from "../../model/memory-budget.js";
+import { MemoryBudget, SMALL_BYTES } from "../../model/memory-budget.js";
+import { CallBatch, MAX_BATCH_CALLS } from "./call-batch.js";
 import { GrpcCall, type Route } from "./grpc-call.js";
 import { requestBounds } from "./request-bounds.js";
 
@@ -20,7 +21,7 @@ function frame(bytes: Buffer, isCompressed = false): Buffer {
 }
 
 /** A unary call with `handle`, and otherwise a pipeline. */
-async function open(handle?: Route["handle"], headers: object = {}) {
+async function open(handle?: Route["handle"], headers: object = {}, batch = new CallBatch()) {
   const timers: (() => void)[] = [];
   const schedule = (_delayMs: number, run: () => void) => (timers.push(run), () => undefined);
   const budget = new MemoryBudget(MIB / 2, { monotonicMs: () => 0, schedule });
@@ -63,7 +64,13 @@ async function open(handle?: Route["handle"], headers: object = {}) {
     options,
   );
   const routes = new Map([["/", { method: "get", handle } as const]]);
-  const deps = { routes, bounds, outlets: new Map(), refusalOf: () => undefined };
+  const deps = {
+    routes,
+    bounds,
+    batch,
+    outlets: new Map(),
+    refusalOf: () => undefined,
+  };
   const call = new GrpcCall(deps, { path: "/", requestStream: handle === undefined }, base);
   const read = () => call.startRead();
   call.start({
@@ -73,8 +80,8 @@ async function open(handle?: Route["handle"], headers: object = {}) {
     onCancel() {},
   });
   const send = (bytes: Buffer) => stream.emit("data", bytes);
-  const request = () => {
-    send(frame(Buffer.alloc(0)));
+  const request = (bytes = 0) => {
+    send(frame(Buffer.alloc(bytes)));
     stream.emit("end");
     return ended;
   };
@@ -93,6 +100,27 @@ test.each([
   );
   expect(await request()).toMatchObject({ code: status.OK, message: "OK" });
   expect(answers).toEqual([JSON.stringify(answer)]);
+});
+
+test.each([
+  ["small calls wait for the end of their turn", [0, SMALL_BYTES, 0], 0],
+  ["a large call starts at once, after those before it", [0, SMALL_BYTES + 1, 0], 2],
+  ["a full batch starts at once", Array<number>(MAX_BATCH_CALLS + 1).fill(0), MAX_BATCH_CALLS],
+])("%s", async (_, sizes, startedAtOnce) => {
+  const batch = new CallBatch();
+  const started: number[] = [];
+  const calls = await Promise.all(
+    sizes.map((_, at) => open(async () => started.push(at), {}, batch)),
+  );
+  const ended: Promise<Ending>[] = [];
+  for (const [at, { request }] of calls.entries()) {
+    ended.push(request(sizes[at]));
+    // As between two sockets, ticks and microtasks run.
+    await new Promise((resolve) => process.nextTick(resolve));
+  }
+  expect(started).toHaveLength(startedAtOnce);
+  await Promise.all(ended);
+  expect(started).toEqual([...sizes.keys()]);
 });
 
 test("a defect is told to the operator, and not to the client", async () => {

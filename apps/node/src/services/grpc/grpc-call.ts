@@ -5,8 +5,10 @@
  */
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
 import { isError } from "@titan/platform";
+import { SMALL_BYTES } from "../../model/memory-budget.js";
 import type { MethodName, Unary, UnaryContext } from "../rpc/calls.js";
 import { CallError } from "../rpc/rpc-error.js";
+import type { CallBatch } from "./call-batch.js";
 import { toGrpcStatus } from "./grpc-status.js";
 import { type BaseCall, CallInternals, type SentStatus } from "./internals.js";
 import { Outlet } from "./outlet.js";
@@ -24,6 +26,7 @@ export interface GrpcCallDeps {
   /** By path. */
   readonly routes: ReadonlyMap<string, Route>;
   readonly bounds: RequestBounds;
+  readonly batch: CallBatch;
   /** Of the open streams, by the value of their {@link OUTLET_HEADER}. */
   readonly outlets: Map<string, Outlet>;
   /** The answer to a call that its connection may not make. */
@@ -122,9 +125,15 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
   }
 
   onReceiveHalfClose(): void {
-    const handle = this.#route?.handle;
-    if (handle === undefined || this.#request === undefined) this.#next?.onReceiveHalfClose();
-    else void this.#answer(handle);
+    if (this.#route?.handle === undefined || this.#request === undefined)
+      return this.#next?.onReceiveHalfClose();
+    this.#deps.batch.add(this);
+    // A large request should be admitted or refused at once, but not overtake the others.
+    if (this.#internals.messageBytes > SMALL_BYTES) this.#deps.batch.flush();
+  }
+
+  serve(): void {
+    void this.#answer(this.#route?.handle as Unary<unknown, unknown>);
   }
 
   onCancel(): void {

@@ -16,6 +16,7 @@ import type { ContractHandlers, MethodName, StreamContext } from "../rpc/calls.j
 import type { ExtraServices } from "../rpc/extra-services.js";
 import { CallError } from "../rpc/rpc-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
+import { CallBatch } from "./call-batch.js";
 import { addExtraServices } from "./extra-routes.js";
 import { GrpcCall, type GrpcCallDeps, OUTLET_HEADER, type Route } from "./grpc-call.js";
 import { toServerError } from "./grpc-status.js";
@@ -58,6 +59,7 @@ export async function listenGrpc(
   const deps: GrpcCallDeps = {
     routes,
     bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
+    batch: new CallBatch(),
     outlets: new Map(),
     refusalOf: (path, peer) => secure?.refusalOf(path, peer),
   };
