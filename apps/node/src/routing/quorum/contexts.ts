@@ -13,37 +13,47 @@ const FORMAT = 1;
 const TAG_BYTES = 16;
 const BLOCK_BYTES = 64;
 const DIGEST_BYTES = 32;
+const SCRATCH_BYTES = 512;
+const BLANK_TAG = new Uint8Array(TAG_BYTES);
 
 export class Contexts {
-  readonly #innerPad = Buffer.alloc(BLOCK_BYTES);
+  /** Each begins with its padded key. Buffers are reused, since they cost more than the hashes. */
+  readonly #inner = Buffer.alloc(SCRATCH_BYTES);
   readonly #outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES);
+  readonly #expected = Buffer.alloc(TAG_BYTES);
+  readonly #given = Buffer.alloc(TAG_BYTES);
+  /** Views of the start of `#inner`, by length. */
+  readonly #views: Buffer[] = [];
 
   /** @param secret up to 128 hexadecimal digits */
   constructor(secret: string) {
     const key = Buffer.from(secret, "hex");
     for (let at = 0; at < BLOCK_BYTES; at += 1) {
-      this.#innerPad[at] = (key[at] ?? 0) ^ 0x36;
+      this.#inner[at] = (key[at] ?? 0) ^ 0x36;
       this.#outer[at] = (key[at] ?? 0) ^ 0x5c;
     }
   }
 
   seal(storeKey: Uint8Array, vector: VersionVector): Uint8Array {
-    const writer = new ByteWriter(16 + 24 * vector.size);
+    const writer = new ByteWriter(16 + TAG_BYTES + 24 * vector.size);
     writer.u8(FORMAT);
     writeVector(writer, vector);
-    const body = writer.finish();
-    return Buffer.concat([body, this.#tag(storeKey, body)]);
+    const bodyBytes = writer.length;
+    writer.bytes(BLANK_TAG);
+    const context = writer.finish();
+    copyTag(this.#digest(storeKey, context, bodyBytes), context, bodyBytes);
+    return context;
   }
 
   /** An empty context is that of a writer that has read nothing. @throws KvError `CONTEXT_INVALID` */
   open(storeKey: Uint8Array, context: Uint8Array): VersionVector {
     if (context.length === 0) return EMPTY_CONTEXT;
-    const body = context.subarray(0, -TAG_BYTES);
-    if (
-      body[0] === FORMAT &&
-      timingSafeEqual(this.#tag(storeKey, body), context.subarray(-TAG_BYTES))
-    ) {
-      return readVector(new ByteReader(body, 1));
+    const bodyBytes = context.length - TAG_BYTES;
+    if (bodyBytes > 0 && context[0] === FORMAT) {
+      copyTag(this.#digest(storeKey, context, bodyBytes), this.#expected, 0);
+      for (let at = 0; at < TAG_BYTES; at += 1) this.#given[at] = context[bodyBytes + at] as number;
+      if (timingSafeEqual(this.#expected, this.#given))
+        return readVector(new ByteReader(context, 1, bodyBytes));
     }
     throw new KvError({
       code: "CONTEXT_INVALID",
@@ -52,14 +62,30 @@ export class Contexts {
     });
   }
 
-  /** HMAC-SHA-256 (RFC 2104). `createHmac` would allocate a native object for every request. */
-  #tag(storeKey: Uint8Array, body: Uint8Array): Uint8Array {
-    const inner = new ByteWriter(BLOCK_BYTES + 4 + storeKey.length + body.length);
-    inner.bytes(this.#innerPad);
-    inner.u32(storeKey.length);
-    inner.bytes(storeKey);
-    inner.bytes(body);
-    this.#outer.write(hash("sha256", inner.finish(), "binary"), BLOCK_BYTES, "binary");
-    return Buffer.from(hash("sha256", this.#outer, "binary").slice(0, TAG_BYTES), "binary");
+  /**
+   * HMAC-SHA-256 (RFC 2104) of the key and a context's body, with one character per byte.
+   * `createHmac` would allocate a native object for every request.
+   */
+  #digest(storeKey: Uint8Array, context: Uint8Array, bodyBytes: number): string {
+    const bodyAt = BLOCK_BYTES + 4 + storeKey.length;
+    const inner = this.#innerOf(bodyAt + bodyBytes);
+    inner.writeUInt32LE(storeKey.length, BLOCK_BYTES);
+    inner.set(storeKey, BLOCK_BYTES + 4);
+    if (inner.length > SCRATCH_BYTES) inner.set(context.subarray(0, bodyBytes), bodyAt);
+    else for (let at = 0; at < bodyBytes; at += 1) inner[bodyAt + at] = context[at] as number;
+    const digest = hash("sha256", inner, "binary");
+    for (let at = 0; at < DIGEST_BYTES; at += 1)
+      this.#outer[BLOCK_BYTES + at] = digest.charCodeAt(at);
+    return hash("sha256", this.#outer, "binary");
   }
+
+  /** A buffer of this length that begins with the padded key. */
+  #innerOf(length: number): Buffer {
+    if (length > SCRATCH_BYTES) return Buffer.concat([this.#inner], length);
+    return (this.#views[length] ??= this.#inner.subarray(0, length));
+  }
+}
+
+function copyTag(digest: string, target: Uint8Array, from: number): void {
+  for (let at = 0; at < TAG_BYTES; at += 1) target[from + at] = digest.charCodeAt(at);
 }

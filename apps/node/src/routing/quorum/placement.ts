@@ -1,5 +1,6 @@
 /** Which nodes hold a record, according to the newest map. */
 
+import { countBefore } from "../../model/collections.js";
 import {
   type ClusterMap,
   holdersOf,
@@ -8,7 +9,7 @@ import {
 } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
 import { ShardTable } from "../shard-table.js";
-import { userKeyOf } from "./store-keys.js";
+import { tokenWord } from "./store-keys.js";
 
 export interface Place {
   readonly shard: number;
@@ -22,6 +23,8 @@ export class Placement {
   readonly #source: Pick<MapView, "current">;
   #map: ClusterMap | undefined;
   #places: readonly Place[] = [];
+  /** The two halves of each shard's first token. */
+  #starts: readonly { readonly high: number; readonly low: number }[] = [];
   #keyspaces: ReadonlyMap<number, MapKeyspace> = new Map();
 
   constructor(source: Pick<MapView, "current">) {
@@ -33,8 +36,14 @@ export class Placement {
     });
   }
 
+  /** Goes by the token with which a record key begins, so the key is not hashed again. */
   of(storeKey: Uint8Array): Place {
-    return this.ofShard(this.table.shardOf(userKeyOf(storeKey)));
+    this.#refresh();
+    const high = tokenWord(storeKey, 0);
+    const count = countBefore(this.#starts, (start) =>
+      start.high === high ? start.low <= tokenWord(storeKey, 1) : start.high < high,
+    );
+    return this.#places[count - 1] as Place;
   }
 
   ofShard(shard: number): Place {
@@ -64,6 +73,10 @@ export class Placement {
     if (map === this.#map) return;
     this.#map = map;
     this.#places = map.shards.map(placeOf);
+    this.#starts = map.shards.map(({ start }) => {
+      const token = BigInt(`0x${start}`);
+      return { high: Number(token >> 32n), low: Number(BigInt.asUintN(32, token)) };
+    });
     const keyspaces = map.keyspaces.filter(({ quorum }) => quorum !== undefined);
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.number, keyspace]));
   }

@@ -1,6 +1,14 @@
 /** Runs a write on a holder: assigns its dot, then syncs it here and on the others in parallel. */
 
-import { EMPTY, merge, mergeContexts, remove, type VersionVector, write } from "@titan/versions";
+import {
+  EMPTY,
+  EMPTY_CONTEXT,
+  merge,
+  mergeContexts,
+  remove,
+  type VersionVector,
+  write,
+} from "@titan/versions";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
 import { takeMemory } from "../../model/memory-budget.js";
@@ -10,6 +18,7 @@ import { isStaleEpoch } from "./epochs.js";
 import type { QuorumParts } from "./quorum-parts.js";
 import { readVersions } from "./quorum-reads.js";
 import { type QuorumRecord, type QuorumValue, valueBytesOf } from "./record-codec.js";
+import type { CopyListener } from "./replica-calls.js";
 import { checkSiblings, expiryTime, isLive, isSameWrite } from "./siblings.js";
 import { RECORD_KEY_HEADER_BYTES } from "./store-keys.js";
 import {
@@ -39,7 +48,7 @@ export interface WriteResult {
 }
 
 /** One attempt to store a record on W nodes, under one epoch. */
-class WriteRound {
+class WriteRound implements CopyListener {
   readonly #parts: QuorumParts;
   readonly #storeKey: Uint8Array;
   readonly #epoch: number;
@@ -50,6 +59,10 @@ class WriteRound {
   readonly #covered: number[] = [];
   /** Each is used once, so that acknowledgements come from distinct nodes. */
   readonly #fallbacks: number[];
+  #record: QuorumRecord = EMPTY;
+  #tally: Tally | undefined;
+  #unanswered = 0;
+  #onAllAnswered: (() => void) | undefined;
 
   /** @throws KvError if too few nodes are reachable */
   constructor(parts: QuorumParts, { storeKey, levels, copies }: QuorumWrite) {
@@ -73,32 +86,44 @@ class WriteRound {
   }
 
   /** @param synced resolves when `record` is durable on this node */
-  run(record: QuorumRecord, synced: Promise<void>, deadline: Deadline): Promise<void> {
+  run(record: QuorumRecord, synced: Promise<void>, timeoutMs: number): Promise<void> {
     const { calls, clock, peers, self } = this.#parts;
-    const tally = new Tally(this.#requirements, this.#covered, clock, deadline.leftMs);
+    const tally = new Tally(this.#requirements, this.#covered, clock, timeoutMs, peers.pacer.end);
     const deferred = peers.pacer.begin(this.#requirements, this.#covered);
-    tally.done.then(peers.pacer.end, peers.pacer.end);
+    this.#tally = tally;
+    this.#record = record;
+    this.#unanswered = this.#holders.length;
+    this.#copies?.push(new Promise((resolve) => (this.#onAllAnswered = resolve)));
+    const request = { hintFor: 0, storeKey: this.#storeKey, record };
     for (const holder of this.#holders) {
-      if (!calls.isReachable(holder)) {
-        this.#handOff(tally, holder, record, undefined);
-        continue;
-      }
-      const stored =
-        holder === self
-          ? synced
-          : peers.replicate(holder, this.#epoch, this.#storeKey, record, {
-              isDeferred: deferred.includes(holder),
-            });
-      this.#copies?.push(stored);
-      stored.then(
-        () => {
-          if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
-          tally.succeed(holder);
-        },
-        (error: unknown) => this.#handOff(tally, holder, record, error),
-      );
+      if (!calls.isReachable(holder)) this.onFailed(holder, undefined);
+      else if (holder !== self)
+        peers.send(holder, this.#epoch, request, this, deferred.includes(holder));
+      else
+        synced.then(
+          () => this.onStored(self),
+          (error: unknown) => this.onFailed(self, error),
+        );
     }
     return tally.done;
+  }
+
+  onStored(holder: number): void {
+    const { peers, self } = this.#parts;
+    const tally = this.#tally as Tally;
+    if (holder !== self) peers.pacer.acknowledged(holder, !tally.isSettled);
+    tally.succeed(holder);
+    this.#countAnswer();
+  }
+
+  onFailed(holder: number, error: unknown): void {
+    this.#handOff(this.#tally as Tally, holder, this.#record, error);
+    this.#countAnswer();
+  }
+
+  #countAnswer(): void {
+    this.#unanswered -= 1;
+    if (this.#unanswered === 0) this.#onAllAnswered?.();
   }
 
   /** Leaves a hint on a fallback, where it counts toward W, or else here, where it does not. */
@@ -155,7 +180,8 @@ async function runWrite(
   const { storeKey, levels } = request;
   const found =
     request.seen === undefined ? await readVersions(parts, storeKey, levels, deadline) : EMPTY;
-  if (deadline.leftMs <= 0) throw deadline.timedOut("the write did not start");
+  const { leftMs } = deadline;
+  if (leftMs <= 0) throw deadline.timedOut("the write did not start");
   parts.local.assertHolder(storeKey);
   const round = new WriteRound(parts, request);
   let existed = false;
@@ -164,12 +190,13 @@ async function runWrite(
     request.seen ?? found.context,
     (before, actor) => {
       const nowMs = expiryTime(parts.clusterClock);
-      existed = merge(before, found).siblings.some(({ value }) => isLive(value, nowMs));
+      const known = found === EMPTY ? before : merge(before, found);
+      existed = known.siblings.some(({ value }) => isLive(value, nowMs));
       const seen = request.seen ?? mergeContexts(before.context, found.context);
       let after = remove(before, seen);
       for (const value of request.values) {
         const isRetry = after.siblings.some((sibling) => isSameWrite(sibling.value, value));
-        if (!isRetry) after = write(after, seen, actor, value);
+        if (!isRetry) after = write(after, EMPTY_CONTEXT, actor, value);
       }
       // The write holds the stored values until they are replaced on disk and sent on.
       takeMemory(deadline.memory, valueBytesOf(before));
@@ -178,7 +205,7 @@ async function runWrite(
     },
   );
   try {
-    await round.run(record, synced, deadline);
+    await round.run(record, synced, leftMs);
   } catch (error) {
     if (!isStaleEpoch(error)) throw toUnknown(error);
     await acrossEpochs(deadline, () => resend(parts, request, record, deadline)).catch(
@@ -217,7 +244,7 @@ async function resend(
   const synced = store.update(request.storeKey, (same) => same);
   // The round ignores this node if it is no longer a holder.
   synced.catch(() => undefined);
-  await round.run(record, synced, deadline);
+  await round.run(record, synced, deadline.leftMs);
 }
 
 function admit(

@@ -19,6 +19,9 @@ export const NO_BYTES = new Uint8Array(0);
 /** Siblings from many sides of a partition can exceed the size of a peer call. */
 const MAX_WHOLE_BYTES = 32 * 1024 * 1024;
 
+/** Scratch arrays for decoding actors, by length. */
+const ACTOR_CODES: number[][] = [];
+
 /** @returns `a` itself if `b` adds nothing */
 export function mergeRecords(a: QuorumRecord | undefined, b: QuorumRecord): QuorumRecord {
   return a === undefined ? b : merge(a, b);
@@ -57,19 +60,20 @@ export function withoutValues({ context, siblings }: QuorumRecord): QuorumRecord
 
 export function writeVector(writer: ByteWriter, context: VersionVector): void {
   writer.varint(context.size);
-  for (const [actor, counter] of context) {
+  for (const actor of context.keys()) {
     writer.u8(actor.length);
     for (let at = 0; at < actor.length; at += 1) writer.u8(actor.charCodeAt(at));
-    writer.varint(counter);
+    writer.varint(context.get(actor) as number);
   }
 }
 
 export function readVector(reader: ByteReader): VersionVector {
   const context = new Map<string, number>();
   for (let left = reader.count(3); left > 0; left -= 1) {
-    const codes: number[] = [];
-    for (let length = reader.u8(); length > 0; length -= 1) codes.push(reader.u8());
-    context.set(String.fromCharCode(...codes), reader.varint());
+    const length = reader.u8();
+    const codes = (ACTOR_CODES[length] ??= Array.from({ length }, () => 0));
+    for (let at = 0; at < length; at += 1) codes[at] = reader.u8();
+    context.set(String.fromCharCode.apply(undefined, codes), reader.varint());
   }
   return context;
 }
@@ -91,10 +95,10 @@ function readValue(reader: ByteReader): QuorumValue {
 
 export function writeRecord(writer: ByteWriter, { context, siblings }: QuorumRecord): void {
   writeVector(writer, context);
-  const actors = [...context.keys()];
+  const actors = context.size === 1 ? undefined : [...context.keys()];
   writer.varint(siblings.length);
   for (const { dot, value } of siblings) {
-    writer.varint(actors.indexOf(dot.actor));
+    writer.varint(actors?.indexOf(dot.actor) ?? 0);
     writer.varint(dot.counter);
     writeValue(writer, value);
   }

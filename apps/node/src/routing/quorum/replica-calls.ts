@@ -5,7 +5,7 @@ import { compare, EMPTY } from "@titan/versions";
 import { KvError, type Outcome } from "../../model/kv/kv-error.js";
 import { noMemory, type ReadMemory } from "../../model/memory-budget.js";
 import { DEFAULT_PEER_LIMITS } from "../peer/peer-calls.js";
-import { BatchedCalls, MAX_CALL_BYTES, writeFailure } from "./batched-calls.js";
+import { BatchedCalls, MAX_CALL_BYTES, type Operation, writeFailure } from "./batched-calls.js";
 import type { LocalReplica } from "./local-replica.js";
 import type { LocalParts } from "./quorum-parts.js";
 import {
@@ -20,6 +20,13 @@ import { DEFERRAL_MS, WritePacer } from "./write-pacer.js";
 const READ_KIND = { record: 0, versions: 1, probe: 2 } as const;
 const MAX_RECORD_BYTES = DEFAULT_PEER_LIMITS.recordBytes - 4 * MAX_CALL_BYTES;
 
+export interface StoreRequest {
+  /** The holder for which the node stands in, or 0. */
+  readonly hintFor: number;
+  readonly storeKey: Uint8Array;
+  readonly record: QuorumRecord;
+}
+
 interface ReadOptions {
   /** The caller's copy. A node with the same versions does not send it back. */
   readonly known?: QuorumRecord;
@@ -32,6 +39,42 @@ export function checkRecordSize(record: QuorumRecord, outcome: Outcome = "not-ap
   const message =
     "the siblings of a key are too large to transfer: replace them with a put or delete without a context";
   throw new KvError({ code: "RESPONSE_TOO_LARGE", message, outcome });
+}
+
+/** Exactly one method is called, once, for each copy. Neither may throw. */
+export interface CopyListener {
+  onStored(node: number): void;
+  onFailed(node: number, error: unknown): void;
+}
+
+/** A record on its way to one peer. */
+class Copy implements Operation {
+  readonly bytes: number;
+  readonly #to: number;
+  readonly #request: StoreRequest;
+  readonly #listener: CopyListener;
+
+  constructor(to: number, request: StoreRequest, listener: CopyListener) {
+    this.bytes = request.storeKey.length + sizeOfRecord(request.record);
+    this.#to = to;
+    this.#request = request;
+    this.#listener = listener;
+  }
+
+  write(writer: ByteWriter): void {
+    const { hintFor, storeKey, record } = this.#request;
+    writer.varint(hintFor);
+    writer.sizedBytes(storeKey);
+    writeRecord(writer, record);
+  }
+
+  onResult(): void {
+    this.#listener.onStored(this.#to);
+  }
+
+  onError(error: unknown): void {
+    this.#listener.onFailed(this.#to, error);
+  }
 }
 
 export class ReplicaCalls {
@@ -65,7 +108,7 @@ export class ReplicaCalls {
     epochs.serve(
       "quorumStore",
       (_from, body) => this.#serveStores(decodeStores(body)),
-      (body) => decodeStores(body).map(([, storeKey]) => storeKey),
+      (body) => decodeStores(body).map(({ storeKey }) => storeKey),
     );
   }
 
@@ -78,26 +121,36 @@ export class ReplicaCalls {
     epoch: number,
     storeKey: Uint8Array,
     record: QuorumRecord,
-    { hintFor = 0, isDeferred = false } = {},
+    { hintFor = 0 } = {},
   ): Promise<void> {
+    const request = { hintFor, storeKey, record };
     return new Promise((resolve, reject) => {
       if (to === this.#parts.self) {
         this.#parts.epochs.check(epoch);
-        resolve(this.#store(hintFor, storeKey, record));
+        resolve(this.#store(request));
         return;
       }
-      checkRecordSize(record);
-      (isDeferred ? this.#deferredStores : this.#stores).add(to, epoch, {
-        bytes: storeKey.length + sizeOfRecord(record),
-        write(writer) {
-          writer.varint(hintFor);
-          writer.sizedBytes(storeKey);
-          writeRecord(writer, record);
-        },
-        onResult: () => resolve(),
-        onError: reject,
-      });
+      const onFailed = (_node: number, error: unknown) => reject(error as Error);
+      this.send(to, epoch, request, { onStored: () => resolve(), onFailed });
     });
+  }
+
+  /** As `replicate`, for another node, without the cost of a promise for each copy. */
+  send(
+    to: number,
+    epoch: number,
+    request: StoreRequest,
+    listener: CopyListener,
+    isDeferred = false,
+  ): void {
+    try {
+      checkRecordSize(request.record);
+    } catch (error) {
+      listener.onFailed(to, error);
+      return;
+    }
+    const calls = isDeferred ? this.#deferredStores : this.#stores;
+    calls.add(to, epoch, new Copy(to, request, listener));
   }
 
   /** @returns a record with an empty context if the node has none */
@@ -140,18 +193,23 @@ export class ReplicaCalls {
     });
   }
 
-  #store(hintFor: number, storeKey: Uint8Array, record: QuorumRecord): Promise<void> {
+  #store({ hintFor, storeKey, record }: StoreRequest): Promise<void> {
     return hintFor === 0
       ? this.#local.merge(storeKey, record)
       : this.#local.hint(hintFor, storeKey, record);
   }
 
+  /** The records of one sync share a promise, so the call waits once for each sync. */
   async #serveStores(requests: readonly StoreRequest[]): Promise<Uint8Array> {
-    const results = await Promise.allSettled(requests.map((request) => this.#store(...request)));
-    const writer = new ByteWriter(results.length);
-    for (const result of results) {
-      if (result.status === "fulfilled") writer.flag(true);
-      else writeFailure(writer, result.reason);
+    const syncs = requests.map((request) => this.#store(request));
+    const failures = new Map<Promise<void>, unknown>();
+    await Promise.all(
+      [...new Set(syncs)].map((sync) => sync.catch((error: unknown) => failures.set(sync, error))),
+    );
+    const writer = new ByteWriter(syncs.length);
+    for (const sync of syncs) {
+      if (failures.has(sync)) writeFailure(writer, failures.get(sync));
+      else writer.flag(true);
     }
     return writer.finish();
   }
@@ -185,12 +243,12 @@ export class ReplicaCalls {
   }
 }
 
-type StoreRequest = [hintFor: number, storeKey: Uint8Array, record: QuorumRecord];
-
 function decodeStores(body: Uint8Array): StoreRequest[] {
   const requests: StoreRequest[] = [];
-  for (const reader = new ByteReader(body); reader.remaining > 0; )
-    requests.push([reader.varint(), reader.sizedBytes(), readRecord(reader)]);
+  for (const reader = new ByteReader(body); reader.remaining > 0; ) {
+    const hintFor = reader.varint();
+    requests.push({ hintFor, storeKey: reader.sizedBytes(), record: readRecord(reader) });
+  }
   return requests;
 }
 

@@ -18,6 +18,13 @@ export function recordKey(keyspace: number, key: Uint8Array): Buffer {
   return storeKey;
 }
 
+/** The upper (0) or lower (1) 32 bits of a record's token. */
+export function tokenWord(storeKey: Uint8Array, word: 0 | 1): number {
+  let value = 0;
+  for (let at = 4 * word; at < 4 * word + 4; at += 1) value = (value << 8) | (storeKey[at] ?? 0);
+  return value >>> 0;
+}
+
 export function keyspaceOfRecord(storeKey: Uint8Array): number {
   return (storeKey[TOKEN_BYTES] ?? 0) * 0x100 + (storeKey[TOKEN_BYTES + 1] ?? 0);
 }

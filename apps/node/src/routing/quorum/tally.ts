@@ -134,13 +134,18 @@ export class Tally {
     asked: readonly number[],
     clock: Timers,
     timeoutMs: number,
+    onSettled?: () => void,
   ) {
     const missing = unmet(requirements, asked);
     if (missing !== undefined) throw quorumFailure(missing, asked);
     this.#requirements = requirements;
     this.#possible = asked;
     this.done = new Promise((resolve, reject) => {
-      this.#settle = (error) => (error instanceof Error ? reject(error) : resolve());
+      this.#settle = (error) => {
+        onSettled?.();
+        if (error instanceof Error) reject(error);
+        else resolve();
+      };
     });
     this.#cancelTimer = clock.schedule(Math.max(0, timeoutMs), () => {
       const message = `only ${this.#succeeded.length} of ${asked.length} replicas responded before the deadline`;

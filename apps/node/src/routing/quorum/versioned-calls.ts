@@ -76,7 +76,6 @@ function isCopyOf(stored: QuorumValue, written: QuorumValue): boolean {
 }
 
 class KeyVersions implements Versions {
-  readonly key: Uint8Array;
   readonly siblings: readonly QuorumValue[];
   readonly shard: number;
   readonly nowMs: number;
@@ -94,15 +93,18 @@ class KeyVersions implements Versions {
     storeKey: Uint8Array,
     record: QuorumRecord,
   ) {
-    this.key = userKeyOf(storeKey);
     this.nowMs = clusterClock.nowMs();
     const reachedMs = expiryTime(clusterClock);
     this.siblings = visibleValues(record, reachedMs);
     this.expiredAtMs = latestExpiry(record, reachedMs);
-    this.shard = placement.table.shardOf(this.key);
+    this.shard = placement.of(storeKey).shard;
     this.#contexts = contexts;
     this.#storeKey = storeKey;
     this.#vector = record.context;
+  }
+
+  get key(): Uint8Array {
+    return userKeyOf(this.#storeKey);
   }
 
   get context(): Uint8Array {

@@ -15,6 +15,8 @@ export interface BranchSummary {
 
 export const LEAF_DIGITS = 4;
 const DIGITS = Array.from("0123456789abcdef");
+const DIGIT_0 = 0x30;
+const LETTER_A = 0x61;
 /** Reading this many records is cheaper than descending further. */
 const SMALL_BRANCH = 16;
 const EMPTY: Readonly<BranchSummary> = {
@@ -28,11 +30,28 @@ export function childrenOf(branch: string): readonly string[] {
   return branch.length === LEAF_DIGITS ? [] : DIGITS.map((digit) => branch + digit);
 }
 
+/** A branch's digits behind a leading 1. Dropping the last digit gives the parent's number. */
+function idOf(branch: string): number {
+  let id = 1;
+  for (let at = 0; at < Math.min(branch.length, LEAF_DIGITS); at++) {
+    const code = branch.charCodeAt(at);
+    id = 16 * id + (code < LETTER_A ? code - DIGIT_0 : code - LETTER_A + 10);
+  }
+  return id;
+}
+
+/** Both terms are below the modulus. A floating-point remainder would be much slower. */
+function addHashes(a: number, b: number): number {
+  const sum = a + b;
+  return sum < HASH_MODULUS ? sum : sum - HASH_MODULUS;
+}
+
 export class HashTree {
-  readonly #branches = new Map<string, BranchSummary>();
+  /** By {@link idOf}. */
+  readonly #branches = new Map<number, BranchSummary>();
 
   get(branch: string): Readonly<BranchSummary> {
-    return this.#branches.get(branch) ?? EMPTY;
+    return this.#branches.get(idOf(branch)) ?? EMPTY;
   }
 
   /** Whether a search should read the branch's records instead of its children. */
@@ -42,22 +61,22 @@ export class HashTree {
 
   update(key: string, before: TreeEntry | undefined, after: TreeEntry | undefined): void {
     const delta: BranchSummary = {
-      hash: ((after?.hash ?? 0) - (before?.hash ?? 0) + HASH_MODULUS) % HASH_MODULUS,
+      hash: addHashes(after?.hash ?? 0, before?.hash ? HASH_MODULUS - before.hash : 0),
       records: Number(after !== undefined) - Number(before !== undefined),
       tombstones: Number(after?.isTombstone === true) - Number(before?.isTombstone === true),
       expiresAtMs: after?.expiresAtMs ?? Infinity,
     };
-    for (let digits = 0; digits <= LEAF_DIGITS; digits++) this.#add(key.slice(0, digits), delta);
+    for (let id = idOf(key); id > 0; id >>= 4) this.#add(id, delta);
   }
 
   /** Takes one branch from a tree that has no records outside it. */
   replace(branch: string, source: HashTree): void {
     this.#clear(branch);
-    for (const [name, summary] of source.#branches) this.#branches.set(name, summary);
+    for (const [id, summary] of source.#branches) this.#branches.set(id, summary);
     for (let digits = branch.length - 1; digits >= 0; digits--) {
       const parent = branch.slice(0, digits);
-      this.#branches.delete(parent);
-      for (const child of childrenOf(parent)) this.#add(parent, this.get(child));
+      this.#branches.delete(idOf(parent));
+      for (const child of childrenOf(parent)) this.#add(idOf(parent), this.get(child));
     }
   }
 
@@ -68,20 +87,21 @@ export class HashTree {
     else for (const child of childrenOf(branch)) yield* this.find(matches, child);
   }
 
-  #add(branch: string, delta: Readonly<BranchSummary>): void {
-    let sum = this.#branches.get(branch);
+  #add(id: number, delta: Readonly<BranchSummary>): void {
+    let sum = this.#branches.get(id);
     if (sum === undefined) {
       sum = { ...EMPTY };
-      this.#branches.set(branch, sum);
+      this.#branches.set(id, sum);
     }
-    sum.hash = (sum.hash + delta.hash) % HASH_MODULUS;
+    sum.hash = addHashes(sum.hash, delta.hash);
     sum.records += delta.records;
     sum.tombstones += delta.tombstones;
     sum.expiresAtMs = Math.min(sum.expiresAtMs, delta.expiresAtMs);
-    if (sum.records === 0 && sum.hash === 0) this.#branches.delete(branch);
+    if (sum.records === 0 && sum.hash === 0) this.#branches.delete(id);
   }
 
   #clear(branch: string): void {
-    if (this.#branches.delete(branch)) for (const child of childrenOf(branch)) this.#clear(child);
+    if (this.#branches.delete(idOf(branch)))
+      for (const child of childrenOf(branch)) this.#clear(child);
   }
 }

@@ -18,6 +18,7 @@ const TOKEN_DIGITS = 16;
 const KEYSPACE_DIGITS = 4;
 
 export function toHex(key: Uint8Array): string {
+  if (key instanceof Buffer) return key.toString("hex");
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("hex");
 }
 

@@ -16,7 +16,7 @@ import {
   valueBytesOf,
 } from "../../routing/quorum/record-codec.js";
 import { END, fromHex, type KeyRange, successorOf, toHex } from "./key-range.js";
-import { type TreeEntry, treeEntryOf } from "./tree-entry.js";
+import { keyHashOf, type TreeEntry, treeEntryOf } from "./tree-entry.js";
 
 export interface RecordVersion {
   readonly key: string;
@@ -61,7 +61,8 @@ export class LocalRecords {
   onChange(listener: ChangeListener): void {
     this.#store.onChange((storeKey, before, after) => {
       const key = toHex(storeKey);
-      listener(key, before && treeEntryOf(key, before), after && treeEntryOf(key, after));
+      const hash = keyHashOf(key);
+      listener(key, before && treeEntryOf(hash, before), after && treeEntryOf(hash, after));
     });
   }
 

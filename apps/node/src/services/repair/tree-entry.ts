@@ -15,20 +15,39 @@ export interface TreeEntry {
 
 export const HASH_MODULUS: number = 2 ** 52;
 
-export function treeEntryOf(key: string, record: QuorumRecord): TreeEntry {
+/** What the key contributes to each half of the hash. */
+export interface KeyHash {
+  readonly high: number;
+  readonly low: number;
+}
+
+/** One pass computes both halves, which the processor can overlap. */
+export function keyHashOf(key: string): KeyHash {
+  let high = 1;
+  let low = 0x7f4a7c15;
+  for (let at = 0; at < key.length; at++) {
+    const code = key.charCodeAt(at);
+    high = mix(high, code);
+    low = mix(low, code);
+  }
+  return { high: mix(high, key.length), low: mix(low, key.length) };
+}
+
+export function treeEntryOf(key: string | KeyHash, record: QuorumRecord): TreeEntry {
+  const { high, low } = typeof key === "string" ? keyHashOf(key) : key;
   let expiresAtMs = Infinity;
   for (const { value } of record.siblings) {
     expiresAtMs = Math.min(expiresAtMs, value.expiresAtMs ?? Infinity);
   }
-  const hash = (hash32(1, key, record) >>> 12) * 2 ** 32 + (hash32(0x7f4a7c15, key, record) >>> 0);
+  const hash = (hash32(high, record) >>> 12) * 2 ** 32 + (hash32(low, record) >>> 0);
   return { hash, isTombstone: record.siblings.length === 0, expiresAtMs };
 }
 
 /** The entries of a context are summed, because their order differs between nodes. */
-function hash32(seed: number, key: string, { context, siblings }: QuorumRecord): number {
-  const base = mixText(seed, key);
+function hash32(base: number, { context, siblings }: QuorumRecord): number {
   let sum = 0;
-  for (const [actor, counter] of context) sum = (sum + mixDot(base, actor, counter)) | 0;
+  for (const actor of context.keys())
+    sum = (sum + mixDot(base, actor, context.get(actor) as number)) | 0;
   let hash = mix(base, sum);
   for (const { dot } of siblings) hash = mixDot(hash, dot.actor, dot.counter);
   return mix(hash, siblings.length);
