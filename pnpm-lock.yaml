@@ -255,22 +255,16 @@ importers:
       '@peculiar/x509':
         specifier: 'catalog:'
         version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
-      '@titan/client':
-        specifier: workspace:^
-        version: link:../../packages/client
-      commander:
-        specifier: 'catalog:'
-        version: 14.0.3
       csv-parse:
         specifier: 'catalog:'
         version: 7.0.3
-      picocolors:
-        specifier: 'catalog:'
-        version: 1.1.1
       reflect-metadata:
         specifier: 'catalog:'
         version: 0.2.2
     devDependencies:
+      '@titan/client':
+        specifier: workspace:^
+        version: link:../../packages/client
       '@titan/node':
         specifier: workspace:^
         version: link:../node
@@ -283,6 +277,12 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      commander:
+        specifier: 'catalog:'
+        version: 14.0.3
+      picocolors:
+        specifier: 'catalog:'
+        version: 1.1.1
       tsup:
         specifier: 'catalog:'
         version: 8.5.1(jiti@2.7.0)(postcss@8.5.33)(typescript@5.9.3)(yaml@2.9.1)

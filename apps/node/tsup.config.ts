@@ -1,11 +1,20 @@
+import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
+import { programBundle } from "../../scripts/program-bundle.js";
 
-export default defineConfig({
-  entry: ["src/index.ts", "src/main.ts", "src/testing/index.ts"],
-  format: ["esm", "cjs"],
-  clean: true,
-  // The console finds its files through `import.meta.url`.
-  shims: true,
-  onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
+export default defineConfig(({ clean }) => {
+  // The builds run in parallel, so none may clean up by itself.
+  if (clean !== false) rmSync("dist", { recursive: true, force: true });
+  return [
+    {
+      entry: ["src/index.ts", "src/testing/index.ts"],
+      format: ["esm", "cjs"],
+      // The console finds its files through `import.meta.url`.
+      shims: true,
+      onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
+    },
+    { entry: ["src/main.ts"], format: ["cjs"], shims: true },
+    programBundle("src/wiring/process.ts", ["@opentelemetry/api", "@titan/client", "prom-client"]),
+  ];
 });

@@ -1,76 +1,12 @@
-/** The entry point: connects the command to the real process. */
-import { createReadStream, readFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { isatty } from "node:tty";
-import { runCli } from "./cli.js";
-import { UsageError } from "./errors.js";
-import type { ByteClient, ClientSettings, CliPorts } from "./ports.js";
-import { runProcess } from "./system/child-process.js";
-import { systemClock } from "./system/clock.js";
-import { createFile, sizeOf } from "./system/files.js";
-import { createSignals } from "./system/signals.js";
+/** The command `titan`: loads the bundled program with its cached bytecode, and runs it. */
+import { fileURLToPath } from "node:url";
+import { loadProgram } from "@titan/platform/code-cache";
+import type * as Program from "./process.js";
 
-const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
-  version: string;
-};
-
-/**
- * Fits the largest batch that `titan batch` reads, so that it is the server that names its limit.
- */
-const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
-
-/** The SDK is loaded on demand, so that help and usage errors need no gRPC. */
-async function openClient({
-  endpoints,
-  timeoutMs,
-  credentials = {},
-}: ClientSettings): Promise<ByteClient> {
-  const { TitanClient, optionsFromEnv } = await import("@titan/client");
-  try {
-    // A person is waiting, so a server that is down is reported after a few tries.
-    const retry = { maxAttempts: 4 };
-    return new TitanClient({
-      ...optionsFromEnv(credentials),
-      endpoints,
-      timeoutMs,
-      retry,
-      maxMessageBytes: MAX_MESSAGE_BYTES,
-      keys: "bytes",
-      values: "bytes",
-    });
-  } catch (error) {
-    if (!(error instanceof TypeError || error instanceof RangeError)) throw error;
-    throw new UsageError(error.message, { cause: error });
-  }
-}
-
-/** In a container, the user may have neither `HOME` nor an entry in the user database. */
-function homeDirectory(): string {
-  try {
-    return homedir();
-  } catch {
-    return "";
-  }
-}
-
-const ports: CliPorts = {
-  stdin: process.stdin,
-  stdout: process.stdout,
-  stderr: process.stderr,
-  env: process.env,
-  clock: systemClock,
-  // Only `bench` draws numbers, and none of them is a secret.
-  random: { nextInt: (bound) => Math.floor(Math.random() * bound) },
-  homeDirectory: homeDirectory(),
-  version: manifest.version,
-  openFile: (path) => createReadStream(path),
-  sizeOf,
-  createFile,
-  runProcess,
-  lookupHost: async (name) => (await import("node:dns/promises")).lookup(name),
-  openClient,
-  ...createSignals(process, [0, 1, 2].some(isatty)),
-};
-
-// All output has been flushed by then. An open standard input would keep the process alive.
-process.exit(await runCli(process.argv.slice(2), ports));
+const loaded = loadProgram(fileURLToPath(new URL("program.cjs", import.meta.url)));
+void (loaded.exports as typeof Program).run().then(async ({ exitCode, hasUsedClient }) => {
+  // A cache saved by `titan help` would lack the SDK.
+  if (hasUsedClient) await loaded.saveCache();
+  // All output has been flushed by then. An open standard input would keep the process alive.
+  process.exit(exitCode);
+});

@@ -1,10 +1,19 @@
-/** The command `titan-node`. */
+/** The command `titan-node`: sets V8's flags, on which cached bytecode depends, and loads the program. */
+// Node's own modules lose their cached bytecode when a flag changes, so the large ones come first.
+import "node:child_process";
+import "node:crypto";
+import "node:dgram";
+import "node:dns/promises";
+import "node:fs/promises";
+import "node:http2";
+import "node:perf_hooks";
+import "node:tls";
+import "node:worker_threads";
+import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { EXIT_CRASH } from "./model/exit-code.js";
-import { holdProcess } from "./model/waiting.js";
-import { processIo, runCommand } from "./wiring/command.js";
-import { runDev } from "./wiring/dev/run-dev.js";
+import { loadProgram } from "@titan/platform/code-cache";
+import type * as Program from "./wiring/process.js";
 
 // V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
 // and each one drops code that has not run lately. The first two trade some memory for that time.
@@ -24,17 +33,5 @@ globalThis.gc ??= (() => {
   globalThis.gc();
 }) as NodeJS.GCFunction;
 
-const words = process.argv.slice(2);
-const io = processIo(process);
-const running =
-  words[0] === "dev"
-    ? runDev(words.slice(1), { ...io, bin: process.argv[1] ?? "" })
-    : runCommand(words, io);
-holdProcess(running).then(
-  // Nothing is under way any more; an IPC channel or an idle timer must not keep the process alive.
-  (code) => process.exit(code),
-  (error: unknown) => {
-    process.stderr.write(`titan-node: ${error instanceof Error ? error.stack : String(error)}\n`);
-    process.exit(EXIT_CRASH);
-  },
-);
+const loaded = loadProgram(fileURLToPath(new URL("program.cjs", import.meta.url)));
+(loaded.exports as typeof Program).run(() => void loaded.saveCache());

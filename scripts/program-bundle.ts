@@ -1,0 +1,63 @@
+/**
+ * Build options for a command's program: one CommonJS file that includes its dependencies, which
+ * `loadProgram` of `@titan/platform/code-cache` runs. Their licences are written beside it.
+ */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** The part of esbuild's plugin API that is used here. */
+interface Build {
+  readonly initialOptions: { metafile?: boolean };
+  onEnd(callback: (result: { metafile?: { inputs: object } | undefined }) => void): void;
+  onLoad(options: { filter: RegExp }, callback: () => { contents: string }): void;
+}
+
+const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/;
+const LEGAL_FILE = /^(licen[cs]e|notice|third-party)/i;
+
+/** @param external packages that are loaded on demand, or shared with the user's code */
+export function programBundle(entry: string, external: readonly string[]) {
+  // grpc-js loads its proto loader only for channelz and ORCA, which Titan does not use.
+  const excluded = [...external, "@grpc/proto-loader"];
+  return {
+    entry: { program: entry },
+    format: ["cjs" as const],
+    target: "node20",
+    shims: true,
+    // Names are kept, for stack traces and profiles.
+    minifyWhitespace: true,
+    external: excluded,
+    noExternal: [new RegExp(`^(?!(${excluded.join("|")})($|/))`)],
+    esbuildOptions(options: object): void {
+      const supported = { "dynamic-import": false };
+      Object.assign(options, { mainFields: ["module", "main"], lineLimit: 120, supported });
+    },
+    esbuildPlugins: [{ name: "program-bundle", setup }],
+  };
+}
+
+function setup(build: Build): void {
+  // zod's default messages are in English. Its other languages would be a tenth of the bundle.
+  build.onLoad({ filter: /zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
+    contents: 'export { default as en } from "./en.js";',
+  }));
+  build.initialOptions.metafile = true;
+  build.onEnd(({ metafile }) => {
+    const inputs = Object.keys(metafile?.inputs ?? {});
+    const folders = new Set(inputs.flatMap((path) => PACKAGE_FOLDER.exec(path) ?? []));
+    // Both programs include @titan/proto, which includes protobuf.js.
+    const notices = [...folders, "../../packages/proto"].map(noticeOf).toSorted();
+    mkdirSync("dist", { recursive: true });
+    const text = ["program.cjs includes these packages.", ...notices].join(
+      `\n\n${"=".repeat(72)}\n`,
+    );
+    writeFileSync("dist/THIRD-PARTY-LICENSES", `${text}\n`);
+  });
+}
+
+function noticeOf(folder: string): string {
+  const read = (name: string): string => readFileSync(join(folder, name), "utf8").trim();
+  const { name, version, license } = JSON.parse(read("package.json")) as Record<string, string>;
+  const files = readdirSync(folder).filter((file) => LEGAL_FILE.test(file));
+  return [`${name} ${version} (${license})`, ...files.map(read)].join("\n\n");
+}
