@@ -17,7 +17,7 @@ const LEGAL_FILE = /^(licen[cs]e|notice|third-party)/i;
 
 /** @param external packages that are loaded on demand, or shared with the user's code */
 export function programBundle(entry: string, external: readonly string[]) {
-  // grpc-js loads its proto loader only for channelz and ORCA, which Titan does not use.
+  // grpc-js loads its proto loader only for channelz and ORCA, and the server only for --compat.
   const excluded = [...external, "@grpc/proto-loader"];
   return {
     entry: { program: entry },

@@ -5,11 +5,12 @@
 import { closeSync, fstatSync, lstatSync, openSync, readFileSync, type Stats } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { dirname, join, parse } from "node:path";
+import { dirname, join } from "node:path";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 
 const CHECKSUM_BYTES = 4;
+const FILE_PREFIX = "program-";
 /** Each combination of program, Node.js version and flags has its own file. */
 export const MAX_CACHE_FILES = 8;
 
@@ -51,7 +52,7 @@ function cachePath(file: string, env: NodeJS.ProcessEnv): string | undefined {
   const { version, arch, execArgv } = process;
   const variant = crc32([file, version, arch, ...execArgv, env["NODE_OPTIONS"]].join("\n"));
   const directory = join(env["NODE_COMPILE_CACHE"] || tmpdir(), `titan-code-cache-${user}`);
-  return join(directory, `${parse(file).name}-${variant.toString(16)}`);
+  return join(directory, `${FILE_PREFIX}${variant.toString(16)}`);
 }
 
 /** Bytecode is executed, so nobody else may be able to write it. */
@@ -86,6 +87,7 @@ async function writeCache(path: string, sourceChecksum: number, script: Script):
   await mkdir(directory, { recursive: true, mode: 0o700 });
   if (!isPrivateDirectory(directory)) return;
   const newestFirst = (await readdir(directory))
+    .filter((name) => name.startsWith(FILE_PREFIX))
     .map((name) => join(directory, name))
     .map((one) => ({ one, atMs: lstatSync(one, { throwIfNoEntry: false })?.mtimeMs ?? 0 }))
     .toSorted((a, b) => b.atMs - a.atMs);

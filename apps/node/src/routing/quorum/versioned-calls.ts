@@ -140,6 +140,7 @@ export class VersionedCalls {
       const record = await readQuorum(parts, storeKey, levels, deadline);
       const versions = new KeyVersions(parts, this.#contexts, storeKey, record);
       assertUnexpired(parts.clusterClock, versions.siblings);
+      parts.stats.countSiblings(versions.siblings.length);
       const saving = parts.clusterClock.expiry?.remember(versions.expiredAtMs);
       if (saving !== undefined) await saving;
       parts.onRequest?.(versions.shard);
