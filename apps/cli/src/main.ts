@@ -4,7 +4,7 @@ import { loadProgram } from "@titan/platform/code-cache";
 import type * as Program from "./process.js";
 
 // If the event loop ever ran out of work before the command ended, that would be no success.
-process.exitCode = 1;
+process.once("beforeExit", () => process.exit(1));
 const loaded = loadProgram(fileURLToPath(new URL("program.cjs", import.meta.url)));
 void (loaded.exports as typeof Program).run().then(async ({ exitCode, hasUsedClient }) => {
   // A cache saved by `titan help` would lack the SDK.
