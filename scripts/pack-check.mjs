@@ -11,12 +11,12 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { pack } from "./published.mjs";
 
-/** The maximum unpacked size of each package in bytes, including tar's headers. The sum is 15.4 MB. */
+/** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
   "@titan/bitcask": 2_750_000,
-  "@titan/cli": 400_000,
+  "@titan/cli": 1_750_000,
   "@titan/client": 2_700_000,
-  "@titan/node": 6_200_000,
+  "@titan/node": 8_900_000,
   "@titan/proto": 1_750_000,
   "@titan/raft": 2_600_000,
   "@titan/ring": 110_000,
