@@ -4,7 +4,7 @@
  * `ShardReplica.scan`, which waits or reports it.
  */
 
-import { fromStoreKey } from "../model/kv/keyspace.js";
+import { fromStoreKey, KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { sleep, type Timers } from "../model/waiting.js";
@@ -41,6 +41,8 @@ export interface RowScansDeps {
 const NOTHING = new Uint8Array(0);
 /** A longer run of expired records must be read in slices. */
 const MAX_EXPIRED = 64;
+/** V8 keeps an array up to this size in its heap, and a view would first move it out. */
+const HEAP_ARRAY_BYTES = 64;
 
 export class RowScans {
   readonly #deps: RowScansDeps;
@@ -109,7 +111,7 @@ export class RowScan {
         this.#firstExpiryMs = Math.min(this.#firstExpiryMs, expiresAtMs);
         this.#nowMs ||= Math.max(this.#logMs, this.#clock.nowMs());
       }
-      const key = fromStoreKey(next.value.key);
+      const key = userKeyOf(next.value.key);
       const shown = this.#request.keysOnly ? NOTHING : value;
       this.entry = { key, value: shown, revision, expiresAtMs, nowMs: this.#nowMs };
       return bytes;
@@ -133,4 +135,12 @@ export class RowScan {
   close(): void {
     this.#records.return?.();
   }
+}
+
+function userKeyOf(storeKey: Uint8Array): Uint8Array {
+  if (storeKey.length > HEAP_ARRAY_BYTES) return fromStoreKey(storeKey);
+  const key = new Uint8Array(storeKey.length - KEYSPACE_PREFIX_BYTES);
+  for (let at = 0; at < key.length; at += 1)
+    key[at] = storeKey[KEYSPACE_PREFIX_BYTES + at] as number;
+  return key;
 }
