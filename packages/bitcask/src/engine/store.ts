@@ -103,7 +103,7 @@ export class Store {
   }
 
   stats(): BitcaskStats {
-    this.keydir.persistent?.replayCounts?.finishNow();
+    this.keydir.persistent?.pendingCounts?.finishNow();
     const files = this.files.list().map((file) => ({
       id: file.id,
       bytes: file.size,

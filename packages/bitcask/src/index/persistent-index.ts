@@ -15,7 +15,7 @@ export interface PersistentIndex {
   /** Counts writes, relocations and expiries since the replay position at opening. */
   readonly changes: number;
   /** Present while the key count and the live bytes include entries that have been replaced. */
-  readonly replayCounts: PendingCounts | undefined;
+  readonly pendingCounts: PendingCounts | undefined;
   /** Set by the store. Watchers need to know at once whether a put replaces an expired value. */
   isWatched: () => boolean;
   /** Whether recent reads of the index went to the device. */

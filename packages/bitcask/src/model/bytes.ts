@@ -87,3 +87,30 @@ export function bytesOf(
 function isWellFormed(text: string): boolean {
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }
+
+/** Whether the `size` bytes from `start` on are `key`. */
+export function isKeyAt(
+  bytes: Buffer,
+  start: number,
+  size: number,
+  key: Uint8Array | string,
+): boolean {
+  if (typeof key !== "string") {
+    if (key.length !== size) return false;
+    for (let index = 0; index < size; index++) {
+      if (bytes[start + index] !== key[index]) return false;
+    }
+    return true;
+  }
+  let seen = 0;
+  let index = 0;
+  for (; index < key.length && index < size; index++) {
+    const code = key.charCodeAt(index);
+    if (code !== bytes[start + index]) break;
+    seen |= code;
+  }
+  if (index === key.length && index === size && seen < 0x80) return true;
+  // Beyond ASCII a character is not its byte.
+  const sought = toBytes(key, "key");
+  return bytes.compare(sought, 0, sought.length, start, start + size) === 0;
+}

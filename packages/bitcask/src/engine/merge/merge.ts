@@ -115,7 +115,7 @@ export class Merger {
   }
 
   #collectOnceCounted(): void {
-    const counts = this.#parts.keydir.persistent?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.pendingCounts;
     if (counts === undefined) this.#collect();
     else void this.#enqueue(() => counts.start().then(() => this.#collect()));
   }
@@ -201,7 +201,7 @@ export class Merger {
     this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
-    const counts = this.#parts.keydir.persistent?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.pendingCounts;
     if (counts !== undefined && this.#parts.flusher !== undefined) await counts.start();
     // Programs that run only briefly must still keep the garbage within its bound.
     if (this.#parts.flusher !== undefined && this.#asked === undefined && this.#pressure() < 1) {
@@ -283,7 +283,7 @@ export class Merger {
   async #runAll(isForced: boolean): Promise<MergeResult> {
     const { log, files, keydir } = this.#parts;
     await this.sweep.run();
-    if (keydir.persistent !== undefined) await keydir.persistent.replayCounts?.finish();
+    if (keydir.persistent !== undefined) await keydir.persistent.pendingCounts?.finish();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
     const taken = files.list().filter((file) => this.#isTaken(file, isForced));
     const result = await this.#runSteps(taken);
@@ -335,7 +335,7 @@ export class Merger {
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
-    const counts = this.#parts.keydir.persistent?.replayCounts;
+    const counts = this.#parts.keydir.persistent?.pendingCounts;
     if (counts !== undefined) await counts.finish();
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;

@@ -132,7 +132,7 @@ async function openReadOnly(directory: string, options: ResolvedOptions): Promis
       const store = new Store({ ...parts, lock: undefined, report: state.report });
       // Otherwise the queue would try to record the expiries that reads have seen.
       store.queue.stop();
-      void state.keydir.persistent?.replayCounts?.start();
+      void state.keydir.persistent?.pendingCounts?.start();
       return store;
     } catch (error) {
       await files.closeAll();

@@ -1,5 +1,6 @@
 /**
- * The writes that wait for admission while the backlog is full, in the order of the calls.
+ * The writes that wait for admission while the backlog is full, or behind a call that waits for a
+ * slow disk, in the order of the calls.
  * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
  * number. Adjacent syncs share one entry.
  */
@@ -34,6 +35,11 @@ export interface WaitingCall {
 export class WaitingCalls {
   readonly #maxBytes: number;
   #calls: WaitingCall[] = [];
+  /** The steps that wait for their reads. */
+  readonly #held = new Set<WaitingCall>();
+  /** Whether calls may be here only because a step was held. */
+  #wasHeld = false;
+  #isAdmitting = false;
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
@@ -43,6 +49,33 @@ export class WaitingCalls {
 
   get count(): number {
     return this.#calls.length;
+  }
+
+  /** Whether the first call waits only for room. */
+  get isNextReady(): boolean {
+    const next = this.#calls[0];
+    return next !== undefined && !this.#held.has(next);
+  }
+
+  /** Whether a call of this size would be refused. */
+  isFullFor(bytes: number): boolean {
+    return bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes;
+  }
+
+  /** Keeps the last call from being admitted. @returns what ends that */
+  holdLast(): () => void {
+    const call = this.#calls.at(-1) as WaitingCall;
+    this.#held.add(call);
+    this.#wasHeld = true;
+    return () => void this.#held.delete(call);
+  }
+
+  /** Ends all holds. @returns whether calls may now be admitted */
+  releaseAll(): boolean {
+    if (!this.#wasHeld || this.#isAdmitting) return false;
+    this.#wasHeld = false;
+    this.#held.clear();
+    return true;
   }
 
   /**
@@ -71,7 +104,7 @@ export class WaitingCalls {
 
   #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
     const { bytes } = call.size;
-    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes) {
+    if (this.isFullFor(bytes)) {
       const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
       throw notApplied("BITCASK_OVERLOADED", message);
     }
@@ -88,12 +121,14 @@ export class WaitingCalls {
   /** Hands calls to `admit`, in order, for as long as their bytes fit. */
   admitWhile(fits: (bytes: number) => boolean, admit: (call: WaitingCall) => void): void {
     let admitted = 0;
+    this.#isAdmitting = true;
     for (const call of this.#calls) {
-      if (!fits(call.size.bytes)) break;
+      if (this.#held.has(call) || !fits(call.size.bytes)) break;
       admit(call);
       this.bytes -= call.size.bytes;
       admitted += 1;
     }
+    this.#isAdmitting = false;
     if (admitted > 0) this.#calls.splice(0, admitted);
   }
 
@@ -101,6 +136,7 @@ export class WaitingCalls {
   drain(): WaitingCall[] {
     const calls = this.#calls;
     this.#calls = [];
+    this.#held.clear();
     this.bytes = 0;
     return calls;
   }

@@ -139,7 +139,7 @@ export class WriteQueue {
 
   /** @returns whether the key was there, at the delete's place in the order */
   delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
-    if (this.queuedWrites === 0 && !this.#exists(key)) {
+    if (this.queuedWrites === 0 && !this.#mayExist(key)) {
       // The key is absent, but perhaps only through a delete that is not synced yet.
       const isDurable = sync !== "always" || !this.#log.hasUnsynced;
       return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
@@ -155,12 +155,23 @@ export class WriteQueue {
   /**
    * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
    * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   * @param reads spare the step from blocking; it waits for them, and later writes do too
    */
-  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+  inTurn<T>(bytes: number, step: () => T, reads?: Promise<void>): T | Promise<Awaited<T>> {
     const refusal = this.#refusalOf("write");
     if (refusal !== undefined) throw refusal;
-    if (this.#waiting.count === 0 && this.#fits(bytes)) return step();
-    return this.#waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+    if (this.#waiting.isFullFor(bytes)) this.hurry();
+    if (reads === undefined && this.#waiting.count === 0 && this.#fits(bytes)) return step();
+    const answer = this.#waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+    void reads?.then(this.#waiting.holdLast()).then(() => this.#startPump());
+    return answer;
+  }
+
+  /** Runs the steps that wait for their reads now, although they block. */
+  hurry(): void {
+    if (!this.#waiting.releaseAll()) return;
+    this.#admitWaiting();
+    this.#startPump();
   }
 
   /**
@@ -253,9 +264,12 @@ export class WriteQueue {
     this.#time.onFloorWanted = undefined;
   }
 
-  #exists(key: Uint8Array | string): boolean {
+  #mayExist(key: Uint8Array | string): boolean {
     try {
-      return this.#keydir.has(key);
+      // On a slow disk the group finds out, which costs a tombstone if the key is absent.
+      const { probe, persistent } = this.#keydir;
+      if (persistent?.isSlow) probe.load(key);
+      return persistent?.wouldBlock() || this.#keydir.has(key);
     } catch (error) {
       throw asNotApplied(error);
     }
@@ -265,6 +279,7 @@ export class WriteQueue {
     const size = sizeOf(records);
     const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
+    if (this.#waiting.isFullFor(size.bytes)) this.hurry();
     let answer: Promise<unknown>;
     try {
       answer =
@@ -360,7 +375,7 @@ export class WriteQueue {
   }
 
   #startPump(): void {
-    if (this.#isPumping || (this.backlog.next === undefined && this.#waiting.count === 0)) return;
+    if (this.#isPumping || (this.backlog.next === undefined && !this.#waiting.isNextReady)) return;
     this.#isPumping = true;
     // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
     // `queueMicrotask`, which the fake timers of test runners hold back.

@@ -132,7 +132,7 @@ export class DiskIndex implements KeyIndex, PersistentIndex {
     return this.#isDamaged;
   }
 
-  get replayCounts(): DeferredCounts | undefined {
+  get pendingCounts(): DeferredCounts | undefined {
     return this.counts.isPending ? this.counts : undefined;
   }
 

@@ -26,6 +26,12 @@ export type Levels = readonly (readonly Tier[])[];
 /** @returns false to be offered the entry again by the next sweep */
 type ExpiryVisitor = (key: KeyWords, location: Location) => boolean;
 
+interface Sweep {
+  readonly set: RunSet;
+  readonly time: number;
+  readonly visit: ExpiryVisitor;
+}
+
 /** The run of a tier that may hold the current key, and its cached filter line. -1 is none. */
 interface Candidate {
   index: number;
@@ -143,7 +149,7 @@ export class RunSet {
     for (const run of this.runs) {
       if (run.nextExpiry > time) continue;
       if (this.#files.isSlow && !run.isLoaded) yield run.load().catch(() => undefined);
-      run.nextExpiry = yield* visitDue(this, run, run.tail.directory, 2, time, visit);
+      run.nextExpiry = yield* visitDue({ set: this, time, visit }, run, run.tail.directory, 2);
     }
     return this.earliestExpiry;
   }
@@ -234,13 +240,12 @@ export class RunSet {
 
 /** @param height 0 for a data block @returns the earliest expiry that is left below `block` */
 function* visitDue(
-  set: RunSet,
+  sweep: Sweep,
   run: Run,
   block: DataView,
   height: number,
-  time: number,
-  visit: ExpiryVisitor,
 ): Generator<Promise<void> | void, number> {
+  const { set, time, visit } = sweep;
   const location = createLocation();
   // The visitor looks each key up.
   if (height === 0 && run.files.isSlow) yield set.prefetch(dueKeys(block, time));
@@ -251,7 +256,7 @@ function* visitDue(
     if (expiry <= time && height > 0) {
       if (run.files.isSlow) yield fetchMissing((missing) => run.hasCached(reader, DATA, missing));
       const child = run.copyBlock(reader, undefined);
-      expiry = yield* visitDue(set, run, child.view, height - 1, time, visit);
+      expiry = yield* visitDue(sweep, run, child.view, height - 1);
       run.files.options.cache.returnBuffer(child);
       yield;
     } else if (expiry <= time) {
