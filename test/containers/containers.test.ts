@@ -122,6 +122,28 @@ test("one node serves as an unknown user on a read-only root, and keeps its data
   expect(await second.exec("titan", "get", "greeting")).toBe("hello");
 });
 
+test("distkv's commands and variables start a cluster, and its seeds alone are refused", async () => {
+  const services = { node1: {}, node2: {} };
+  const project = { name: "distkv", services };
+  const data = (source: string) => [{ type: "volume", source, target: "/data" }];
+  const environment = { SEED_NODES: "node1:8081" };
+  const unaware = start(project, "node2", { volumes: data("node2"), environment });
+  expect(await unaware.exitCode).toBe(2);
+  expect(unaware.log).toContain("--compat distkv");
+  const command = ["./distkv-server", "-node-id=first", "-address=0.0.0.0:8081"];
+  const first = start(project, "node1", { volumes: data("node1"), command });
+  const second = start(project, "node2", {
+    volumes: data("node2"),
+    environment: { ...environment, TITAN_COMPAT: "distkv" },
+  });
+  await healthy(first, second);
+  await eventually(() => first.exec("./distkv-client", "-server=localhost:8081", "put", "k", "v"));
+  await eventually(async () =>
+    expect(await second.exec("./distkv-client", "get", "k")).toBe("Key: k\nValue: v"),
+  );
+  expect([await second.stop(), await first.stop()]).toEqual([0, 0]);
+});
+
 test("hooks export settings in order, and a failing hook stops the start", async () => {
   const source = join(SANDBOX, "hooks");
   mkdirSync(source);

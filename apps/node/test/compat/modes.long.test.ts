@@ -227,6 +227,11 @@ const distkv: System = {
       expect(await last("DistKV/Delete", key)).toEqual(ok);
       expect(await first("DistKV/Get", key)).toMatchObject({ found: false, error_message: "" });
     }
+    // A client that keeps its own clock never reads Titan's, and must not run into the sibling limit.
+    for (let counter = 1; counter <= 70; counter += 1) {
+      const vector_clock = { clocks: [{ key: "client", value: counter }] };
+      expect(await first("DistKV/Put", { key: "own", vector_clock })).toMatchObject(ok);
+    }
     expect(await first("DistKV/Delete", { key: "none" })).toEqual(ok);
     expect(
       (await first("DistKV/Get", { key: "k", consistency_level: 9 }))["error_message"],

@@ -101,7 +101,13 @@ export const DistKV = {
         // Its clients never see siblings, so an empty clock must not add one with every write.
         const clock = entries?.length ? entries : undefined;
         const put = { key, value, clock, ...levelsOf(consistency_level) };
-        return { success: true, vector_clock: fromClock(await gateway.put(put, context)) };
+        const written = await gateway.put(put, context).catch((error: unknown) => {
+          if (!(error instanceof CallError) || error.failure.reason !== "TOO_MANY_SIBLINGS")
+            throw error;
+          // Nor can they resolve siblings. They read only the newest value, which this one becomes.
+          return gateway.put({ ...put, clock: undefined }, context);
+        });
+        return { success: true, vector_clock: fromClock(written) };
       },
       fail,
     },
