@@ -238,6 +238,16 @@ export class GrpcFrontEnd {
     return { ...(await this.#ownStatus()), cluster: cluster && (await toClusterStatus(cluster)) };
   }
 
+  /** What the node has served since it started. */
+  totals(): Record<"uptimeMs" | "reads" | "writes" | "connections", number> {
+    return {
+      uptimeMs: Math.floor(this.#deps.ports.clock.monotonicMs() - this.#startedMs),
+      reads: this.#recent.read.summary().total,
+      writes: this.#recent.write.summary().total,
+      connections: this.server.connections.accepted,
+    };
+  }
+
   /** What the console of any node shows about this one. */
   async #activity(): Promise<Uint8Array> {
     const status = GetStatusResponse.encode(await this.#ownStatus()).finish();

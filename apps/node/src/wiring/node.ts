@@ -181,7 +181,7 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const { self } = front;
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
-  monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
+  monitoring?.watch({ nodeId: self.id, failure, health: front.health, server: front.server, log });
   return { ...parts, settings, data, front, monitoring };
 }
 

@@ -127,6 +127,6 @@ export class RunningNode {
     } finally {
       await closeLog();
     }
-    logger.info({}, "stopped; all data is on disk");
+    logger.info(front.totals(), "stopped; all data is on disk");
   }
 }
