@@ -132,9 +132,12 @@ export class FileSet {
     }
   }
 
-  /** Runs a read that does not know its file yet. All files stay, and closing waits for it. */
-  async readInView<T>(read: (view: FileView) => Promise<T>): Promise<T> {
-    const view = this.openView();
+  /**
+   * Runs a read that does not know its file yet. All files stay, and closing waits for it.
+   * @param like a view whose files are needed, and which may be released meanwhile
+   */
+  async readInView<T>(read: (view: FileView) => Promise<T>, like?: FileView): Promise<T> {
+    const view = like?.copy() ?? this.openView();
     this.#readCount += 1;
     try {
       return await read(view);
@@ -273,6 +276,13 @@ export class FileView {
     this.#set.pin(file);
     this.#retired ??= new Map();
     this.#retired.set(file.id, file);
+  }
+
+  copy(): FileView {
+    const view = new FileView(this.#set, this.#openViews, this.#activeCount);
+    for (const file of this.#retired?.values() ?? []) view.keep(file, 0);
+    this.#openViews.add(view);
+    return view;
   }
 
   get(fileId: number): DataFile {

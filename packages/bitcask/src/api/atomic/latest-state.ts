@@ -62,10 +62,16 @@ export class LatestState {
   /**
    * Decides at the call's place in the order of writes, and answers when the decision is stored.
    * @param bytes size of the call's arguments, for the bounds of the queue
+   * @param reads bring what `decide` needs from a slow disk into the caches; they never reject
    */
-  async change<T>(bytes: number, sync: SyncMode, decide: () => Decision<T>): Promise<T> {
+  async change<T>(
+    bytes: number,
+    sync: SyncMode,
+    decide: () => Decision<T>,
+    reads?: Promise<void>,
+  ): Promise<T> {
     const { queue } = this.store;
-    return this.inTurn(bytes, async () => {
+    const step = async (): Promise<T> => {
       let decision: Decision<T>;
       try {
         decision = decide();
@@ -80,7 +86,8 @@ export class LatestState {
       await stored;
       if (records.length === 0) await this.pause();
       return result;
-    });
+    };
+    return this.#inTurn(bytes, step, reads);
   }
 
   /**
@@ -91,17 +98,23 @@ export class LatestState {
     return ++this.#idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
   }
 
-  /** Runs `step` at the call's place in the order of writes. */
+  /** Runs `step` at the call's place in the order of writes: at once, unless the queue is full. */
   inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+    this.store.queue.hurry();
+    return this.#inTurn(bytes, step);
+  }
+
+  #inTurn<T>(bytes: number, step: () => T, reads?: Promise<void>): T | Promise<Awaited<T>> {
     this.store.health.assertSound();
-    return this.store.queue.inTurn(bytes, () => {
+    const run = (): T => {
       this.queued.catchUp();
       try {
         return step();
       } catch (error) {
         throw asNotApplied(error);
       }
-    });
+    };
+    return this.store.queue.inTurn(bytes, run, reads);
   }
 
   /** The latest version of `key`, unless it is absent. Call it in a step, or after `catchUp`. */

@@ -36,6 +36,7 @@ import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { fromKeyText, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import { keysIn, toTextRange } from "./range-walk.js";
 import { DEFAULT_TIMEOUT_MS } from "./update.js";
+import { warmRange } from "./warm-range.js";
 
 /** A commit checks and queues all keys without yielding to the event loop. */
 const MAX_KEYS = 100_000;
@@ -108,7 +109,24 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     };
   }
 
-  read(keys: readonly Uint8Array[], _: TransactionCall, names: readonly string[]): StoreRead[] {
+  read(
+    keys: readonly Uint8Array[],
+    _: TransactionCall,
+    names: readonly string[],
+  ): StoreRead[] | Promise<StoreRead[]> {
+    const reads = this.#state.store.reader.warm(keys);
+    return reads?.then(() => this.#read(keys, names)) ?? this.#read(keys, names);
+  }
+
+  scan(page: PageRequest): RangePage<StoreRead> | Promise<RangePage<StoreRead>> {
+    const { reverse, limit } = page;
+    const reads = this.#state.store.reader.isSlow
+      ? warmRange(this.#state, { ...toTextSpan(page), reverse }, limit, "values")
+      : undefined;
+    return reads?.then(() => this.#scan(page)) ?? this.#scan(page);
+  }
+
+  #read(keys: readonly Uint8Array[], names: readonly string[]): StoreRead[] {
     return this.#reading(() =>
       keys.map((key, index) => {
         const keyText = names[index] as string;
@@ -120,7 +138,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     );
   }
 
-  scan(page: PageRequest): RangePage<StoreRead> {
+  #scan(page: PageRequest): RangePage<StoreRead> {
     return this.#reading(() => {
       const entries: StoreRead[] = [];
       let bytes = 0;
@@ -265,9 +283,8 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
     throw notApplied("BITCASK_TRANSACTION_TOO_LARGE", message);
   }
 
-  *#versions({ from, to }: KeySpan, reverse: boolean): Generator<[string, Version]> {
-    const span = { from: toKeyText(from), to: toKeyText(to) || AFTER_ALL_KEYS };
-    for (const keyText of keysIn(this.#state, span, reverse)) {
+  *#versions(span: KeySpan, reverse: boolean): Generator<[string, Version]> {
+    for (const keyText of keysIn(this.#state, toTextSpan(span), reverse)) {
       if (this.#state.queued.newest.get(keyText)?.isDelete) continue;
       const version = this.#state.find(fromKeyText(keyText), keyText);
       if (version !== undefined) yield [keyText, version];
@@ -295,6 +312,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   #reading<T>(read: () => T): T {
     try {
       this.#state.store.assertReadable();
+      this.#state.store.queue.hurry();
       this.#state.queued.catchUp();
       return read();
     } catch (error) {
@@ -321,4 +339,8 @@ function isUnchanged(read: StoreRead, now: Version | undefined): boolean {
   if (now === undefined) return read.value === undefined;
   if (read.value === undefined || read.expiresAt !== now.expiresAt) return false;
   return read.identity === now.identity || Buffer.compare(read.value, now.read()) === 0;
+}
+
+function toTextSpan({ from, to }: KeySpan): { from: string; to: string } {
+  return { from: toKeyText(from), to: toKeyText(to) || AFTER_ALL_KEYS };
 }

@@ -19,8 +19,7 @@ import {
   type Location,
   PREFETCH_KEYS,
 } from "../../index/key-index.js";
-import type { PersistentIndex } from "../../index/persistent-index.js";
-import { toBytes } from "../../model/bytes.js";
+import { isKeyAt, toBytes } from "../../model/bytes.js";
 import type { ValueUnpacker } from "../../model/compression/value-packer.js";
 import type { Entry, Key } from "../../model/entries.js";
 import { BitcaskError } from "../../model/errors.js";
@@ -28,6 +27,12 @@ import type { ReadOptions } from "../../model/options.js";
 import { isDamage, toBitcaskError } from "../../model/system/io-errors.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import type { StoreParts } from "../store-parts.js";
+import {
+  AdaptiveReader,
+  type BasicReads,
+  type OnFound,
+  type SoonValue,
+} from "./adaptive-reader.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
 import { DiskLatency } from "./disk-latency.js";
 import { ReadAhead, type ScanHistory } from "./read-ahead.js";
@@ -37,8 +42,6 @@ import type { ValueCache } from "./value-cache.js";
 
 /** Even asynchronous calls block for records up to this size, because that is faster. */
 const BLOCKING_READ_BYTES = 64 * 1024;
-/** Further gets block, which bounds the memory of a large `getMany`. */
-const MAX_READS_IN_FLIGHT = 1024;
 /** A scan's first rows are cached when they are read repeatedly, as those of listings are. */
 const LISTING_ROWS = 64;
 
@@ -59,14 +62,20 @@ export class RecordReader {
   readonly #view: FrozenView | undefined;
   /** The cache's count of hits when values were last prefetched. */
   #hitsAtPrefetch = 0;
-  /** Only with a disk index, whose store is likely to exceed the page cache. */
-  readonly #latency: DiskLatency | undefined;
+  /** Only with a disk index. */
+  readonly #adaptive: AdaptiveReader | undefined;
 
-  constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
+  constructor(
+    parts: StoreParts,
+    cache: ValueCache | undefined,
+    slab: ReadSlab,
+    view?: FrozenView,
+    latency?: DiskLatency,
+  ) {
     this.#parts = parts;
     this.#view = view;
-    this.#latency =
-      parts.keydir.persistent && !view ? new DiskLatency(parts.options.clock) : undefined;
+    this.#adaptive =
+      parts.keydir.persistent && this.#adapt(latency ?? new DiskLatency(parts.options.clock));
     this.#slab = slab;
     this.#inSlab = { source: slab.source, at: 0, count: 0 };
     this.#keydir = parts.keydir;
@@ -79,7 +88,17 @@ export class RecordReader {
 
   /** A reader of the store as `view` sees it. */
   at(view: FrozenView): RecordReader {
-    return new RecordReader(this.#parts, this.#cache, this.#slab, view);
+    return new RecordReader(this.#parts, this.#cache, this.#slab, view, this.#adaptive?.latency);
+  }
+
+  /** Whether the store has a disk index, and its reads go to the device. */
+  get isSlow(): boolean {
+    return this.#adaptive?.isSlow === true;
+  }
+
+  /** See {@link AdaptiveReader.warm}. */
+  warm(keys: readonly Key[]): Promise<void> | undefined {
+    return this.#adaptive?.warm(keys, (key) => this.getSoon(key));
   }
 
   has(key: Key): boolean {
@@ -115,54 +134,47 @@ export class RecordReader {
     this.#keydir.probe.load(key);
     const address = this.#findCached();
     if (address !== 0) return this.#cache?.read(address, this.#slab);
-    return this.#latency === undefined
-      ? this.#getUncached(key)
-      : this.#getAdaptively(key, this.#latency);
+    return this.#adaptive === undefined ? this.#getUncached(key) : this.#adaptive.get(key);
   }
 
-  /** Blocks while reads are served by the page cache, and uses the thread pool otherwise. */
-  #getAdaptively(key: Key, latency: DiskLatency): SoonValue {
-    if (latency.isSampleDue()) return latency.measure(() => this.#getUncached(key));
-    if (!latency.isSlow || this.#files.readsInFlight >= MAX_READS_IN_FLIGHT)
-      return this.#getUncached(key);
-    const index = this.#keydir.persistent as PersistentIndex;
-    const { changes } = index;
+  #adapt(latency: DiskLatency): AdaptiveReader {
+    const basic: BasicReads = {
+      get: (key, onFound) => this.#getUncached(key, onFound),
+      find: () => this.#find(),
+      fileOf: (location) => this.#fileOf(location),
+      read: (key, location, file) => this.#readPooled(key, location, file),
+    };
+    return new AdaptiveReader(this.#parts, latency, basic, this.#view);
+  }
+
+  #readPooled(
+    key: Key,
+    location: Readonly<Location>,
+    file: DataFile,
+  ): Uint8Array | Promise<Uint8Array> {
+    const cache = location.isNewest ? this.#cache : undefined;
+    if (cache === undefined) return this.#readRecord(key, location, file);
+    const { probe, persistent } = this.#keydir;
+    probe.load(key);
+    const address = cache.find(probe);
+    if (address !== 0) return cache.read(address, this.#slab);
+    cache.misses += 1;
+    const kept = { ...location };
     const copy = typeof key === "string" ? key : Uint8Array.from(key);
-    if (!index.wouldBlock()) {
-      const found = this.#find();
-      return found && this.#readAndCache(copy, { ...found }, this.#fileOf(found), changes);
-    }
-    return this.#files.readInView(async (view) => {
-      const finding = index.findAsync();
-      // The entry is as of the call, so the time must be too: the key may be renewed meanwhile.
-      const calledAtMs = this.#time.now();
-      const found = await finding;
-      if (found === undefined) return undefined;
-      if (found.expiresAt <= calledAtMs && this.#time.hasExpired(found.expiresAt)) return undefined;
-      return this.#readAndCache(copy, found, view.get(found.fileId), changes);
+    const changes = persistent?.changes;
+    return this.#readRecord(copy, kept, file).then((value) => {
+      // After any change, the value may be outdated.
+      if (changes !== persistent?.changes) return value;
+      probe.load(copy);
+      cache.add(probe, versionOf(value, kept));
+      return value;
     });
   }
 
-  /** @param changes the disk index's count at the lookup; after more, the value may be outdated */
-  async #readAndCache(
-    key: Key,
-    location: Location,
-    file: DataFile,
-    changes: number,
-  ): Promise<Uint8Array> {
-    const value = await this.#readRecord(key, location, file);
-    const cache = this.#cache;
-    if (cache === undefined) return value;
-    cache.misses += 1;
-    if (changes !== this.#keydir.persistent?.changes) return value;
-    this.#keydir.probe.load(key);
-    cache.add(this.#keydir.probe, versionOf(value, location));
-    return value;
-  }
-
-  #getUncached(key: Key): SoonValue {
+  #getUncached(key: Key, onFound?: OnFound): SoonValue {
     const location = this.#find();
     if (location === undefined) return undefined;
+    onFound?.(location);
     if (location.size <= BLOCKING_READ_BYTES) return this.#valueSync(key, location);
     return this.#readRecord(key, location, this.#fileOf(location));
   }
@@ -220,14 +232,15 @@ export class RecordReader {
 
   async getEntry(key: Key): Promise<Entry | undefined> {
     this.#keydir.probe.load(key);
-    const location = this.#find();
-    if (location === undefined) return undefined;
-    const expiresAtMs = this.#time.shown(location.expiresAt);
-    const value =
-      location.size <= BLOCKING_READ_BYTES
-        ? this.#valueSync(key, location)
-        : await this.#readRecord(key, location, this.#fileOf(location));
-    return { value, expiresAtMs };
+    let expiresAtMs: number | undefined;
+    const onFound: OnFound = ({ expiresAt }) => {
+      expiresAtMs = this.#time.shown(expiresAt);
+    };
+    const read = this.#adaptive
+      ? this.#adaptive.get(key, onFound)
+      : this.#getUncached(key, onFound);
+    const value = read instanceof Promise ? await read : read;
+    return value && { value, expiresAtMs };
   }
 
   /**
@@ -266,15 +279,16 @@ export class RecordReader {
     return this.#valueSync(key, location);
   }
 
-  /** As {@link RecordReader.readSync}, but the value of a large record comes as a promise. */
+  /** As {@link RecordReader.readSync}, but a large or slow value comes as a promise. */
   readSoon(
     key: Uint8Array,
     location: Readonly<Location>,
     file: DataFile,
     scan: ScanHistory,
   ): Uint8Array | Promise<Uint8Array> {
-    if (location.size <= BLOCKING_READ_BYTES) return this.readSync(key, location, file, scan);
-    return this.#readRecord(key, location, file);
+    if (location.size > BLOCKING_READ_BYTES) return this.#readRecord(key, location, file);
+    if (this.#adaptive === undefined) return this.readSync(key, location, file, scan);
+    return this.#adaptive.row(key, location, file, () => this.readSync(key, location, file, scan));
   }
 
   /** Prefetches the cached values that a scan is about to read, if there were hits lately. */
@@ -440,8 +454,6 @@ export class RecordReader {
   }
 }
 
-type SoonValue = Uint8Array | Promise<Uint8Array | undefined> | undefined;
-
 /** A record as it was read: `count` bytes of it, at `at`. */
 interface ReadBytes {
   source: ByteView;
@@ -451,27 +463,6 @@ interface ReadBytes {
 
 function versionOf(value: Uint8Array, { expiresAt }: Readonly<Location>): CachedVersion {
   return { value, expiresAt, isBuffer: Buffer.isBuffer(value) };
-}
-
-function isKeyAt(bytes: Buffer, start: number, size: number, key: Key): boolean {
-  if (typeof key !== "string") {
-    if (key.length !== size) return false;
-    for (let index = 0; index < size; index++) {
-      if (bytes[start + index] !== key[index]) return false;
-    }
-    return true;
-  }
-  let seen = 0;
-  let index = 0;
-  for (; index < key.length && index < size; index++) {
-    const code = key.charCodeAt(index);
-    if (code !== bytes[start + index]) break;
-    seen |= code;
-  }
-  if (index === key.length && index === size && seen < 0x80) return true;
-  // Beyond ASCII a character is not its byte.
-  const sought = toBytes(key, "key");
-  return bytes.compare(sought, 0, sought.length, start, start + size) === 0;
 }
 
 /** Whether `error` says that one value cannot be read, while others can. */

@@ -196,14 +196,15 @@ class Walk {
     return END;
   }
 
-  /** Approaches the next row of a disk index. @returns a promise if the event loop is due a turn */
+  /** Approaches the next row of a disk index. @returns a promise for a read, or a turn that is due */
   pause(): Promise<void> | undefined {
     if (this.#pause !== undefined) return this.#pause;
     if (++this.#steps % ROWS_PER_STEP === 0) {
       this.#slices ??= new WorkSlices(this.#store.parts.options.clock);
       this.#pause = this.#slices.pause();
     }
-    this.#pause ??= this.#cursorIfUnfinished()?.skip?.() ? turnOfEventLoop() : undefined;
+    const cursor = this.#pause === undefined ? this.#cursorIfUnfinished() : undefined;
+    this.#pause ??= cursor?.prefetch?.() ?? (cursor?.skip?.() ? turnOfEventLoop() : undefined);
     void this.#pause?.then(() => {
       this.#pause = undefined;
     });
@@ -344,7 +345,7 @@ function toLimit({ limit }: ScanOptions): number {
 /** The store at one moment: a snapshot of the keydir, and the files that it points into. */
 export class FrozenView {
   readonly snapshot: IndexSnapshot;
-  readonly #files: FileView;
+  readonly files: FileView;
   readonly #time: StoreTime;
   /** Expiry is judged as of one time, so that no key vanishes while the view is open. */
   readonly #now: number;
@@ -352,15 +353,15 @@ export class FrozenView {
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
   constructor(parts: ScannedStore) {
     this.snapshot = parts.keydir.snapshot();
-    this.#files = parts.files.openView();
+    this.files = parts.files.openView();
     // The files are released too if the snapshot is given up or garbage collected.
-    this.snapshot.releaseWith(this.#files);
+    this.snapshot.releaseWith(this.files);
     this.#time = parts.time;
     this.#now = parts.time.now();
   }
 
   file(fileId: number): DataFile {
-    return this.#files.get(fileId);
+    return this.files.get(fileId);
   }
 
   /** The time of the view. It goes back with the store's when a wrong clock is corrected. */
@@ -379,7 +380,7 @@ export class FrozenView {
 
   /** Lets merges remove the files, for a view of which only keys are read. */
   releaseFiles(): void {
-    this.#files.release();
+    this.files.release();
   }
 
   /** Idempotent. */
