@@ -138,7 +138,7 @@ export class WatchStream {
       this.isUnusable = isUnsupported || isTooLarge;
       this.#close((watch) => {
         if (isUnsupported) watch.moveTo(deps.openAlone(watch.request, watch.signal));
-        else watch.end(isTooLarge ? undefined : () => Promise.reject(error as Error));
+        else watch.end(isTooLarge ? undefined : () => Promise.reject(error));
       });
     }
   }
@@ -253,7 +253,7 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
     try {
       return { done: false, value: WatchResponse.decode(frame) };
     } catch (error) {
-      return Promise.reject(error as Error);
+      return Promise.reject(error);
     }
   }
 }

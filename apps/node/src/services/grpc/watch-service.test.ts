@@ -54,7 +54,7 @@ function startServer({ concurrentWatches = 100, budgetBytes = 2 ** 30 } = {}) {
     concurrentWatches,
     answers: { budget, valueBytes: 1, responseBytes: 1 },
   });
-  const errors = new RpcErrors({ logger: console, nextIncident: () => "" } as never);
+  const errors = new RpcErrors({ logger: console, nextIncident: () => "" });
   const supervised = new Set<(error: unknown) => void>();
   const authorize = vi.fn<Caller["authorize"]>();
   const supervise: Caller["supervise"] = (_method, _request, onDenied) => {
