@@ -4,7 +4,7 @@
  * so a slow reader holds up nobody else and its queue stays bounded.
  */
 
-import { nextTick, onAbort } from "@titan/platform";
+import { isError, nextTick, onAbort } from "@titan/platform";
 import {
   type WatchManyRequest,
   type WatchManyResponse,
@@ -138,7 +138,7 @@ export class WatchStream {
       this.isUnusable = isUnsupported || isTooLarge;
       this.#close((watch) => {
         if (isUnsupported) watch.moveTo(deps.openAlone(watch.request, watch.signal));
-        else watch.end(isTooLarge ? undefined : () => Promise.reject(error));
+        else watch.end(isTooLarge ? undefined : () => Promise.reject(toError(error)));
       });
     }
   }
@@ -253,7 +253,7 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
     try {
       return { done: false, value: WatchResponse.decode(frame) };
     } catch (error) {
-      return Promise.reject(error);
+      return Promise.reject(toError(error));
     }
   }
 }
@@ -261,4 +261,8 @@ class CarriedWatch implements AsyncIterableIterator<WatchResponse> {
 function bytesOfStart({ range, from }: WatchRequest): number {
   const keyBytes = range ? range.prefix.length + range.start.length + range.end.length : 0;
   return START_BYTES + keyBytes + ELEMENT_BYTES * from.length;
+}
+
+function toError(thrown: unknown): Error {
+  return isError(thrown) ? thrown : new Error(String(thrown));
 }
