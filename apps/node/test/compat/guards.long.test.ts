@@ -120,7 +120,7 @@ test.each(MODES)(
     plain.close();
     expect(failure).toMatchObject({ ...UNAUTHENTICATED, details: expect.stringContaining("TLS") });
 
-    await root.admin.quotas.set(keyspace, { maxKeys: 1 });
+    await root.quotas.set(keyspace, { maxKeys: 1 });
     let count = 0;
     const refusal = await until("the quota to apply", async () => {
       const response = await app(put, { key: `app/${(count += 1)}`, value });
