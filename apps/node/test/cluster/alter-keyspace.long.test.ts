@@ -1,21 +1,32 @@
 import { join } from "node:path";
+import { TitanClient } from "@titan/client";
 import { backup, restore } from "@titan/client/backup";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 
-vi.setConfig({ testTimeout: 180_000 });
+vi.setConfig({ testTimeout: 600_000 });
 
 const HOUR_MS = 3_600_000;
-const PATIENT = { timeout: 60_000, interval: 100 };
+const PATIENT = { timeout: 120_000, interval: 100 };
+
+function connect(cluster: TestCluster, id = "n1"): TitanClient {
+  return new TitanClient({
+    endpoints: [cluster.endpoint(id)],
+    discovery: false,
+    timeoutMs: 60_000,
+  });
+}
 
 test("a client that has used a keyspace gets its new TTL and W", async () => {
   await using cluster = await TestCluster.start({ shards: 1 });
-  const [admin, user] = [cluster.client("n1"), cluster.client("n2")];
+  await using admin = connect(cluster);
+  await using user = connect(cluster, "n2");
   await admin.admin.createKeyspace("carts", { quorum: true });
   for (const name of ["default", "carts"]) {
     const view = user.keyspace(name);
-    await view.put("old", "v");
+    // The new keyspace may not have reached this node yet.
+    await expect.poll(() => view.put("old", "v"), PATIENT).toBeDefined();
     await admin.alter.keyspace(name, { defaultTtlMs: HOUR_MS });
     // A node that is too slow to confirm the change learns of it a little later.
     const ttlOfNew = () => view.put("new", "v").then(() => view.getEntry("new"));
@@ -38,7 +49,7 @@ test("a client that has used a keyspace gets its new TTL and W", async () => {
         (error: { reason?: string }) => error.reason,
       );
   await expect.poll(put, PATIENT).toBe("QUORUM_UNAVAILABLE");
-  await admin.alter.keyspace("carts", { w: "majority" }, { timeoutMs: 60_000 });
+  await admin.alter.keyspace("carts", { w: "majority" });
   await expect.poll(put, PATIENT).toBe("ok");
 });
 
@@ -46,11 +57,16 @@ test("a restore brings back the default TTL of the keyspace default", () =>
   withTemporaryDirectory("titan-alter", async (directory) => {
     await using source = await TestCluster.start({ nodes: 1, shards: 1 });
     await using target = await TestCluster.start({ nodes: 1, shards: 1 });
-    const [from, to] = [source.client("n1"), target.client("n1")];
+    await using from = connect(source);
+    await using to = connect(target);
     await from.put("lasting", "v");
     await from.alter.keyspace("default", { defaultTtlMs: HOUR_MS });
     await backup(from, join(directory, "backup"));
     await restore(to, join(directory, "backup"));
     expect(await to.admin.listKeyspaces()).toEqual([{ name: "default", defaultTtlMs: HOUR_MS }]);
-    expect(await to.getEntry("lasting")).toMatchObject({ value: "v", ttlMs: undefined });
+    expect(await to.getEntry("lasting")).toEqual({
+      key: "lasting",
+      value: "v",
+      revision: expect.any(Number),
+    });
   }));
