@@ -233,11 +233,12 @@ export class Calls {
     const serve = async (request: Request, { timeoutMs, trace, memory }: RequestScope) => {
       const client = clientOf(caller);
       const stream = memory instanceof Reservation ? memory : undefined;
-      this.#admission.enterStream("scan", client, request);
+      this.#admission.enterStream("page", client, request);
       try {
         const page = await read(request, { timeoutMs, trace, stream });
         const verdict = caller.authorize("scan", request);
         if (verdict !== undefined) await verdict;
+        this.#admission.expectRest(client, request, page);
         return page ?? TOO_LARGE;
       } finally {
         this.#admission.leaveStream("scan", client);
@@ -349,7 +350,7 @@ export class Calls {
     given: Given,
   ): Promise<CallResult<Response>> {
     const call = beginCall(this.#monitor, method, caller, request, given);
-    const recent = work.kind === "read" ? this.#recent?.read : this.#recent?.write;
+    const recent = method === "scan" ? undefined : this.#recent?.[work.kind];
     const startMs = recent?.nowMs() ?? 0;
     try {
       checkForm(request);
