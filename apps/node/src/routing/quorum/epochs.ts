@@ -4,11 +4,12 @@
  * Data that was read under one epoch must never be sent under a later one.
  */
 
-import { ByteReader, ByteWriter, posixCode } from "@titan/platform";
+import { ByteReader, ByteWriter } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, nodeOf } from "../../model/map/cluster-map.js";
 import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
 import type { MapSource } from "../../model/map/map-source.js";
+import { throwSaveFailure } from "../../model/map/save-failure.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import type { PeerCalls, PeerMethod } from "../peer/peer-calls.js";
@@ -72,11 +73,7 @@ export class Epochs {
   async save(epoch: number = this.#fence): Promise<void> {
     if (this.#savedEpoch >= epoch) return;
     const map = this.#deps.map.current;
-    await this.#deps.saveMap(map).catch((cause: unknown) => {
-      const isFull = ["ENOSPC", "EDQUOT"].includes(posixCode(cause) ?? "");
-      const message = `a node could not save the cluster map${isFull ? ": its disk is full" : ""}`;
-      throw new KvError({ code: isFull ? "DISK_FULL" : "NOT_SERVING", message }, { cause });
-    });
+    await this.#deps.saveMap(map).catch(throwSaveFailure);
     this.#savedEpoch = Math.max(this.#savedEpoch, map.epoch);
   }
 

@@ -11,6 +11,7 @@ import { changeAccess } from "../../model/map/change-access.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { MapRefusal } from "../../model/map/map-command.js";
+import { throwSaveFailure } from "../../model/map/save-failure.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE } from "../admin/cluster-admin.js";
 import { requireOperationsLevel } from "../admin/raise-feature-level.js";
@@ -128,6 +129,6 @@ export class AccessAdmin {
   async #syncHere(timeoutMs: number): Promise<void> {
     const { meta, map } = this.#authorizer.cluster;
     await meta.refresh({ timeoutMs });
-    await this.#saveMap(map.current);
+    await this.#saveMap(map.current).catch(throwSaveFailure);
   }
 }
