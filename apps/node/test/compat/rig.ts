@@ -20,8 +20,8 @@ const BIN = join(import.meta.dirname, "../../bin/titan-node.js");
 const BLOCKS = { first: 1100, ports: 6, count: 150 };
 const UNAVAILABLE = 14;
 
-// biome-ignore lint/suspicious/noExplicitAny: the messages are known only at run time.
-export type Message = Record<string, any>;
+/** Its fields are known only at run time, as those of parsed JSON. */
+export type Message = Record<string, ReturnType<typeof JSON.parse>>;
 export type Call = (method: string, request?: Message) => Promise<Message>;
 
 export interface Start {

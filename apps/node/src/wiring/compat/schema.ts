@@ -78,7 +78,7 @@ export type Codec = Pick<ExtraMethod, "path" | "decode" | "encode">;
 export function compile(
   packageName: string,
   services: Services,
-): { readonly schema: ExtraSchema; codecOf(service: string, method: string): Codec } {
+): { readonly schema: ExtraSchema; readonly codecOf: (service: string, method: string) => Codec } {
   const nested: Record<string, object> = {};
   const symbols = new Set<string>();
   const declare = (type: Type, scope: string, into: Record<string, object>): void => {
