@@ -32,7 +32,7 @@ test("metrics count connections and siblings, and the last log line has totals",
   await expect.poll(scrape, PATIENT).toContain("\ntitan_connections 0\n");
 
   await cluster.stop("n1");
-  const [totals] = info.mock.calls.findLast(([, message]) => /^stopped/.test(message)) ?? [];
+  const [totals] = info.mock.calls.findLast(([, message]) => message.startsWith("stopped")) ?? [];
   expect(totals).toMatchObject({ reads: 3, writes: 3 });
   expect(totals.connections).toBeGreaterThan(0);
 });
