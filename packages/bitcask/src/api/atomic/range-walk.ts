@@ -21,6 +21,7 @@ import {
   type Version,
 } from "./latest-state.js";
 import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
+import { warmRange } from "./warm-range.js";
 
 /** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
 const BATCH_BYTES = 32 * 1024;
@@ -140,11 +141,13 @@ export async function deleteRange(
   let from: string | undefined = range.from;
   const batch = async (maxKeys: number): Promise<number> => {
     const rest = { ...range, from: from as string };
-    const { count, next } = await state.change(0, sync, () => {
+    const decide = (): ReturnType<typeof nextBatch> => {
       const end = endOfStep(state, rest);
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
       return nextBatch(versions, { maxBytes, maxKeys }, end);
-    });
+    };
+    const reads = warmRange(state, rest, host.maxKeys, "keys");
+    const { count, next } = await state.change(0, sync, decide, reads);
     from = next;
     return count;
   };

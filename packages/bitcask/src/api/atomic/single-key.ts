@@ -6,7 +6,7 @@ import { keyBytes, valueBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import type { WriteOptions } from "../../model/options.js";
-import type { LatestState } from "./latest-state.js";
+import type { Decision, LatestState, Version } from "./latest-state.js";
 import type { IncrementOptions, IncrementResult } from "./requests.js";
 
 const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
@@ -29,8 +29,7 @@ export function increment(
   }
   checkDuration(initialTtlMs, "initialTtlMs");
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
-  return state.change(key.length, toSyncMode(options, settings.sync), () => {
-    const old = state.find(key);
+  return changeKey(state, key, options, (old) => {
     const stored = old?.read();
     const sum = counterSum(stored, delta, (message) =>
       notApplied("BITCASK_NOT_A_COUNTER", message),
@@ -57,9 +56,23 @@ export function setExpiry(
   const key = keyBytes(givenKey, settings.maxKeyBytes);
   checkOptions(options, WRITE_OPTIONS, ttlMs === undefined ? "persist()" : "expire()");
   const expiresAt = toExpiry({ ttlMs }, time);
-  return state.change(key.length, toSyncMode(options, settings.sync), () => {
-    const old = state.find(key);
+  return changeKey(state, key, options, (old) => {
     if (old === undefined) return { records: [], result: false };
     return { records: [{ key, value: old.read(), expiresAt }], result: true };
   });
+}
+
+function changeKey<T>(
+  state: LatestState,
+  key: Uint8Array,
+  options: WriteOptions | undefined,
+  decide: (old: Version | undefined) => Decision<T>,
+): Promise<T> {
+  const sync = toSyncMode(options, state.store.options.sync);
+  return state.change(
+    key.length,
+    sync,
+    () => decide(state.find(key)),
+    state.store.reader.warm([key]),
+  );
 }

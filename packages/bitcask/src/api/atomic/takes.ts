@@ -14,6 +14,7 @@ import {
 import { type BoundedRange, freeVersions, RANGE_OPTIONS, toBoundedRange } from "./range-walk.js";
 import type { TakeOptions } from "./requests.js";
 import { WaitingTakes } from "./waiting-takes.js";
+import { warmRange } from "./warm-range.js";
 
 const OPTIONS: OptionNames<TakeOptions> = {
   ...RANGE_OPTIONS,
@@ -50,12 +51,12 @@ export class Takes {
     }
     checkSignal(signal);
     const sync = toSyncMode(options, this.#state.store.options.sync);
+    const decide = (): Decision<ByteEntry[]> => {
+      if (signal?.aborted) throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
+      return this.#decide(range, limit, holdMs);
+    };
     const attempt = () =>
-      this.#state.change(0, sync, () => {
-        if (signal?.aborted)
-          throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
-        return this.#decide(range, limit, holdMs);
-      });
+      this.#state.change(0, sync, decide, warmRange(this.#state, range, limit, "values"));
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 

@@ -49,12 +49,22 @@ export function transact<W>(
     (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
     0,
   );
-  return state.change(bytes, sync, () => {
+  const lookups = store.keydir.persistent && [
+    ...conditions,
+    ...[...onSuccess, ...onFailure].filter(({ type }) => type !== "put"),
+  ];
+  const decide = (): Decision<ByteResult> => {
     const succeeded = conditions.every(({ condition, key }) =>
       conditionHolds(condition, toCompared(state.find(key))),
     );
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
-  });
+  };
+  return state.change(
+    bytes,
+    sync,
+    decide,
+    lookups && store.reader.warm(lookups.map(({ key }) => key)),
+  );
 }
 
 /** The transaction that does a `cas`, and reads the key if it is not as expected. */
