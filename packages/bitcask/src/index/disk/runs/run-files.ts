@@ -53,7 +53,10 @@ interface Descriptor extends Reopenable {
 const SLOW_READ_MS = 0.05;
 /** A large read from the page cache takes longer by at most this. */
 const COPY_MS_PER_BYTE = 1e-6;
+/** A fast read takes one point off the score, and a slow one adds more, the longer it took. */
 const SLOW_SCORE = 3;
+const MAX_POINTS_PER_READ = 16;
+const MAX_SCORE = 48;
 /** While reads are slow, one blocks to be timed after this many asynchronous ones, at first. */
 const MIN_READS_PER_SAMPLE = 64;
 const MAX_READS_PER_SAMPLE = 1024;
@@ -72,7 +75,6 @@ export class RunFiles {
   readonly #descriptors = new Map<number, Descriptor>();
   readonly #inFlight = new Set<Promise<unknown>>();
   #nextId = 1;
-  #uses = 0;
   #slowScore = 0;
   #readsPerSample = MIN_READS_PER_SAMPLE;
   #readsUntilSample = 0;
@@ -138,16 +140,21 @@ export class RunFiles {
   readSync(id: number, offset: number, into: Uint8Array, at: number, size: number): void {
     const { handle } = this.#descriptorOf(id);
     const { clock } = this.options;
-    const isTimed = this.#slowScore > 0 || this.#uses % 8 === 0;
-    const startMs = isTimed ? clock.monotonicMs() : 0;
+    const startMs = clock.monotonicMs();
     try {
       if (handle.readSync(into, offset, at, at + size) < size) throw this.#truncated(id, offset);
     } catch (error) {
       throw this.#failure(error, id);
     }
-    if (!isTimed) return;
-    const wasSlow = clock.monotonicMs() - startMs > SLOW_READ_MS + size * COPY_MS_PER_BYTE;
-    this.#slowScore = Math.max(0, Math.min(4 * SLOW_SCORE, this.#slowScore + (wasSlow ? 2 : -1)));
+    this.#noteRead(clock.monotonicMs() - startMs - size * COPY_MS_PER_BYTE);
+  }
+
+  #noteRead(ms: number): void {
+    const wasSlow = ms > SLOW_READ_MS;
+    // A lone slow read may only mean that the process was preempted.
+    const most = this.#slowScore === 0 ? SLOW_SCORE - 1 : MAX_POINTS_PER_READ;
+    const points = wasSlow ? Math.min(most, Math.ceil(ms / SLOW_READ_MS)) : -1;
+    this.#slowScore = Math.max(0, Math.min(MAX_SCORE, this.#slowScore + points));
     if (!this.isSlow) this.#readsPerSample = MIN_READS_PER_SAMPLE;
     // A fast sample is repeated at once, so a disk that has become fast is noticed quickly.
     this.#readsUntilSample = wasSlow ? this.#readsPerSample : 0;
@@ -225,7 +232,6 @@ export class RunFiles {
     if (this.#isClosed) throw storeClosed();
     const descriptor = this.#descriptors.get(id) ?? this.#openFile(id);
     descriptor.tick = ++this.options.descriptors.tick;
-    this.#uses += 1;
     return descriptor;
   }
 
