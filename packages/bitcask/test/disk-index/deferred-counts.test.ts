@@ -41,7 +41,7 @@ test("neighbouring keys are counted with shared reads, without being asked for",
   using reads = vi.spyOn(RunFiles.prototype, "readSync");
   bench.clock.advance(500);
   await idle(bench);
-  // The tail, the filter and two index reads, and one read for each step of 256 keys.
+  // Four for the tail, the filter and the index, and one read for each step of 256 keys.
   expect(reads).toHaveBeenCalledTimes(4 + 8);
   expect(db.stats().keys).toBe(2000);
   expect(reads).toHaveBeenCalledTimes(4 + 8);
@@ -101,4 +101,21 @@ test("damage that the counting finds loses no write", async () => {
   await using again = await bench.open(OPTIONS);
   expect(again.stats()).toMatchObject({ keys: 2000, open: { indexRebuilt: expect.any(String) } });
   expect(text(again.getSync(keyOf(0)))).toBe("w");
+});
+
+test("a put in a watched store with expiring keys looks up what it replaces", async () => {
+  const bench = new Bench();
+  const first = await bench.open(OPTIONS);
+  await fill(first, 100, "v", { ttlMs: 60_000 });
+  await first.close();
+  await using db = await bench.open(OPTIONS);
+  using lookups = vi.spyOn(Run.prototype, "get");
+  await db.put(keyOf(1), "w");
+  expect(lookups).not.toHaveBeenCalled();
+  const watch = db.watch({ prefix: "" });
+  const change = watch[Symbol.asyncIterator]().next();
+  await idle(bench);
+  await db.put(keyOf(2), "w");
+  expect(lookups).toHaveBeenCalledOnce();
+  expect((await change).done).toBe(false);
 });

@@ -93,7 +93,10 @@ export class IndexGate implements WriteGate {
   /** A watcher is told when a put replaces a value that has expired. */
   #mayDefer(): boolean {
     const index = this.#index;
-    return !(index.tree.current.hasExpiries && index.isWatched()) && index.counts.defer();
+    // The frozen memtable may have become runs by the time that the group is applied.
+    const mayExpire =
+      index.tree.current.hasExpiries || Number.isFinite(index.frozen?.earliestExpiry);
+    return !(mayExpire && index.isWatched()) && index.counts.defer();
   }
 
   /** Idle time counts towards a slice, so checking it for every write would delay each lone one. */
