@@ -96,13 +96,13 @@ class WriteRound implements CopyListener {
     this.#copies?.push(new Promise((resolve) => (this.#onAllAnswered = resolve)));
     const request = { hintFor: 0, storeKey: this.#storeKey, record };
     for (const holder of this.#holders) {
-      if (!calls.isReachable(holder)) this.onFailed(holder, undefined);
+      if (!calls.isReachable(holder)) this.onFailed(undefined, holder);
       else if (holder !== self)
         peers.send(holder, this.#epoch, request, this, deferred.includes(holder));
       else
         synced.then(
           () => this.onStored(self),
-          (error: unknown) => this.onFailed(self, error),
+          (error: unknown) => this.onFailed(error, self),
         );
     }
     return tally.done;
@@ -116,7 +116,7 @@ class WriteRound implements CopyListener {
     this.#countAnswer();
   }
 
-  onFailed(holder: number, error: unknown): void {
+  onFailed(error: unknown, holder: number): void {
     this.#handOff(this.#tally as Tally, holder, this.#record, error);
     this.#countAnswer();
   }

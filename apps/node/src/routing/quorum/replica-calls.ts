@@ -44,7 +44,7 @@ export function checkRecordSize(record: QuorumRecord, outcome: Outcome = "not-ap
 /** Exactly one method is called, once, for each copy. Neither may throw. */
 export interface CopyListener {
   onStored(node: number): void;
-  onFailed(node: number, error: unknown): void;
+  onFailed(error: unknown, node: number): void;
 }
 
 /** A record on its way to one peer. */
@@ -73,7 +73,7 @@ class Copy implements Operation {
   }
 
   onError(error: unknown): void {
-    this.#listener.onFailed(this.#to, error);
+    this.#listener.onFailed(error, this.#to);
   }
 }
 
@@ -130,8 +130,7 @@ export class ReplicaCalls {
         resolve(this.#store(request));
         return;
       }
-      const onFailed = (_node: number, error: unknown) => reject(error as Error);
-      this.send(to, epoch, request, { onStored: () => resolve(), onFailed });
+      this.send(to, epoch, request, { onStored: () => resolve(), onFailed: reject });
     });
   }
 
@@ -146,7 +145,7 @@ export class ReplicaCalls {
     try {
       checkRecordSize(request.record);
     } catch (error) {
-      listener.onFailed(to, error);
+      listener.onFailed(error, to);
       return;
     }
     const calls = isDeferred ? this.#deferredStores : this.#stores;
