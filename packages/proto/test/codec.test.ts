@@ -8,6 +8,7 @@ import type { MessageType } from "../src/message-type.js";
 import { arbitraryMessage, MESSAGE_TYPES } from "./arbitrary-message.js";
 import * as referenceReflection from "./gen/grpc/reflection/v1/reflection.js";
 import * as referenceAccess from "./gen/titan/v1/access.js";
+import * as referenceAlter from "./gen/titan/v1/alter.js";
 import * as referenceBackup from "./gen/titan/v1/backup.js";
 import * as referenceCluster from "./gen/titan/v1/cluster.js";
 import * as referenceKv from "./gen/titan/v1/kv.js";
@@ -28,6 +29,7 @@ const check = (property: fc.IProperty<unknown>) => fc.assert(property, { seed, n
 const ours = { ...codec, ...reflection } as unknown as Record<string, Codec>;
 const theirs = {
   ...referenceAccess,
+  ...referenceAlter,
   ...referenceBackup,
   ...referenceMonitoring,
   ...referenceQuorum,
