@@ -57,7 +57,8 @@ import { ShardTable } from "./shard-table.js";
 import { Finisher } from "./transactions/finisher.js";
 import { TransactionRecovery } from "./transactions/recovery.js";
 import { TransactionStats } from "./transactions/transaction-stats.js";
-import type { Watch, WatchRequest } from "./watch/watch.js";
+import { itemsOf } from "./watch/polled.js";
+import type { Watch, WatchEvent, WatchRequest } from "./watch/watch.js";
 
 export class Router {
   /** Programs reach this through `RunningNode.router`. */
@@ -259,7 +260,12 @@ export class Router {
     return this.#replicationOf(request.keyspace).scan(request, level, limits);
   }
 
-  watch(request: WatchRequest): Watch {
+  /** Ends behind a `compacted`, when `signal` aborts, or by throwing. */
+  watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchEvent, void, undefined> {
+    return itemsOf(this.polledWatch(request), signal);
+  }
+
+  polledWatch(request: WatchRequest): Watch {
     return this.#replicationOf(request.keyspace).watch(request);
   }
 

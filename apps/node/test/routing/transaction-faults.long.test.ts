@@ -5,7 +5,6 @@ import { KvError } from "../../src/model/kv/kv-error.js";
 import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { LINEARIZABLE } from "../../src/routing/replication.js";
 import { Router } from "../../src/routing/router.js";
-import { itemsOf } from "../../src/routing/watch/polled.js";
 import { TestCluster, type TestClusterOptions } from "../../src/testing/index.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { keyOn, preparePuts } from "../support/half-done.js";
@@ -204,7 +203,7 @@ test("a watch begins beside a blocked transaction, and reports it once it is app
   const begin = (prefix: string, { router }: Pick<typeof rig, "router"> = rig) => {
     const bounds = { prefix: Buffer.from(prefix), start: Buffer.of(), end: Buffer.of() };
     const request = { ...bounds, keyspace, from: new Map(), progressIntervalMs: 0 };
-    return itemsOf(router.watch(request), stop.signal);
+    return router.watch(request, stop.signal);
   };
   const watches = rig.cluster.running.map((id) => begin("locked", rig.cluster.node(id)));
   for (const watch of watches) expect((await watch.next()).value?.type).toBe("progress");

@@ -1,7 +1,6 @@
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { itemsOf } from "../../src/routing/watch/polled.js";
 import type { WatchEvent, WatchRequest } from "../../src/routing/watch/watch.js";
 import { FakeCluster, nextTurn } from "../support/fake-cluster.js";
 
@@ -33,7 +32,7 @@ class Reader {
   readonly #abort = new AbortController();
 
   constructor(cluster: FakeCluster, node: number, request: Partial<WatchRequest> = {}) {
-    const watch = itemsOf(cluster.router(node).watch({ ...ALL, ...request }), this.#abort.signal);
+    const watch = cluster.router(node).watch({ ...ALL, ...request }, this.#abort.signal);
     this.done = (async () => {
       try {
         for await (const event of watch) this.events.push(event);
@@ -128,7 +127,7 @@ test("progress is told also while changes wait to be taken", async () => {
   const cluster = new FakeCluster({ shards: 4 });
   const controller = new AbortController();
   const request = { ...ALL, progressIntervalMs: 1_000 };
-  const watch = itemsOf(cluster.router(1).watch(request), controller.signal);
+  const watch = cluster.router(1).watch(request, controller.signal);
   const types: string[] = [];
   let isEnough = false;
   const reading = (async () => {
@@ -194,7 +193,7 @@ test("a failure that is none of the shards' ends the watch with it", async () =>
 test("a slow reader is waited for: nothing piles up, nothing is lost", async () => {
   const cluster = new FakeCluster({ shards: 1 });
   const abort = new AbortController();
-  const watch = itemsOf(cluster.router(1).watch(ALL), abort.signal);
+  const watch = cluster.router(1).watch(ALL, abort.signal);
   await cluster.settled(watch.next());
   let asked = 0;
   const replica = cluster.replica(0, 1);

@@ -67,7 +67,7 @@ function startServer({ concurrentWatches = 100, budgetBytes = 2 ** 30 } = {}) {
   const router = {
     keyspace: () => ({ number: 0 }),
     checkShards: () => undefined,
-    watch: (request: WatchRequest) => watches[watches.push(new FakeWatch(request)) - 1],
+    polledWatch: (request: WatchRequest) => watches[watches.push(new FakeWatch(request)) - 1],
   };
   const shards = () => ({ router, clusterClock: { nowMs: () => 0 } }) as never;
   const deps = { admission, calls, errors, monitor: undefined };

@@ -69,7 +69,14 @@ export class WatchFrames implements Polled<WatchFrame> {
     const from = toPositions("from", request.from, router);
     this.#told = from;
     const bounds = toBounds(request.range);
-    this.#watch = router.watch({ keyspace, ...bounds, from, progressIntervalMs, keysOnly, memory });
+    this.#watch = router.polledWatch({
+      keyspace,
+      ...bounds,
+      from,
+      progressIntervalMs,
+      keysOnly,
+      memory,
+    });
     this.#watch.onNews = () => this.onNews();
   }
 
