@@ -134,14 +134,10 @@ export class GrpcFrontEnd {
     const { handlers } = path;
     const deps = { uploads: this.#budgets.uploads, tls };
     const extra = extension && { schema: extension.schema, methods: extension.methods(path) };
-    const server = await listenGrpc(
-      settings.grpcAddr,
-      handlers,
-      this.health,
-      settings,
-      deps,
+    const server = await listenGrpc(settings.grpcAddr, handlers, this.health, settings, {
+      ...deps,
       extra,
-    );
+    });
     const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
     this.#listening = { server, self, handlers };
   }

@@ -40,6 +40,12 @@ export interface GrpcServer {
   close(timeoutMs: number): Promise<boolean>;
 }
 
+interface ListenDeps {
+  readonly uploads: MemoryBudget;
+  readonly tls: NodeTls | undefined;
+  readonly extra: ExtraServices | undefined;
+}
+
 /** A peer that answers no ping for this long is gone, and its calls are freed. */
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
@@ -49,8 +55,7 @@ export async function listenGrpc(
   handlers: ContractHandlers,
   health: HealthState,
   settings: Settings,
-  { uploads, tls }: { readonly uploads: MemoryBudget; readonly tls: NodeTls | undefined },
-  extra?: ExtraServices,
+  { uploads, tls, extra }: ListenDeps,
 ): Promise<GrpcServer> {
   checkInternals();
   const messageBytes = maxMessageBytes(settings);
