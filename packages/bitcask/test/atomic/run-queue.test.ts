@@ -82,3 +82,39 @@ test("transactions that fail or are aborted while queued pass their place on", a
   );
   expect(db.getSync("n")).toBe(10);
 });
+
+test("a transaction that polls a key which it has read does not keep its place", async () => {
+  const db = await contended();
+  let hasLaterRead = false;
+  const earlier = db.transaction(async (tx) => {
+    for (let polls = 0; polls < 1000; polls++) {
+      await tx.get("a");
+      if (hasLaterRead) return true;
+    }
+    return false;
+  });
+  const later = db.transaction(async (tx) => {
+    await tx.get("b");
+    hasLaterRead = true;
+  });
+  expect(await Promise.all([earlier, later])).toEqual([true, undefined]);
+});
+
+test("a callback that is aborted while queued does not get past its first read", async () => {
+  const db = await contended();
+  const controller = new AbortController();
+  let hasContinued = false;
+  const first = db.transaction((tx) => add(tx, "n"));
+  const queued = db.transaction(
+    async (tx) => {
+      await tx.get("n");
+      hasContinued = true;
+    },
+    { signal: controller.signal },
+  );
+  controller.abort();
+  await expect(queued).rejects.toMatchObject({ code: "BITCASK_ABORTED" });
+  await first;
+  await tick();
+  expect(hasContinued).toBe(false);
+});

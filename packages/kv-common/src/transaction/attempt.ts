@@ -162,7 +162,10 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     try {
       this.#checkReads(names.length);
       const turn = owner.beforeRead(names, this.#readCount + this.#pendingReads === 0);
-      if (turn !== undefined) await turn;
+      if (turn !== undefined) {
+        await turn;
+        owner.check();
+      }
       const found = await (names.length > 0 ? owner.backend.read(missing, owner, names) : []);
       for (let index = 0; index < names.length; index++) {
         const name = names[index] as string;

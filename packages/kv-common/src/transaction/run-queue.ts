@@ -4,8 +4,8 @@
  * nothing and makes them conflict.
  *
  * The queue is first come, first served, and needs neither keys nor timers. A transaction that has
- * not read for some microtasks is waiting for something else, and loses its place. So nothing here
- * can deadlock or outlast a turn of the event loop. Correctness does not depend on it.
+ * read no new key for some microtasks is waiting for something else, and loses its place. So nothing
+ * here can deadlock or outlast a turn of the event loop. Correctness does not depend on it.
  */
 
 /** Enough for a few nested async functions between two reads. */

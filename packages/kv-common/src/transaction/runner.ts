@@ -212,7 +212,8 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   beforeRead(names: readonly string[], isFirst: boolean): Promise<void> | undefined {
     const { turns, running, queue } = this.#shared;
     if (this.#place !== undefined && this.attempt === 1) {
-      queue.noteRead(this.#place);
+      // Reading a known key again may be polling for a transaction that is behind this one.
+      if (names.length > 0) queue.noteRead(this.#place);
       return this.#place.wait;
     }
     if (!isFirst || this.#turn !== undefined) return this.#turnWait;
