@@ -26,6 +26,7 @@ const DIRECTORY_MODE = 0o700;
 /** The longest pause between attempts to replace a file that is in use. */
 const LONGEST_WAIT_MS = 1000;
 
+// `fs.promises` would load file watchers and `readline` into every program.
 const openAsync = promisify<string, string, number, number>(fs.open);
 const readAsync = promisify(fs.read);
 const writeAsync = promisify(fs.write);
@@ -34,16 +35,24 @@ const fdatasyncAsync = promisify(fs.fdatasync);
 const ftruncateAsync = promisify(fs.ftruncate);
 const fstatAsync = promisify(fs.fstat);
 const closeAsync = promisify(fs.close);
+const linkAsync = promisify(fs.link);
+const mkdirAsync = promisify(fs.mkdir);
+const readdirAsync = promisify(fs.readdir);
+const renameAsync = promisify(fs.rename);
+const rmdirAsync = promisify(fs.rmdir);
+const statAsync = promisify(fs.stat);
+const statfsAsync = promisify(fs.statfs);
+const unlinkAsync = promisify(fs.unlink);
 
 /** @returns the error when the parent is missing; nothing when the directory exists now */
 async function makeOneDirectory(path: string): Promise<Error | undefined> {
   try {
-    await fs.promises.mkdir(path, DIRECTORY_MODE);
+    await mkdirAsync(path, DIRECTORY_MODE);
     return undefined;
   } catch (error) {
     const code = posixCode(error);
     if (code === "ENOENT") return error as Error;
-    if (code === "EEXIST" && (await fs.promises.stat(path)).isDirectory()) return undefined;
+    if (code === "EEXIST" && (await statAsync(path)).isDirectory()) return undefined;
     throw error;
   }
 }
@@ -87,12 +96,12 @@ export class NodeFileSystem implements FileSystem {
   }
 
   list(directory: string): Promise<readonly string[]> {
-    return fs.promises.readdir(directory);
+    return readdirAsync(directory);
   }
 
   async stat(path: string): Promise<FileStat | undefined> {
     try {
-      const found = await fs.promises.stat(path);
+      const found = await statAsync(path);
       const kind = found.isFile() ? "file" : found.isDirectory() ? "directory" : "other";
       return { kind, size: found.size, inode: found.ino };
     } catch (error) {
@@ -114,7 +123,7 @@ export class NodeFileSystem implements FileSystem {
   async rename(from: string, to: string): Promise<void> {
     for (let waitMs = 10; ; waitMs *= 2) {
       try {
-        return await fs.promises.rename(from, to);
+        return await renameAsync(from, to);
       } catch (error) {
         const isWindows = process.platform === "win32";
         const mayPass = isWindows ? isHeldOpen(error) : posixCode(error) === "EBUSY";
@@ -125,11 +134,11 @@ export class NodeFileSystem implements FileSystem {
   }
 
   link(existing: string, created: string): Promise<void> {
-    return fs.promises.link(existing, created);
+    return linkAsync(existing, created);
   }
 
   unlink(path: string): Promise<void> {
-    return fs.promises.unlink(path);
+    return unlinkAsync(path);
   }
 
   unlinkSync(path: string): void {
@@ -137,7 +146,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   removeDirectory(path: string): Promise<void> {
-    return fs.promises.rmdir(path);
+    return rmdirAsync(path);
   }
 
   async syncDirectory(directory: string): Promise<void> {
@@ -161,7 +170,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async freeBytes(path: string): Promise<number> {
-    return availableBytes(await fs.promises.statfs(path));
+    return availableBytes(await statfsAsync(path));
   }
 }
 

@@ -1,4 +1,5 @@
 import { randomInt } from "node:crypto";
+import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
 import { uptime } from "node:os";
 import type { Clock, Random, Uptime } from "../ports.js";
 import { bootId } from "./process-identity.js";
@@ -36,6 +37,33 @@ export class SystemRandom implements Random {
     if (!Number.isSafeInteger(bound) || bound < 1 || bound > 2 ** 32) {
       throw new RangeError(`the bound must be in [1, 2^32]: ${bound}`);
     }
+    firstWords ??= readKernelWords();
+    // Words from here on would make the low results likelier.
+    const unbiased = 2 ** 32 - (2 ** 32 % bound);
+    for (let word = firstWords.pop(); word !== undefined; word = firstWords.pop()) {
+      if (word < unbiased) return word % bound;
+    }
     return randomInt(bound);
+  }
+}
+
+/** A short program needs no more than these, and so saves the time to load `node:crypto`. */
+let firstWords: number[] | undefined;
+
+/** Unlike `/dev/urandom`, `/dev/random` gives nothing before the kernel's generator is seeded. */
+function readKernelWords(): number[] {
+  // Deno would ask the user for permission to read it.
+  if (process.platform !== "linux" || "deno" in process.versions) return [];
+  try {
+    const descriptor = openSync("/dev/random", constants.O_RDONLY | constants.O_NONBLOCK);
+    try {
+      if (!fstatSync(descriptor).isCharacterDevice()) return [];
+      const words = new Uint32Array(32);
+      return readSync(descriptor, words) === words.byteLength ? [...words] : [];
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch {
+    return [];
   }
 }
