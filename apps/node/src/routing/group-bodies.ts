@@ -2,8 +2,7 @@
 
 import { decode, encode, flag, type Layout, list, struct, union, varint } from "../model/layout.js";
 import { ENTRY, RANGE } from "../shard/commands/fields.js";
-import type { ShardRange } from "../shard/shard-replica.js";
-import type { TimedEntry } from "../shard/shard-scan.js";
+import type { ShardRange, TimedEntry } from "../shard/shard-replica.js";
 
 /** Asks one node for a page of several shards together. */
 export interface GroupCall {

@@ -4,8 +4,7 @@ import { traced } from "../model/call-trace.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import { coveredBy } from "../shard/locked-reads.js";
-import type { Freshness } from "../shard/shard-replica.js";
-import type { RowScan, RowScans, TimedEntry } from "../shard/shard-scan.js";
+import type { Freshness, RowCursor, RowSource, TimedEntry } from "../shard/shard-replica.js";
 import { storeRange } from "../shard/state/buffered-store.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
 import { enqueue } from "./key-order.js";
@@ -20,7 +19,7 @@ const SLICE_BYTES = 512 * 1024;
 
 /** Read barriers that have not begun yet, so that more scans may join. */
 interface SharedBarriers {
-  readonly replicas: readonly RowScans[];
+  readonly replicas: readonly RowSource[];
   /** The shortest of its scans. */
   timeoutMs: number;
   readonly revisions: Promise<number[]>;
@@ -40,7 +39,7 @@ export class GroupReader {
    * @throws KvError if a read barrier fails
    */
   async read(call: GroupCall, limits: RequestScope, budget?: MemoryBudget): Promise<GroupAnswer> {
-    const replicas: RowScans[] = [];
+    const replicas: RowSource[] = [];
     for (const { shard } of call.shards) {
       const rows = this.#view.replica(shard)?.rows;
       if (rows === undefined) return DECLINED;
@@ -70,7 +69,7 @@ export class GroupReader {
     }
   }
 
-  #confirm(call: GroupCall, replicas: readonly RowScans[], limits: RequestScope) {
+  #confirm(call: GroupCall, replicas: readonly RowSource[], limits: RequestScope) {
     const revisions = call.isStale
       ? Promise.all(replicas.map((rows, at) => rows.confirm(freshnessOf(call, at), limits)))
       : this.#join(replicas, limits.timeoutMs);
@@ -78,7 +77,7 @@ export class GroupReader {
   }
 
   /** The barriers begin after all their scans have arrived, and so hold for each of them. */
-  #join(replicas: readonly RowScans[], timeoutMs: number): Promise<number[]> {
+  #join(replicas: readonly RowSource[], timeoutMs: number): Promise<number[]> {
     for (const shared of this.#gathering) {
       // Only timeouts within a factor of two are alike.
       if (Math.clz32(shared.timeoutMs) !== Math.clz32(timeoutMs)) continue;
@@ -111,8 +110,8 @@ class RowMerge {
   refusal: GroupAnswer = DECLINED;
   readonly #call: GroupCall;
   readonly #budget: MemoryBudget | undefined;
-  readonly #scans: RowScan[] = [];
-  readonly #queue: RowScan[] = [];
+  readonly #scans: RowCursor[] = [];
+  readonly #queue: RowCursor[] = [];
   readonly #entries: TimedEntry[] = [];
   #bytes = 0;
   #sliceBytes = 0;
@@ -123,7 +122,7 @@ class RowMerge {
   }
 
   /** @param confirmed the revisions at which the barriers were passed, perhaps turns ago */
-  open(replicas: readonly RowScans[], confirmed: readonly number[]): boolean {
+  open(replicas: readonly RowSource[], confirmed: readonly number[]): boolean {
     const call = this.#call;
     const { range, keysOnly } = call;
     const stored = storeRange(range);
@@ -157,7 +156,7 @@ class RowMerge {
     for (const scan of this.#scans) scan.close();
   }
 
-  #step(scan: RowScan): boolean {
+  #step(scan: RowCursor): boolean {
     const bytes = scan.step();
     if (bytes === undefined) return false;
     if ((scan.entry?.value.length ?? 0) > this.#call.maxValueBytes) {

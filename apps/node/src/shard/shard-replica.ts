@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
-import type { RowScans } from "./shard-scan.js";
+import type { KeyRange } from "./store/shard-store.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
 export type Freshness =
@@ -42,6 +42,43 @@ export interface ShardPage {
   readonly isMore: boolean;
   readonly nowMs: number;
   readonly shardRevision: Revision;
+}
+
+/** An entry with its shard's clock when it was read, which only an entry that expires needs. */
+export interface TimedEntry extends ScanEntry {
+  readonly nowMs: number;
+}
+
+export interface RowScanRequest {
+  readonly range: ShardRange;
+  /** The same range in store keys. */
+  readonly storeRange: KeyRange;
+  readonly keysOnly: boolean;
+  readonly freshness: Freshness;
+}
+
+export interface RowSource {
+  /** Passes the read barrier. @returns a revision that is as fresh as asked */
+  confirm(freshness: Freshness, limits: RequestScope): Promise<number>;
+  /** The cursor must take its first step in the same turn, and be closed. */
+  open(request: RowScanRequest): RowCursor;
+  /** Gives other work a turn. */
+  pause(): Promise<void>;
+}
+
+/** The rows of one state of a shard. */
+export interface RowCursor {
+  readonly revision: number;
+  /** The current row; undefined before the first step and at the end. */
+  readonly entry: TimedEntry | undefined;
+  /** Goes to the next row. @returns the bytes that were read, or undefined if it cannot go on */
+  step(): number | undefined;
+  /**
+   * Whether the rows may be returned: none is due, and no transaction may have changed `covered`.
+   * @throws KvError `TOO_STALE`
+   */
+  isSettled(covered: ShardRange): boolean;
+  close(): void;
 }
 
 /** One change of one key, in the order of the shard's log. */
@@ -122,7 +159,7 @@ export interface ShardReplica {
     limits: RequestScope,
   ): Promise<ShardPage>;
   /** Reads row by row, for a merge with the other shards of this node. */
-  readonly rows?: RowScans;
+  readonly rows?: RowSource;
   /**
    * Changes behind `from`, of all keyspaces; waits up to `waitMs` for one.
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call

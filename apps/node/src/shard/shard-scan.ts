@@ -5,29 +5,21 @@
  */
 
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
-import type { ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { sleep, type Timers } from "../model/waiting.js";
 import type { LockedReads } from "./locked-reads.js";
 import type { ReadBarrier } from "./read-barrier.js";
 import type { ShardClock } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
-import type { Freshness, ShardRange } from "./shard-replica.js";
+import type {
+  Freshness,
+  RowCursor,
+  RowScanRequest,
+  RowSource,
+  ShardRange,
+  TimedEntry,
+} from "./shard-replica.js";
 import { decodeStoredRecord } from "./state/stored-record.js";
-import type { KeyRange } from "./store/shard-store.js";
-
-/** An entry with its shard's clock when it was read, which only an entry that expires needs. */
-export interface TimedEntry extends ScanEntry {
-  readonly nowMs: number;
-}
-
-export interface RowScanRequest {
-  readonly range: ShardRange;
-  /** The same range in store keys. */
-  readonly storeRange: KeyRange;
-  readonly keysOnly: boolean;
-  readonly freshness: Freshness;
-}
 
 export interface RowScansDeps {
   readonly machine: ShardMachine;
@@ -44,14 +36,13 @@ const MAX_EXPIRED = 64;
 /** V8 keeps an array up to this size in its heap, and a view would first move it out. */
 const HEAP_ARRAY_BYTES = 64;
 
-export class RowScans {
+export class RowScans implements RowSource {
   readonly #deps: RowScansDeps;
 
   constructor(deps: RowScansDeps) {
     this.#deps = deps;
   }
 
-  /** @returns a revision that is as fresh as asked @throws as {@link ReadBarrier.pass} */
   async confirm(freshness: Freshness, limits: RequestScope): Promise<number> {
     const { machine, barrier } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
@@ -59,7 +50,6 @@ export class RowScans {
     return machine.revision;
   }
 
-  /** The scan must take its first step in the same turn, and be closed. */
   open(request: RowScanRequest): RowScan {
     const { machine, onRequest } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
@@ -67,16 +57,13 @@ export class RowScans {
     return new RowScan(this.#deps, request);
   }
 
-  /** Gives other work a turn. */
   pause(): Promise<void> {
     return sleep(this.#deps.timers, 0);
   }
 }
 
-/** The rows of one state of a shard. */
-export class RowScan {
+export class RowScan implements RowCursor {
   readonly revision: number;
-  /** The current row; undefined before the first step and at the end. */
   entry: TimedEntry | undefined = undefined;
   readonly #clock: ShardClock;
   readonly #request: RowScanRequest;
@@ -96,7 +83,6 @@ export class RowScan {
     this.#records = machine.db.entriesSync(request.storeRange)[Symbol.iterator]();
   }
 
-  /** Goes to the next row. @returns the bytes that were read, or undefined if it cannot go on */
   step(): number | undefined {
     let bytes = 0;
     for (let next = this.#records.next(); next.done !== true; next = this.#records.next()) {
@@ -120,10 +106,6 @@ export class RowScan {
     return bytes;
   }
 
-  /**
-   * Whether the rows may be returned: none is due, and no transaction may have changed `covered`.
-   * @throws KvError `TOO_STALE`
-   */
   isSettled(covered: ShardRange): boolean {
     if (this.#isLocked?.(covered) === true) return false;
     const expiryMs = this.#firstExpiryMs;
