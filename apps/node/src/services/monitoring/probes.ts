@@ -3,7 +3,6 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../admin/cluster.js";
 import type { RolloutGate } from "../admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/store-failure.js";
-import type { GrpcServer } from "../grpc/grpc-server.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import type { Page } from "./http-port.js";
 
@@ -14,7 +13,7 @@ export interface WatchedParts {
   readonly failure?: StoreFailure;
   readonly health?: { readonly isServing: boolean };
   readonly freeBytes?: () => Promise<number>;
-  readonly server?: Pick<GrpcServer, "connections">;
+  readonly server?: { readonly connections: { readonly open: number; readonly accepted: number } };
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
   readonly gate?: RolloutGate | undefined;
