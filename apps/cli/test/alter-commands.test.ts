@@ -65,3 +65,12 @@ test("replication --wait ends when all shards have their replicas", async () => 
   expect(code).toBe(0);
   expect(JSON.parse(stdout)).toEqual({ replicationFactor: 3, shards: 6, pendingShards: 0 });
 });
+
+test("replication warns of the R and W that clients pass, if there are quorum keyspaces", async () => {
+  const { client, run } = await start();
+  vi.spyOn(client.alter, "replicationFactor").mockResolvedValue();
+  client.cluster = THREE;
+  expect((await run("replication 5")).stderr).toContain("now need R + W > 5");
+  await run("keyspace drop carts");
+  expect((await run("replication 5")).stderr).toBe("");
+});

@@ -47,7 +47,10 @@ async function replication(
   { force, wait }: ReplicationFlags,
 ): Ending {
   const { client, call, print, ports } = context;
-  if (factor !== undefined) await client.alter.replicationFactor(factor, { ...call, force });
+  if (factor !== undefined) {
+    await client.alter.replicationFactor(factor, { ...call, force });
+    await warnOfCounts(context, factor);
+  }
   const endMs = ports.clock.monotonicMs() + (wait ?? 0);
   let cluster = await clusterOf(context);
   // The node that answers may not have the new map yet.
@@ -68,6 +71,17 @@ async function replication(
   if (wait === undefined || pendingShards(current()) === 0) return;
   await print.warn("timed out; `titan doctor` shows why");
   return EXIT.problemFound;
+}
+
+/** The cluster checks the R and W of keyspaces, but cannot know those that clients will pass. */
+async function warnOfCounts(context: CommandContext, factor: number): Promise<void> {
+  const { client, call, print } = context;
+  if (factor === 1) return;
+  const keyspaces = await client.admin.listKeyspaces(call);
+  if (keyspaces.every(({ quorum }) => quorum === undefined)) return;
+  await print.warn(
+    `clients that pass numbers for R and W now need R + W > ${factor} to read their writes, and neither may exceed ${factor}`,
+  );
 }
 
 /** The shards that have yet to get as many replicas as the factor and the active nodes allow. */
