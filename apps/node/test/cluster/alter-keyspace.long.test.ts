@@ -62,6 +62,10 @@ test("a restore brings back the default TTL of the keyspace default", () =>
     await from.put("lasting", "v");
     await from.alter.keyspace("default", { defaultTtlMs: HOUR_MS });
     await backup(from, join(directory, "backup"));
+    // A TTL that someone has chosen is not replaced silently.
+    await to.alter.keyspace("default", { defaultTtlMs: 2 * HOUR_MS });
+    await expect(restore(to, join(directory, "backup"))).rejects.toThrow("--default-ttl none");
+    await to.alter.keyspace("default", { defaultTtlMs: null });
     await restore(to, join(directory, "backup"));
     expect(await to.admin.listKeyspaces()).toEqual([{ name: "default", defaultTtlMs: HOUR_MS }]);
     expect(await to.getEntry("lasting")).toEqual({

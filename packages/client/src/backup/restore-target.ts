@@ -85,9 +85,12 @@ export class RestoreTarget {
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       if (!isResumed && this.#plan.prefix.length === 0) {
-        // It cannot be dropped, so `createKeyspaces` alters it.
-        if (name === DEFAULT_KEYSPACE) continue;
-        throw mismatch(`${difference}: drop it`);
+        if (name !== DEFAULT_KEYSPACE) throw mismatch(`${difference}: drop it`);
+        // It cannot be dropped, so `createKeyspaces` alters it, unless someone has chosen its TTL.
+        if (defaultTtlMs === 0) continue;
+        throw mismatch(
+          `${difference}: remove it with \`titan keyspace alter ${name} --default-ttl none\``,
+        );
       }
       this.warnings.push(`${difference}, and keeps it`);
     }
