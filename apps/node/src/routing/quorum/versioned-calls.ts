@@ -288,8 +288,9 @@ export class VersionedCalls {
     }
     const { r = quorum.r, w = quorum.w } = given;
     const { replicationFactor } = this.#parts.map.current;
-    checkLevel("r", r, replicationFactor);
-    checkLevel("w", w, replicationFactor);
+    // The keyspace's are not checked: a backup reads more replicas than a factor that is falling.
+    if (given.r !== undefined) checkLevel("r", r, replicationFactor);
+    if (given.w !== undefined) checkLevel("w", w, replicationFactor);
     return { r, w, sloppy: quorum.sloppy };
   }
 
