@@ -27,12 +27,13 @@ function takeAll(slots: CallSlots, shard: number): Slot[] {
   return Array.from({ length: LIMIT }, () => slots.tryAcquire(key)).filter((slot) => !!slot);
 }
 
-test("as many callers as there are slots do not wait while the shards answer", () => {
+test("while the shards answer, they use all slots but the one for calls without a shard", () => {
   const slots = open();
   const round = (first: number) =>
     keys.slice(first, first + LIMIT).flatMap((key) => slots.tryAcquire(key) ?? []);
   for (const slot of round(0)) slot.release(true);
-  expect(round(LIMIT)).toHaveLength(LIMIT);
+  expect(round(LIMIT)).toHaveLength(LIMIT - 1);
+  expect(slots.tryAcquire(undefined)).toBeDefined();
   expect([keyOf(0), undefined].map((key) => slots.tryAcquire(key))).toEqual([undefined, undefined]);
 });
 
@@ -57,6 +58,7 @@ test("a freed slot of the reserve goes to the waiting shard that holds the fewes
     for (const slot of takeAll(slots, shard)) slot.release(true);
   }
   const held = shards.slice(1).map((_, at) => takeAll(slots, at + 1));
+  expect(takeAll(slots, 0)).toHaveLength(1);
   const granted: number[] = [];
   const waits = [1, 0].map(async (shard) => {
     const slot = await slots.wait(keyOf(shard), scope());
@@ -66,4 +68,20 @@ test("a freed slot of the reserve goes to the waiting shard that holds the fewes
   held[0]?.at(-1)?.release(true);
   await Promise.all(waits);
   expect(granted).toEqual([0, 1]);
+});
+
+test("shards that stop answering together leave a slot to each of the others", async () => {
+  const slots = open();
+  const failing = shards.slice(1).map((_, at) => at + 1);
+  for (const shard of failing) for (const slot of takeAll(slots, shard)) slot.release(true);
+  const held = failing.flatMap((shard) => takeAll(slots, shard));
+  expect(held).toHaveLength(LIMIT - 2);
+  for (const shard of failing) void slots.wait(keyOf(shard), scope());
+  for (const key of [keyOf(0), undefined, keyOf(0)]) {
+    const slot = slots.tryAcquire(key);
+    expect(slot).toBeDefined();
+    const next = slots.wait(key, scope());
+    slot?.release(true);
+    (await next).release(true);
+  }
 });

@@ -4,6 +4,7 @@
  *
  * Load is never exactly even, so with fixed shares some calls would wait while slots are free, and
  * frames would get smaller. A shard that answers its calls from the reserve may use two shares.
+ * Many such shards can fail together, so each shard that holds no slot has one kept for it.
  */
 import type { GetClusterMapResponse } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
@@ -34,6 +35,8 @@ export class CallSlots {
   #shares: readonly Share[] = [];
   /** The slots of the reserve that are not in use. */
   #free = 0;
+  /** The shares that hold no slot. Invariant: they are no more than the free slots. */
+  #unused = 0;
 
   constructor(maxRunning: number, maxWaiting: number) {
     this.#max = maxRunning;
@@ -49,13 +52,14 @@ export class CallSlots {
     this.#ranges = shardRangesOf(map);
     this.#shares = Array.from({ length }, () => this.#createShare(each));
     this.#free = each * length;
+    this.#unused = length;
     this.#common.shrink(this.#free);
   }
 
   tryAcquire(key: Uint8Array | undefined): Slot | undefined {
     if (this.#common.tryAcquire()) return this.#common;
     const share = this.#free > 0 ? this.#shareOf(key) : undefined;
-    if (share === undefined || share.held >= share.limit) return undefined;
+    if (share === undefined || !this.#mayTake(share)) return undefined;
     this.#take(share);
     return share;
   }
@@ -79,6 +83,7 @@ export class CallSlots {
     const release = (isAnswered: boolean): void => {
       share.limit = isAnswered ? 2 * size : size;
       share.held -= 1;
+      if (share.held === 0) this.#unused += 1;
       this.#free += 1;
       this.#grant();
     };
@@ -86,7 +91,12 @@ export class CallSlots {
     return share;
   }
 
+  #mayTake({ held, limit }: Share): boolean {
+    return held === 0 || (held < limit && this.#free > this.#unused);
+  }
+
   #take(share: Share): void {
+    if (share.held === 0) this.#unused -= 1;
     share.held += 1;
     this.#free -= 1;
   }
@@ -96,7 +106,7 @@ export class CallSlots {
     while (this.#free > 0 && this.#common.hasWaiting) {
       let next: Share | undefined;
       for (const share of this.#shares) {
-        const isEligible = share.line.hasWaiting && share.held < share.limit;
+        const isEligible = share.line.hasWaiting && this.#mayTake(share);
         if (isEligible && share.held < (next?.held ?? Infinity)) next = share;
       }
       if (next === undefined) return;
