@@ -83,6 +83,14 @@ describe.skipIf(process.platform === "win32")("the bytecode cache", () => {
     expect(readdirSync(root)).toEqual(["program.cjs"]);
   });
 
+  it("is not saved on Bun", async () => {
+    const { run, root } = setUp();
+    process.versions["bun"] = "1.5.0";
+    onTestFinished(() => void delete process.versions["bun"]);
+    expect(await run()).toEqual(COMPILED);
+    expect(readdirSync(root)).toEqual(["program.cjs"]);
+  });
+
   it("keeps a limited number of files", async () => {
     const { run, directory } = setUp();
     mkdirSync(directory, { mode: 0o700 });

@@ -49,6 +49,8 @@ export function loadProgram(file: string, env: NodeJS.ProcessEnv = process.env):
 function cachePath(file: string, env: NodeJS.ProcessEnv): string | undefined {
   const user = process.geteuid?.();
   if (user === undefined || env["NODE_DISABLE_COMPILE_CACHE"]) return undefined;
+  // Bun starts no faster with a cache, and saving one would stall a serving node for a long time.
+  if (process.versions["bun"] !== undefined) return undefined;
   const { version, arch, execArgv } = process;
   const variant = crc32([file, version, arch, ...execArgv, env["NODE_OPTIONS"]].join("\n"));
   const directory = join(env["NODE_COMPILE_CACHE"] || tmpdir(), `titan-code-cache-${user}`);
