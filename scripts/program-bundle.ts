@@ -14,6 +14,21 @@ interface Build {
 
 const PACKAGE_FOLDER = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/;
 const LEGAL_FILE = /^(licen[cs]e|notice|third-party)/i;
+const COPYRIGHT_HEADER = /^\/\/ Copyright.*(?:\n\/\/.*)*/m;
+
+/**
+ * Defines `import.meta.url` in CommonJS output. tsup's shim does not escape the path, so it fails in
+ * a directory with `#`, `?` or `%` in its name.
+ */
+export function defineModuleUrl(
+  options: { define?: object },
+  { format }: { format: string },
+): void {
+  if (format !== "cjs") return;
+  const js = '"use strict";const moduleFileUrl=require("node:url").pathToFileURL(__filename).href;';
+  const define = { ...options.define, "import.meta.url": "moduleFileUrl" };
+  Object.assign(options, { banner: { js }, define });
+}
 
 /** @param external packages that are loaded on demand, or shared with the user's code */
 export function programBundle(entry: string, external: readonly string[]) {
@@ -23,12 +38,12 @@ export function programBundle(entry: string, external: readonly string[]) {
     entry: { program: entry },
     format: ["cjs" as const],
     target: "node20",
-    shims: true,
     // Names are kept, for stack traces and profiles.
     minifyWhitespace: true,
     external: excluded,
     noExternal: [new RegExp(`^(?!(${excluded.join("|")})($|/))`)],
     esbuildOptions(options: object): void {
+      defineModuleUrl(options, { format: "cjs" });
       const supported = { "dynamic-import": false };
       Object.assign(options, { mainFields: ["module", "main"], lineLimit: 120, supported });
     },
@@ -46,7 +61,9 @@ function setup(build: Build): void {
     const inputs = Object.keys(metafile?.inputs ?? {});
     const folders = new Set(inputs.flatMap((path) => PACKAGE_FOLDER.exec(path) ?? []));
     // Both programs include @titan/proto, which includes protobuf.js.
-    const notices = [...folders, "../../packages/proto"].map(noticeOf).toSorted();
+    const notices = [...folders, "../../packages/proto"]
+      .map((folder) => noticeOf(folder, inputs))
+      .toSorted();
     mkdirSync("dist", { recursive: true });
     const text = ["program.cjs includes these packages.", ...notices].join(
       `\n\n${"=".repeat(72)}\n`,
@@ -55,9 +72,17 @@ function setup(build: Build): void {
   });
 }
 
-function noticeOf(folder: string): string {
+/** A package without a licence file has its notices at the top of its source files. */
+function noticeOf(folder: string, inputs: readonly string[]): string {
   const read = (name: string): string => readFileSync(join(folder, name), "utf8").trim();
   const { name, version, license } = JSON.parse(read("package.json")) as Record<string, string>;
   const files = readdirSync(folder).filter((file) => LEGAL_FILE.test(file));
-  return [`${name} ${version} (${license})`, ...files.map(read)].join("\n\n");
+  const notices =
+    files.length > 0
+      ? files.map(read)
+      : inputs
+          .filter((path) => path.startsWith(`${folder}/`))
+          .flatMap((path) => COPYRIGHT_HEADER.exec(readFileSync(path, "utf8")) ?? []);
+  if (notices.length === 0) throw new Error(`${name} is bundled, but has no licence notice`);
+  return [`${name} ${version} (${license})`, ...new Set(notices)].join("\n\n");
 }

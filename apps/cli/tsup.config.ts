@@ -1,12 +1,12 @@
 import { rmSync } from "node:fs";
 import { defineConfig } from "tsup";
-import { programBundle } from "../../scripts/program-bundle.js";
+import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
 
 export default defineConfig(({ clean }) => {
   // The builds run in parallel, so neither may clean up by itself.
   if (clean !== false) rmSync("dist", { recursive: true, force: true });
   return [
-    { entry: ["src/main.ts"], format: ["cjs"], shims: true },
+    { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
     programBundle("src/process.ts", ["@peculiar/x509", "csv-parse", "reflect-metadata"]),
   ];
 });

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
-import { programBundle } from "../../scripts/program-bundle.js";
+import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
 
 export default defineConfig(({ clean }) => {
   // The builds run in parallel, so none may clean up by itself.
@@ -11,10 +11,10 @@ export default defineConfig(({ clean }) => {
       entry: ["src/index.ts", "src/testing/index.ts"],
       format: ["esm", "cjs"],
       // The console finds its files through `import.meta.url`.
-      shims: true,
+      esbuildOptions: defineModuleUrl,
       onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
     },
-    { entry: ["src/main.ts"], format: ["cjs"], shims: true },
+    { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
     programBundle("src/wiring/process.ts", ["@opentelemetry/api", "@titan/client", "prom-client"]),
   ];
 });
