@@ -48,7 +48,7 @@ export async function readQuorumPage(
   const range = whole && after.length > 0 ? behind(whole, after) : whole;
   if (range === undefined) return { entries: [], more: false, lost: "" };
   const unreadReplicas = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
-  const reachable = Math.min(place.replicas.length - unreadReplicas, map.replicationFactor);
+  const reachable = place.replicas.length - unreadReplicas;
   const isEnough = quorum?.stale === true || 2 * reachable > place.replicas.length;
   const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
@@ -83,8 +83,10 @@ export async function restoreSiblings(
   scope: RequestScope,
 ): Promise<void> {
   const { w: usual = 1 } = keyspace.quorum ?? {};
-  const w =
-    typeof usual === "number" && 2 * usual <= map.current.replicationFactor ? "quorum" : usual;
+  // While the replication factor is falling, shards have more replicas than it says.
+  const { replicationFactor, shards } = map.current;
+  const most = Math.max(replicationFactor, ...shards.map(({ replicas }) => replicas.length));
+  const w = typeof usual === "number" && 2 * usual <= most ? "quorum" : usual;
   const strict = { ...keyspace, quorum: { r: "quorum", w, sloppy: false } } as const;
   const nowMs = clusterClock.nowMs();
   const restore = ({ key, versions }: KeyValue): Promise<void> => {
