@@ -5,7 +5,7 @@ import { RunFiles } from "../../src/index/disk/runs/run-files.js";
 import { type Bitcask, verify } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { Bench, DIRECTORY, text } from "../behaviour/bench-store.js";
-import { DISK, fill, idle, keyOf, runsOf } from "./stores.js";
+import { DISK, fill, idle, keyOf, MIB, runsOf } from "./stores.js";
 
 const OPTIONS = { ...DISK, memtableEntries: 4096, countedIndexBytes: 0, autoMerge: false } as const;
 
@@ -70,6 +70,27 @@ test("a merge finds the garbage that has not been counted yet", async () => {
   expect((await db.merge()).bytesReclaimed).toBe(100 * recordBytes);
   expect(db.stats()).toMatchObject({ keys: 2000, deadBytes: 0 });
   await db.close();
+});
+
+test("a full disk is relieved of garbage that has not been counted yet", async () => {
+  const bench = new Bench();
+  const options = { ...OPTIONS, dataFileMaxBytes: 256 * 1024, mergeSmallFileBytes: 0 };
+  const first = await bench.open(options);
+  await fill(first, 400, "v".repeat(2000));
+  await first.close();
+  await using db = await bench.open({ ...options, autoMerge: true });
+  await overwrite(db, 100);
+  await db.delete(keyOf(399));
+  bench.fileSystem.capacityBytes = bench.fileSystem.snapshot().usedBytes();
+  const refused = db.put("large", new Uint8Array(8 * MIB));
+  await expect(refused).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+  for (let look = 0; look < 8; look++) {
+    bench.clock.advance(250);
+    await idle(bench);
+  }
+  // Only the tombstone may be left.
+  expect(db.stats().deadBytes).toBeLessThan(100);
 });
 
 test("while stats() is polled, writes keep the counts current", async () => {

@@ -166,8 +166,10 @@ export class Merger {
 
   /** Merges on a full disk every file that is worth it, due or not. */
   async #mergeGarbage(): Promise<void> {
-    const { files, log, health } = this.#parts;
+    const { files, log, health, keydir } = this.#parts;
     if (health.isPoisoned || this.#isStopping) return;
+    const counts = keydir.persistent?.pendingCounts;
+    if (counts !== undefined) await counts.finish();
     if (isWorthMerging(log.file)) await this.#sealActive();
     const sealed = files.list().filter(({ isSealed }) => isSealed);
     await this.#runSteps(sealed.filter(isWorthMerging), true);
