@@ -1,6 +1,9 @@
 /** Asynchronous calls on a disk that takes a millisecond for each block that has not been read yet. */
 import { turnOfEventLoop } from "@titan/platform";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { ExpirySweep } from "../../src/engine/merge/expiry-sweep.js";
+import { RecordReader } from "../../src/engine/read/record-reader.js";
+import { LayerMerge } from "../../src/index/disk/layer-merge.js";
 import type { Bitcask } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { Bench, collect, text } from "../behaviour/bench-store.js";
@@ -31,7 +34,7 @@ async function coldStore(options: InternalOptions = {}) {
   return { bench, db, disk };
 }
 
-const each = (call: (key: string) => Promise<unknown>) => Promise.all(SCATTERED.map(call));
+const each = <T>(call: (key: string) => Promise<T>) => Promise.all(SCATTERED.map(call));
 const ones = SCATTERED.map(() => "1");
 
 const CALLS: Record<string, (db: Bitcask, bench: Bench) => Promise<void>> = {
@@ -72,6 +75,14 @@ const CALLS: Record<string, (db: Bitcask, bench: Bench) => Promise<void>> = {
   },
   async take(db) {
     expect(await db.take({ gte: keyOf(9000), limit: 200 })).toHaveLength(200);
+  },
+  async "concurrent takes"(db) {
+    const taken = await each(() => db.take({ gte: keyOf(9000) }));
+    expect(taken.flat().map(({ key }) => text(key))).toEqual(ones.map((_, at) => keyOf(9000 + at)));
+  },
+  async "a txn of deletions"(db) {
+    const { answers } = await db.txn({ then: SCATTERED.map((key) => ({ type: "delete", key })) });
+    expect(answers).toEqual(ones.map(() => ({ type: "delete", existed: true })));
   },
   async transaction(db) {
     expect((await db.transaction((tx) => tx.getMany(SCATTERED))).map(text)).toEqual(ones);
@@ -123,6 +134,43 @@ describe("on a cold disk", () => {
     const last = db.increment(keyOf(19_000), 1);
     await db.close();
     expect(await last).toEqual({ value: 2 });
+  });
+
+  test("more takes than there may be snapshots end no scan", async () => {
+    const { db } = await coldStore();
+    const scan = db.keys({ limit: 2 });
+    await scan.next();
+    await Promise.all(Array.from({ length: 4200 }, (_, at) => db.take({ prefix: `queue-${at}` })));
+    expect(text((await scan.next()).value)).toBe(keyOf(1));
+    await db.close();
+  });
+
+  test("a step of deleteRange fetches no expired keys beyond its own", async () => {
+    const { bench, db } = await coldStore();
+    using _sweep = vi.spyOn(ExpirySweep.prototype, "run").mockResolvedValue();
+    bench.clock.advance(7_200_000);
+    using moves = vi.spyOn(LayerMerge.prototype, "next");
+    expect(await db.deleteRange({ prefix: "key" })).toBe(0);
+    // A step passes its keys to fetch them, to find its end, and to delete.
+    expect(moves.mock.calls.length).toBeGreaterThan(KEYS);
+    expect(moves.mock.calls.length).toBeLessThan(3.2 * KEYS);
+    await db.close();
+  });
+
+  test("a txn reads no value that it does not need", async () => {
+    const { db } = await coldStore();
+    using gets = vi.spyOn(RecordReader.prototype, "getSoon");
+    const [a, b, c] = SCATTERED as [string, string, string];
+    const result = await db.txn({
+      if: [{ key: a, exists: true }],
+      then: [
+        { type: "delete", key: b },
+        { type: "get", key: c },
+      ],
+    });
+    expect(result.succeeded).toBe(true);
+    expect(gets.mock.calls.map(([key]) => text(key as Uint8Array))).toEqual([c]);
+    await db.close();
   });
 
   test("a read of a snapshot outlasts its release and the merge of its files", async () => {

@@ -7,7 +7,6 @@ import { BOUND_NAMES, toRange } from "../../engine/read/scan.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
-import type { IndexCursor } from "../../index/key-index.js";
 import { toBytes } from "../../model/bytes.js";
 import type { ScanOptions } from "../../model/options.js";
 import { WorkSlices } from "../../model/work-slices.js";
@@ -20,8 +19,8 @@ import {
   toKeyText,
   type Version,
 } from "./latest-state.js";
+import { openCursor, warmRange } from "./range-reads.js";
 import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
-import { warmRange } from "./warm-range.js";
 
 /** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
 const BATCH_BYTES = 32 * 1024;
@@ -71,12 +70,6 @@ export function* freeVersions(
     },
   });
   for (const _ of keys) yield version as Version;
-}
-
-function openCursor({ store }: LatestState, { from, to }: TextSpan, reverse: boolean): IndexCursor {
-  const lt = to === AFTER_ALL_KEYS ? undefined : fromKeyText(to);
-  const range = toRange({ gte: fromKeyText(from), lt, reverse });
-  return store.keydir.cursor({ ...range, time: store.time });
 }
 
 /** The keys of the index and those of queued puts, each once. */
@@ -146,7 +139,7 @@ export async function deleteRange(
       const versions = freeVersions(state, { ...rest, to: end ?? rest.to }, holds);
       return nextBatch(versions, { maxBytes, maxKeys }, end);
     };
-    const reads = warmRange(state, rest, host.maxKeys, "keys");
+    const reads = warmRange(state, rest, { rows: host.maxKeys + 1, hiddenKeys: MAX_HIDDEN_KEYS });
     const { count, next } = await state.change(0, sync, decide, reads);
     from = next;
     return count;

@@ -11,10 +11,10 @@ import {
   type LatestState,
   type Version,
 } from "./latest-state.js";
+import { warmRange } from "./range-reads.js";
 import { type BoundedRange, freeVersions, RANGE_OPTIONS, toBoundedRange } from "./range-walk.js";
 import type { TakeOptions } from "./requests.js";
 import { WaitingTakes } from "./waiting-takes.js";
-import { warmRange } from "./warm-range.js";
 
 const OPTIONS: OptionNames<TakeOptions> = {
   ...RANGE_OPTIONS,
@@ -55,8 +55,9 @@ export class Takes {
       if (signal?.aborted) throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
       return this.#decide(range, limit, holdMs);
     };
+    const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const attempt = () =>
-      this.#state.change(0, sync, decide, warmRange(this.#state, range, limit, "values"));
+      this.#state.change(0, sync, decide, warmRange(this.#state, range, extent));
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 

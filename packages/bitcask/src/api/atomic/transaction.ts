@@ -49,22 +49,31 @@ export function transact<W>(
     (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
     0,
   );
-  const lookups = store.keydir.persistent && [
-    ...conditions,
-    ...[...onSuccess, ...onFailure].filter(({ type }) => type !== "put"),
-  ];
   const decide = (): Decision<ByteResult> => {
     const succeeded = conditions.every(({ condition, key }) =>
       conditionHolds(condition, toCompared(state.find(key))),
     );
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
   };
-  return state.change(
-    bytes,
-    sync,
-    decide,
-    lookups && store.reader.warm(lookups.map(({ key }) => key)),
-  );
+  const reads = store.keydir.persistent && warm(store, conditions, [...onSuccess, ...onFailure]);
+  return state.change(bytes, sync, decide, reads);
+}
+
+/** Fetches from a slow disk the values that are compared or returned, and looks up other keys. */
+function warm(
+  { reader, keydir }: Store,
+  conditions: readonly Pick<Operation, "key" | "value">[],
+  operations: readonly Operation[],
+): Promise<void> | undefined {
+  const read: Uint8Array[] = [];
+  const sought: Uint8Array[] = [];
+  for (const { key, value } of conditions) (value === undefined ? sought : read).push(key);
+  for (const { key, type } of operations) {
+    if (type !== "put") (type === "get" ? read : sought).push(key);
+  }
+  const values = reader.warm(read);
+  const entries = keydir.prefetch?.(sought);
+  return values && entries ? values.then(() => entries) : (values ?? entries);
 }
 
 /** The transaction that does a `cas`, and reads the key if it is not as expected. */

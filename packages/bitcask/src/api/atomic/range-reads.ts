@@ -1,0 +1,92 @@
+/** Reads the stored keys of a range: within a step, or ahead of it if the disk is slow. */
+import { AFTER_ALL_KEYS, type TextSpan } from "@titan/kv-common";
+import { ScanHistory } from "../../engine/read/read-ahead.js";
+import { toRange } from "../../engine/read/scan.js";
+import type { Store } from "../../engine/store.js";
+import { createLocation, type IndexCursor } from "../../index/key-index.js";
+import { fromKeyText, type LatestState } from "./latest-state.js";
+
+/** Each range holds a snapshot, and too many of those would end the application's scans. */
+const MAX_RANGES = 256;
+/** Later writes wait for the reads, so a range cannot be extended forever. */
+const MAX_ROWS = 4096;
+
+/** How much of a range a step will read. */
+interface Extent {
+  readonly rows: number;
+  /** Without it, no values are read. */
+  readonly bytes?: number;
+  /** Deleted and expired keys. @default no limit */
+  readonly hiddenKeys?: number;
+}
+
+interface Warming {
+  readonly extent: Extent & { rows: number };
+  readonly done: Promise<void>;
+}
+
+const warmingsOf = new WeakMap<LatestState, Map<string, Warming>>();
+
+export function openCursor(
+  { store }: LatestState,
+  { from, to }: TextSpan,
+  reverse: boolean,
+): IndexCursor {
+  const lt = to === AFTER_ALL_KEYS ? undefined : fromKeyText(to);
+  const range = toRange({ gte: fromKeyText(from), lt, reverse });
+  return store.keydir.cursor({ ...range, time: store.time });
+}
+
+/**
+ * Reads the first rows of a range into the caches if the disk is slow. Concurrent calls add up their
+ * rows, because each take needs those after the previous one's. Never rejects.
+ */
+export function warmRange(
+  state: LatestState,
+  range: TextSpan & { readonly reverse: boolean },
+  wanted: Extent,
+): Promise<void> | undefined {
+  if (!state.store.reader.isSlow) return undefined;
+  const warmings = warmingsOf.get(state) ?? new Map<string, Warming>();
+  warmingsOf.set(state, warmings);
+  const name = JSON.stringify([range.from, range.to, range.reverse, wanted.bytes]);
+  const running = warmings.get(name);
+  if (running !== undefined) {
+    running.extent.rows = Math.min(running.extent.rows + wanted.rows, MAX_ROWS);
+    return running.done;
+  }
+  if (warmings.size >= MAX_RANGES) return undefined;
+  const extent = { ...wanted };
+  const read = async (): Promise<void> =>
+    readRows(state.store, openCursor(state, range, range.reverse), extent);
+  const forget = (): void => void warmings.delete(name);
+  const done = read().then(forget, forget);
+  warmings.set(name, { extent, done });
+  return done;
+}
+
+async function readRows(
+  { reader, files }: Store,
+  cursor: IndexCursor,
+  extent: Extent,
+): Promise<void> {
+  const { bytes: maxBytes = Infinity, hiddenKeys: maxHiddenKeys = Infinity } = extent;
+  const location = createLocation();
+  const history = new ScanHistory();
+  try {
+    for (let rows = 0, bytes = 0; rows < extent.rows && bytes < maxBytes; ) {
+      await cursor.prefetch?.();
+      if ((cursor.hiddenKeys ?? 0) >= maxHiddenKeys) return;
+      if (cursor.skip?.()) continue;
+      if (!cursor.next()) return;
+      rows += 1;
+      if (extent.bytes === undefined) continue;
+      cursor.location(location);
+      // If a merge has removed the file meanwhile, this throws, and the step reads the rest.
+      const file = files.get(location.fileId);
+      bytes += (await reader.readSoon(cursor.key(), location, file, history)).length;
+    }
+  } finally {
+    cursor.close();
+  }
+}
