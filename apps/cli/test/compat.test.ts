@@ -64,6 +64,18 @@ describe("--compat distkv", () => {
     expect(plain.stderr).toContain("-tls-ca-file has no effect without -tls-enabled");
   });
 
+  test("dials this machine for :PORT, and overlooks no flag silently", async () => {
+    const run = await start("--compat distkv");
+    expect((await run("-server :1 get k")).opened[0]?.endpoints).toEqual(["localhost:1"]);
+    expect((await run("batch a 1 -consistency all")).stderr).toContain("before the command");
+    const env = { TITAN_TLS_INSECURE_SKIP_VERIFY: "true" };
+    expect(await run("-tls-enabled -tls-insecure-skip-verify=false get k", { env })).toMatchObject({
+      code: 1,
+      opened: [],
+      stderr: expect.stringContaining("unset the variable"),
+    });
+  });
+
   test("passes the level to the SDK", async () => {
     const client = testClient();
     const view = testClient();

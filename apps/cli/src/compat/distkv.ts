@@ -5,6 +5,7 @@ import { EXIT, type ExitCode } from "../exit-codes.js";
 import { printable } from "../output/printable.js";
 import { toKey } from "../parse/arguments.js";
 import type { Work } from "../parse/command.js";
+import { DISTKV_FLAG } from "../parse/foreign-flags.js";
 import type { Environment } from "../ports.js";
 import type { Parsed } from "../program.js";
 import type { Flags, Translation } from "./open-mode.js";
@@ -42,6 +43,8 @@ export function translateDistkv(
     args.some((arg) => /^--([a-z]|$)/.test(arg))
   )
     return { words, warnings };
+  for (const arg of args.filter((one) => DISTKV_FLAG.test(one.split("=")[0] ?? "")))
+    warnings.push(`'${arg}' is taken as a key or value: put flags before the command`);
   const adapt = (parsed: Parsed): Parsed => {
     if (parsed.kind !== "work") return parsed;
     if (command === "get" && !parsed.settings.json)

@@ -46,7 +46,7 @@ export function openMode(
   return {
     base: { ...initial, endpoints, keyspace },
     parse: (parseTitan) => {
-      const { flags, rest } = readFlags(mode, words);
+      const { flags, rest } = readFlags(mode, words, env);
       [command] = rest;
       const translated: Translation =
         mode === "distkv" ? translateDistkv(flags, rest, env) : { words: rest };
@@ -63,7 +63,11 @@ export function openMode(
 }
 
 /** As in Go, flags have one or two dashes, the last value counts, and they end at the command. */
-function readFlags(mode: CompatMode, words: readonly string[]): { flags: Flags; rest: string[] } {
+function readFlags(
+  mode: CompatMode,
+  words: readonly string[],
+  env: Environment,
+): { flags: Flags; rest: string[] } {
   const program = new CliCommand("titan", false, { text: "" });
   declareRunSettings(program);
   declareSettings(program);
@@ -79,6 +83,9 @@ function readFlags(mode: CompatMode, words: readonly string[]): { flags: Flags; 
     if (!option.required) {
       const isOn = parseGoBoolean(value ?? "true");
       if (isOn === undefined) throw new UsageError(`-${given} takes true or false, not '${value}'`);
+      const variable = `TITAN_${name.toUpperCase().replaceAll("-", "_")}`;
+      if (!isOn && name.startsWith("tls-") && /^(true|1)$/.test(env[variable] ?? ""))
+        throw new UsageError(`-${given}=${value} cannot turn off ${variable}: unset the variable`);
       if (isOn) flags.set(name, true);
       else flags.delete(name);
       continue;
@@ -87,7 +94,9 @@ function readFlags(mode: CompatMode, words: readonly string[]): { flags: Flags; 
     if (text === undefined) throw new UsageError(`-${given} needs a value`);
     const timeoutMs = name === "timeout" ? parseGoDuration(text) : undefined;
     const earlier = name.startsWith("endpoint") && flags.has(name) ? `${flags.get(name)},` : "";
-    flags.set(name, timeoutMs === undefined ? earlier + text : `${timeoutMs}ms`);
+    // In Go, an address without a host dials this machine.
+    const host = /^(server|endpoint)/.test(name) && /^:\d+$/.test(text) ? "localhost" : "";
+    flags.set(name, timeoutMs === undefined ? earlier + host + text : `${timeoutMs}ms`);
   }
   return { flags, rest: [] };
 }

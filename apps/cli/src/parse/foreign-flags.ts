@@ -7,7 +7,7 @@ import type { Environment } from "../ports.js";
 export const COMPAT_MODES = ["titan-kv", "kvstore", "distkv"] as const;
 export type CompatMode = (typeof COMPAT_MODES)[number];
 
-const DISTKV_FLAG =
+export const DISTKV_FLAG =
   /^-(server|timeout|consistency|tls-(enabled|(ca|cert|key)-file|server-name|insecure-skip-verify))$/;
 
 /**

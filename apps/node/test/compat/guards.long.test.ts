@@ -176,3 +176,25 @@ test("a call waits for a starting cluster, and a write needs only its own W", as
   expect(put).toMatchObject({ status: "SUCCESS" });
   await expect(call("KVStore/Get", { key: "k" })).rejects.toMatchObject({ code: 14 });
 }, 600_000);
+
+test("with R above the keyspace's W, a write survives the loss of a node", async () => {
+  const directory = temporaryDirectory();
+  const addresses = (await consecutiveAddresses()).slice(0, 3);
+  const peers = addresses.map((address, at) => `n${at}=${address}`).join(",");
+  const nodes = addresses.map((address, at) =>
+    startProcess({
+      args: ["--compat=kvstore", `--node-id=n${at}`, `--listen=${address}`, `--peers=${peers}`],
+      env: { TITAN_DATA_DIR: join(directory, String(at)), R: "3" },
+    }),
+  );
+  await Promise.all(nodes.map((node) => node.listening()));
+  const call = await dial(addresses[0] ?? "", "kvstore.KVStore");
+  await nodes[2]?.kill();
+  const put = { key: "k", value };
+  expect(await patiently(call)("KVStore/Put", put)).toMatchObject({ status: "SUCCESS" });
+  await expect(call("KVStore/Put", { ...put, consistency_r: 3 })).rejects.toMatchObject({
+    code: 14,
+  });
+  const read = await patiently(call)("KVStore/Get", { key: "k", consistency_r: 2 });
+  expect(read["value"].value).toEqual(value);
+}, 600_000);

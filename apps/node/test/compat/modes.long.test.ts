@@ -92,8 +92,10 @@ const titanKv: System = {
   afterKill: async () => undefined,
 };
 
+/** Without duplicates, which a put leaves if it is repeated after an unknown outcome. */
 function valuesOf({ value, conflicts }: Message): string[] {
-  return (value === null ? conflicts : [value]).map((one: Message) => String(one["value"])).sort();
+  const all: Message[] = value === null ? conflicts : [value];
+  return [...new Set(all.map((one) => String(one["value"])))].sort();
 }
 
 async function exerciseClocks(first: Call, last: Call): Promise<void> {

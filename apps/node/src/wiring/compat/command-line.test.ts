@@ -139,6 +139,19 @@ describe("distkv", () => {
     });
   });
 
+  test.each([
+    "-node-id 10 -seed-nodes 10.0.0.1:8080",
+    "-node-id db -address db:8081 -seed-nodes db:8080",
+  ])("%s does not mistake the seed for itself", (line) => {
+    const join = line.split(" ").slice(-1);
+    expect(load(`--compat distkv ${line}`)).toMatchObject({ join, peers: [] });
+  });
+
+  test("a seed without a host is on this machine, and an empty flag outranks the variable", () => {
+    expect(load("--compat distkv -seed-nodes :1,:2").join).toEqual(["localhost:1", "localhost:2"]);
+    expect(load("--compat distkv -seed-nodes=", { SEED_NODES: "a:1" }).join).toEqual([]);
+  });
+
   test("its flags need -tls-enabled, and Titan's variables do not", () => {
     const files = "--compat distkv -tls-cert-file c -tls-key-file k";
     expect(load(files).warnings).toContainEqual(expect.stringContaining("all ports use plaintext"));
@@ -148,6 +161,8 @@ describe("distkv", () => {
     });
     const variables = { TITAN_TLS_CERT_FILE: "c", TITAN_TLS_KEY_FILE: "k" };
     expect(load("--compat distkv", variables).tlsEnabled).toBeUndefined();
+    const enabled = { ...variables, TITAN_TLS_ENABLED: "true" };
+    expect(load("--compat distkv", enabled).tlsClientAuth).toBeUndefined();
   });
 });
 
@@ -164,6 +179,7 @@ test.each([
   ["--compat distkv -replicas many", '-replicas: "many"'],
   ["--compat distkv -address nowhere", '-address: "nowhere": expected HOST:PORT'],
   ["--compat distkv -address -node-id a", "-address needs a value"],
+  ["--compat distkv -seed-nodes h", '-seed-nodes: "h": expected HOST:PORT'],
   ["--compat distkv -dead-timeout 5", "expected a duration"],
   ["--compat distkv -listen :1", "is --grpc-addr. It is accepted with --compat kvstore"],
   ["--compat kvstore --peers h:1", "expected ID=HOST:PORT"],
@@ -195,6 +211,10 @@ describe("without a mode", () => {
     for (const line of ["--bootstrap", "--data-dir /old"])
       expect(load(line, seeds).warnings).toEqual([expect.stringContaining("SEED_NODES")]);
     expect(load("--join a:1", seeds).warnings).toEqual([]);
+  });
+
+  test.each(['"a:1,b:1"', "a:1 b:1", "a:1;b:1", "a:1\r"])("SEED_NODES=%j counts too", (seeds) => {
+    expect(() => load("", { SEED_NODES: seeds })).toThrow("separate cluster");
   });
 
   test("other variables are warnings, if their values fit", () => {

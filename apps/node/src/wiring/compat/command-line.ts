@@ -44,7 +44,9 @@ export function translate(
   const variables = mode.options.flatMap((option): Value[] => {
     const source = option.variable ?? "";
     const text = readVariable(environment, source);
-    return text === undefined ? [] : [{ option, text, kind: "variable", source }];
+    // An empty flag sets nothing, but still outranks its variable.
+    const isCleared = flags.some((flag) => flag.option === option && flag.text === "");
+    return text === undefined || isCleared ? [] : [{ option, text, kind: "variable", source }];
   });
   const warnings: string[] = [];
   const given: Given[] = [];

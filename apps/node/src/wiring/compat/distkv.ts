@@ -1,5 +1,6 @@
 /** `--compat distkv`: the command line of a Dynamo-style store with an LSM tree. */
 
+import { isIPv4 } from "node:net";
 import { parseGoDuration } from "@titan/platform";
 import { splitAddress } from "../../model/settings/host-port.js";
 import { quote } from "../../model/settings/quote.js";
@@ -32,14 +33,27 @@ function within(min: number, max: number): NonNullable<Option["convert"]> {
   };
 }
 
-const labelOf = (seed: string): string => splitAddress(seed).host.split(".")[0] ?? "";
+/** In Go, an address without a host dials this machine. */
+const withHosts = (seeds: string): string => seeds.replace(/(^|,)\s*:(?=\d)/g, "$1localhost:");
+
+/** The first label of the host's name. An IP address has none. */
+function labelOf(seed: string): string {
+  const { host } = splitAddress(seed);
+  return isIPv4(host) ? "" : (host.split(".")[0] ?? "");
+}
 
 function completeSeeds(draft: Draft, address: string): void {
   const nodeId = draft.text("nodeId") ?? "";
   const seeds = draft.list("join");
   const labels = new Set(seeds.map(labelOf));
   // The pods of a StatefulSet share one list, and each is named as the first label of its host.
-  if (labels.has(nodeId) && labels.size === seeds.length && !draft.sources.has("peers")) {
+  const ports = [address, draft.text("advertiseGrpcAddr") ?? address].map(
+    (own) => splitAddress(own).port,
+  );
+  const isListed = seeds.some(
+    (seed) => labelOf(seed) === nodeId && ports.includes(splitAddress(seed).port),
+  );
+  if (isListed && !labels.has("") && labels.size === seeds.length && !draft.sources.has("peers")) {
     draft.sources.delete("join");
     draft.setPeers(seeds.map((seed) => [labelOf(seed), seed, peerAddressOf(seed)]));
     if (seeds.length > 1) draft.fill("autoJoin", "true");
@@ -71,7 +85,8 @@ function complete(draft: Draft): void {
   draft.fill("index", "disk");
   // Titan's own variables and config file keep their meaning: there, a certificate implies TLS.
   if (draft.sources.get("tlsCertFile")?.kind === "flag") draft.fill("tlsEnabled", "false");
-  if (draft.isOn("tlsEnabled")) draft.fill("tlsClientAuth", "NoClientCert");
+  if (draft.isOn("tlsEnabled") && draft.sources.get("tlsEnabled")?.kind === "flag")
+    draft.fill("tlsClientAuth", "NoClientCert");
   completeSeeds(draft, address);
 }
 
@@ -80,7 +95,7 @@ export const distkv: Mode = {
     { flag: "node-id", variable: "NODE_ID", target: "nodeId" },
     { flag: "address", variable: "ADDRESS", target: "grpcAddr" },
     { flag: "data-dir", variable: "DATA_DIR", target: "dataDir" },
-    { flag: "seed-nodes", variable: "SEED_NODES", target: "join" },
+    { flag: "seed-nodes", variable: "SEED_NODES", target: "join", convert: withHosts },
     { flag: "replicas", variable: "REPLICAS", target: "replicationFactor" },
     { flag: "read-quorum", variable: "READ_QUORUM", target: "r" },
     { flag: "write-quorum", variable: "WRITE_QUORUM", target: "w" },

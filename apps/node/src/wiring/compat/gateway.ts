@@ -31,7 +31,7 @@ export interface Quorums {
   readonly w?: number | undefined;
 }
 
-export type Clock = Iterable<readonly [actor: string, counter: number]>;
+export type Clock = readonly (readonly [actor: string, counter: number])[];
 
 interface KeyRequest {
   readonly key: string;
@@ -60,6 +60,9 @@ type Written = { readonly versions?: Versions | undefined };
 type ContractWrite = PutRequest | DeleteRequest;
 /** A request of the contract, whose quorum options are made from `given` once it is admitted. */
 type Pending<Request> = Request & { readonly given: WriteRequest };
+
+/** The memory of one decoded clock entry, apart from its name. */
+const CLOCK_ENTRY_BYTES = 128;
 
 const HEALTH = { alive: "ALIVE", suspect: "SUSPECT", dead: "DEAD" } as const;
 
@@ -192,12 +195,18 @@ export class Gateway {
       return write(quorum.r).catch((error: unknown) => {
         // The other systems read nothing before a write, so W replicas must be enough for it.
         const lacksReaders = error instanceof KvError && error.code === "QUORUM_UNAVAILABLE";
-        const mayLowerR = !given.r && quorum.w > 0 && quorum.w !== quorum.r;
-        if (!lacksReaders || !mayLowerR || error.outcome !== "not-applied") throw error;
-        return write(quorum.w);
+        if (!lacksReaders || given.r || given.isAll || error.outcome !== "not-applied") throw error;
+        const w = quorum.w || this.#keyspaceCount(key, "w");
+        if (w >= (quorum.r || this.#keyspaceCount(key, "r"))) throw error;
+        return write(w);
       });
     };
-    return this.path.calls.unary({ ...call, serve }, this.path.settings.requestTimeout);
+    const weigh = (request: Pending<Request>): number =>
+      (request.given.clock ?? []).reduce(
+        (bytes, [actor]) => bytes + CLOCK_ENTRY_BYTES + actor.length,
+        call.weigh(request),
+      );
+    return this.path.calls.unary({ ...call, weigh, serve }, this.path.settings.requestTimeout);
   }
 
   /**
@@ -228,6 +237,14 @@ export class Gateway {
     const countOf = (name: "r" | "w"): number =>
       given[name] || Math.min(quorums[name] ?? 0, assigned);
     return { ...options, r: countOf("r"), w: countOf("w") };
+  }
+
+  #keyspaceCount(key: Uint8Array, name: "r" | "w"): number {
+    const { quorum } = this.path.cluster().router.keyspace(this.#keyspace);
+    const level = quorum?.[name];
+    if (typeof level === "number") return level;
+    const { length } = this.#replicasOf(key);
+    return level === "all" ? length : Math.floor(length / 2) + 1;
   }
 
   #replicasOf(key: Uint8Array): readonly number[] {

@@ -11,6 +11,12 @@ const codecOf = ({ packageName, services }: Mode, name: string) =>
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 const value = Buffer.from("v");
 
+test("reflection finds fields and the values of enumerations", () => {
+  const { symbols } = compile(kvstore.packageName, kvstore.services).schema;
+  for (const name of ["PutRequest.ttl_ms", "SUSPECT", "GetResponse.NOT_FOUND"])
+    expect(symbols).toContain(`kvstore.${name}`);
+});
+
 // The bytes follow the other systems' field numbers, which must never change.
 test.each([
   [titanKv, "KeyValueStore/Put", "0a016b 120176", { key: "k", value }],

@@ -85,12 +85,15 @@ export function compile(
     const { name, fields, values } = type;
     if (fields === undefined && values === undefined) return;
     symbols.add(`${scope}.${name}`);
+    // The values of an enumeration are its siblings, not its members.
+    for (const value of values ?? []) symbols.add(`${scope}.${value}`);
     if (fields === undefined) {
       into[name] = { values: Object.fromEntries(values?.map((one, at) => [one, at]) ?? []) };
       return;
     }
     const inner: Record<string, object> = {};
     const declared = Object.entries(fields).map(([field, [id, used]]) => {
+      symbols.add(`${scope}.${name}.${field}`);
       if (used.isNested) declare(used, `${scope}.${name}`, inner);
       else declare(used, packageName, nested);
       return [field, { id, type: used.name, ...(used.isRepeated && { rule: "repeated" }) }];

@@ -70,7 +70,8 @@ const VARIABLES: Readonly<
   R: ["kvstore", COUNT, { text: R }],
   W: ["kvstore", COUNT, { text: W }],
   ADDRESS: ["distkv", ADDRESSES, "grpcAddr"],
-  SEED_NODES: ["distkv", ADDRESSES, "join"],
+  // Also with stray quotes or other separators, since to overlook it splits the cluster.
+  SEED_NODES: ["distkv", /:\d/, "join"],
   REPLICAS: ["distkv", COUNT, "replicationFactor"],
   READ_QUORUM: ["distkv", COUNT, { text: R }],
   WRITE_QUORUM: ["distkv", COUNT, { text: W }],

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import type { UnaryContext } from "../../services/rpc/calls.js";
+import type { KvCall } from "../../services/rpc/kv-calls.js";
+import type { CallPath } from "../node-extension.js";
+import { Gateway } from "./gateway.js";
+
+test("a write's clock counts toward the bytes in flight", async () => {
+  const weights: number[] = [];
+  const call = { weigh: () => 7 };
+  const path = {
+    calls: {
+      unary: (work: KvCall<unknown, unknown>) => async (request: unknown) =>
+        weights.push(work.weigh(request)),
+    },
+    kvCalls: { put: call, delete: call, get: call },
+    settings: {},
+    ports: { clock: { monotonicMs: () => 0 } },
+  };
+  const gateway = new Gateway(path as unknown as CallPath, "kvstore", {});
+  const context = {} as UnaryContext;
+  const clock = [["n".repeat(5000), 1] as const, ...Array(1000).fill(["", 1])];
+  await gateway.put({ key: "k", value: new Uint8Array() }, context);
+  await gateway.put({ key: "k", value: new Uint8Array(), clock }, context);
+  await gateway.delete({ key: "k", clock }, context);
+  expect(weights).toEqual([7, 133_135, 133_135]);
+});
