@@ -149,7 +149,10 @@ async function serve(
   void stopAsked.then(() => stop.abort());
   let node: RunningNode | undefined;
   // The operator asked for the result of a reload, so only "silent" suppresses it.
-  const reloadLog = settings.logLevel === "silent" ? logger : output;
+  const reloadLog =
+    settings.logLevel === "silent"
+      ? logger
+      : withLevels(output, { logLevel: "info", logCaller: settings.logCaller });
   const reload = settingsReloader(input, settings, { levels: logger.levels, logger: reloadLog });
   io.onReload(() => {
     if (stop.signal.aborted) return;
