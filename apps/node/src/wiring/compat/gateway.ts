@@ -66,6 +66,11 @@ const CLOCK_ENTRY_BYTES = 128;
 
 const HEALTH = { alive: "ALIVE", suspect: "SUSPECT", dead: "DEAD" } as const;
 
+function overlapAt({ r, w }: Quorums, replicas: number): boolean {
+  const majority = Math.floor(replicas / 2) + 1;
+  return (r ?? majority) + (w ?? majority) > replicas;
+}
+
 export class Gateway {
   readonly path: CallPath;
   readonly #keyspace: string;
@@ -227,13 +232,18 @@ export class Gateway {
   }
 
   #options(key: Uint8Array, given: KeyRequest): QuorumOptions | undefined {
-    const quorums = this.#quorums;
-    if (quorums === undefined) return undefined;
+    if (this.#quorums === undefined) return undefined;
     const options = QuorumOptions.fromPartial({ siblings: true });
     if (given.isAll) return { ...options, level: QuorumLevel.ALL };
     // Assigned replicas count, never reachable ones, so an outage does not weaken a quorum.
     const { replicationFactor } = this.path.cluster().map.current;
-    const assigned = Math.min(this.#replicasOf(key).length, replicationFactor);
+    const replicas = this.#replicasOf(key).length;
+    const assigned = Math.min(replicas, replicationFactor);
+    // `titan replication` may have raised N above the one for which the flags were chosen.
+    const isOutgrown =
+      overlapAt(this.#quorums, this.path.settings.replicationFactor) &&
+      !overlapAt(this.#quorums, Math.max(replicas, replicationFactor));
+    const quorums = isOutgrown ? {} : this.#quorums;
     const countOf = (name: "r" | "w"): number =>
       given[name] || Math.min(quorums[name] ?? 0, assigned);
     return { ...options, r: countOf("r"), w: countOf("w") };
