@@ -66,6 +66,11 @@ const TRANSIENT_FAILURE = 3;
 
 /** This back-off keeps grpc-js from ever reconnecting by itself. */
 const NEVER_RECONNECT_MS = 3_600_000;
+/**
+ * HTTP/2's default of 64 KiB is less than one page of a scan, so that server and client would take
+ * turns. With several pages, the server reads the next ones while the client decodes.
+ */
+const RECEIVE_WINDOW_BYTES = 512 * 1024;
 
 /** With a lower limit, one large frame of answers could break the stream for all its calls. */
 const MIN_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
@@ -106,6 +111,7 @@ async function openConnection(
     ...tls?.options,
     "grpc.max_send_message_length": options.maxMessageBytes,
     "grpc.max_receive_message_length": options.maxMessageBytes,
+    "grpc-node.flow_control_window": RECEIVE_WINDOW_BYTES,
     "grpc.keepalive_time_ms": options.keepaliveMs,
     "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
     "grpc.keepalive_permit_without_calls": 1,
