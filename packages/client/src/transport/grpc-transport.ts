@@ -36,7 +36,7 @@ import {
   type Transport,
 } from "../ports.js";
 import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../retry/call-scope.js";
-import { STATUS } from "../retry/failure-mapping.js";
+import { connectionLost, STATUS } from "../retry/failure-mapping.js";
 import type { ResolvedCredentials } from "./credential-options.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { toRpcFailure } from "./grpc-failure.js";
@@ -318,6 +318,7 @@ class GrpcConnection implements Connection {
   ): AsyncGenerator<Frame, void> {
     if (isEndless) this.#resets += 1;
     const { options, fail } = this.#prepare(request, signal);
+    this.#begun();
     let isOver = false;
     const end = (isReset: boolean): void => {
       if (isOver) return;
@@ -327,7 +328,6 @@ class GrpcConnection implements Connection {
     };
     // The reader may never ask for the next frame, so the signal has to end the stream too.
     const cancel = onAbort(signal, () => end(true));
-    this.#begun();
     try {
       yield* open(options);
       end(false);
@@ -363,6 +363,9 @@ class GrpcConnection implements Connection {
   }
 
   #begun(): void {
+    // A fallback for an older server may begin after the channel has closed with its last call.
+    if (this.#closed && this.#inFlight === 0)
+      throw connectionLost("the connection is closed", true);
     this.#calls += 1;
     this.#inFlight += 1;
   }
