@@ -1,5 +1,5 @@
 /** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
-import { SKIPPED, skippingErrors, takeDecodable } from "@titan/kv-common";
+import { skippingErrors, takeDecodable } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { afterCall, type DecodeOptions } from "./errors.js";
@@ -14,6 +14,7 @@ import {
 import { partlyDone } from "./many.js";
 import { freshness } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "./options.js";
+import { type Page, PageRows } from "./page-rows.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "./quorum/options.js";
 import type { CallOptions, Entry, QuorumOptions, ReadOptions, WithQuorum } from "./requests.js";
 import type { View } from "./view.js";
@@ -102,12 +103,21 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
 /** The contract's limit on the keys of one take (kv.proto). */
 const MAX_TAKEN = 1_000;
 
-export async function* scanRange<Row>(
+export function scanRange<Row>(
   view: View,
   options: WithQuorum<ScanOptions>,
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
-): AsyncGenerator<Row, void> {
+): AsyncIterableIterator<Row> {
+  return new PageRows(pagesOf(view, options, toRow, quorum));
+}
+
+async function* pagesOf<Row>(
+  view: View,
+  options: WithQuorum<ScanOptions>,
+  toRow: (found: KeyValue) => Row,
+  quorum?: ScanRequest["quorum"],
+): AsyncGenerator<Page<KeyValue, Row>, void> {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
   const request = {
     range: toKeyRange(options),
@@ -122,12 +132,7 @@ export async function* scanRange<Row>(
   };
   const decode = skippingErrors(toRow, options.onError);
   if (request.range === undefined) return view.caller.checkCallable(options);
-  for await (const page of view.scanner.pages(request, options)) {
-    for (const found of page) {
-      const row = decode(found);
-      if (row !== SKIPPED) yield row;
-    }
-  }
+  for await (const items of view.scanner.pages(request, options)) yield { items, decode };
 }
 
 /** Scans with the limits that the embedded store takes, which include 0 and `Infinity`. */

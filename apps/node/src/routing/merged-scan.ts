@@ -71,12 +71,11 @@ export async function* mergeScan(
     }
     if (cursor.lacksValue) await cursor.load(releaseAll);
     else {
-      const entry = cursor.entry as ScanEntry;
-      entries.push("nowMs" in entry ? (entry as MergedEntry) : withTime(entry, cursor.nowMs));
-      bytes += entry.key.length + valueBytesOf(entry) + ENTRY_OVERHEAD_BYTES;
-      demand.left -= 1;
-      const memory = cursor.advance();
-      if (memory !== undefined) used.push(memory);
+      // The only source that is left needs no merging.
+      const before = entries.length;
+      const keys = queue.length > 0 ? 1 : Math.min(pageKeys - before, demand.left);
+      bytes += takeRun(cursor, keys, pageBytes - bytes, entries, used);
+      demand.left -= entries.length - before;
     }
     if (cursor.isWaiting) {
       const isFull = entries.length >= pageKeys || bytes >= pageBytes;
@@ -90,6 +89,26 @@ export async function* mergeScan(
     enqueue(queue, cursor, reverse);
   }
   yield { entries, cursor: NOTHING };
+}
+
+/** Moves entries to `page` until a bound is reached or the cursor has none. @returns their bytes */
+function takeRun(
+  cursor: ShardCursor,
+  maxKeys: number,
+  maxBytes: number,
+  page: MergedEntry[],
+  used: Reservation[],
+): number {
+  let bytes = 0;
+  for (let keys = 0; keys < maxKeys && bytes < maxBytes; keys += 1) {
+    const { entry } = cursor;
+    if (entry === undefined) break;
+    page.push("nowMs" in entry ? (entry as MergedEntry) : withTime(entry, cursor.nowMs));
+    bytes += entry.key.length + valueBytesOf(entry) + ENTRY_OVERHEAD_BYTES;
+    const memory = cursor.advance();
+    if (memory !== undefined) used.push(memory);
+  }
+  return bytes;
 }
 
 /** An entry of a quorum keyspace holds all siblings, of which `value` is only the newest. */
