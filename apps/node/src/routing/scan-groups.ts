@@ -77,7 +77,8 @@ export class ScanGroups {
   /** The fetches of one scan. They fail with {@link GroupDeclined}. */
   fetcher(group: ScanGroup, fetch: GroupFetch): FetchPage {
     const { level, page, maxValueBytes, limits } = fetch;
-    const { clock } = this.#deps;
+    const { clock, view } = this.#deps;
+    const isHere = group.node === view.nodeNumber;
     const { maxStalenessMs } = level;
     const isStale = level.consistency === "stale";
     let shards = group.shards.map((shard) => ({ shard, atLeast: level.atLeast.get(shard) ?? 0 }));
@@ -86,6 +87,8 @@ export class ScanGroups {
     return async (range, { wanted = Infinity }) => {
       const startMs = clock.monotonicMs();
       const isConfirmed = !isStale && startMs - confirmedMs < CONFIRMED_MS;
+      // Without a barrier to wait for, reading ahead would hold up the page that is ready to be sent.
+      if (isConfirmed && isHere) await new Promise((resolve) => setImmediate(resolve));
       const call: GroupCall = {
         shards,
         range,

@@ -66,6 +66,7 @@ export class Attempts {
   #count = 0;
   #last: ClientError | undefined;
   #uncertain = false;
+  #prefers: string | undefined;
   #sentAtMs = 0;
   #lastEndpoint: string | undefined;
   /** Where the try that is in flight was sent; undefined when there is none. */
@@ -81,6 +82,7 @@ export class Attempts {
     this.#scope = scope;
     this.#nature = nature;
     this.#destination = destination;
+    this.#prefers = destination.prefers;
   }
 
   get #maxAttempts(): number {
@@ -128,6 +130,7 @@ export class Attempts {
     const context = this.#context;
     const endpoint = route.link.endpoint.address;
     this.#inFlight = undefined;
+    this.#prefers = undefined;
     if (scope.end !== undefined) {
       if (scope.end.kind === "timeout" && this.#metSilence(route)) {
         this.#dropConnection(route, "no response before the deadline of a call");
@@ -141,6 +144,7 @@ export class Attempts {
     else route.link.heard();
     if (verdict.endpoint !== "fine") {
       context.pool.turnFrom(route.link);
+      context.routes.skipScanTurn(endpoint);
       if (verdict.endpoint === "broken") context.routes.failed(route);
       else if (this.isQuorum) context.routes.replicas.avoid(route, route.link.heardAtMs);
       else context.routes.turnedAway(this.#destination.key);
@@ -303,10 +307,10 @@ export class Attempts {
   }
 
   #choose(): Route | undefined {
-    const { target, key, besides, isQuorum, prefers } = this.#destination;
+    const { target, key, besides, isQuorum } = this.#destination;
     if (target !== undefined) return undefined;
     const { routes, pool } = this.#context;
-    const preferred = prefers === undefined || this.#last ? undefined : pool.routeIfUp(prefers);
+    const preferred = this.#prefers === undefined ? undefined : pool.routeIfUp(this.#prefers);
     if (preferred !== undefined) return preferred;
     return isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
   }

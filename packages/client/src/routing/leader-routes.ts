@@ -45,6 +45,7 @@ export class LeaderRoutes {
   #epoch = 0;
   #scans = 0;
   #scanAddress: string | undefined;
+  #isScanTurnSkipped = false;
   #isAsking = false;
   #isOutdated = true;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -93,8 +94,14 @@ export class LeaderRoutes {
       const addresses = this.#topology.endpoints.map(({ address }) => address);
       const last = this.#scanAddress ?? this.#pool.current()?.link.endpoint.address ?? "";
       this.#scanAddress = addresses[(addresses.indexOf(last) + 1) % addresses.length];
+      this.#isScanTurnSkipped = false;
     }
-    return this.#scanAddress;
+    return this.#isScanTurnSkipped ? undefined : this.#scanAddress;
+  }
+
+  /** A node that has turned a call away gets no more scans in its current turn. */
+  skipScanTurn(address: string): void {
+    if (address === this.#scanAddress) this.#isScanTurnSkipped = true;
   }
 
   /** Notes that the client is in use, even if no call of it has ended yet. */
