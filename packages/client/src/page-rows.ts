@@ -45,8 +45,9 @@ export class PageRows<Item, Row> implements AsyncIterableIterator<Row> {
 
   #next(): IteratorResult<Row> | Promise<IteratorResult<Row>> {
     const page = this.#page;
+    if (page === undefined) return this.#nextPage();
     try {
-      while (page !== undefined && this.#at < page.items.length) {
+      while (this.#at < page.items.length) {
         const value = page.decode(page.items[this.#at++] as Item);
         if (value === SKIPPED) continue;
         if (!isThenable(value)) return { done: false, value };
@@ -76,9 +77,9 @@ export class PageRows<Item, Row> implements AsyncIterableIterator<Row> {
     await this.#pages.return();
   }
 
-  async #fail(error: unknown): Promise<never> {
+  async #fail(reason: unknown): Promise<never> {
     await this.#end().catch(nothing);
-    throw error;
+    throw reason;
   }
 
   #wait<Answer>(answer: Promise<Answer>): Promise<Answer> {
