@@ -1,4 +1,4 @@
-/** What the three commands share: argument checks, the data directory and exit codes. */
+/** What the commands share: argument checks, the data directory and exit codes. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fromCaller } from "./checkout.js";

@@ -9,34 +9,42 @@ import { chosen, createDataDirectory, positive, readArguments } from "../command
 import { PAIRED_COLUMNS, table } from "../figures.js";
 import { Comparison } from "./comparison.js";
 import { client } from "./parts/client.js";
+import { command } from "./parts/command.js";
 import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
 import { floor } from "./parts/floor.js";
 import { idle } from "./parts/idle.js";
 import { leadersLimited, leadersShared } from "./parts/leaders.js";
+import { listings } from "./parts/listings.js";
 import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
+import { plainGrpc } from "./parts/plain-grpc.js";
 import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
 import { restart } from "./parts/restart.js";
 import { security } from "./parts/security.js";
 import { transactions } from "./parts/transactions.js";
 import { transfer } from "./parts/transfer.js";
-import { unary } from "./parts/unary.js";
+import { watchDelivery } from "./parts/watch-delivery.js";
 import { watches } from "./parts/watches.js";
 import { etcdVersion } from "./servers/etcd.js";
 import { type Part, type Sampler, Stage } from "./stage.js";
 
 const PARTS = new Map<string, Part>([
   ["client", client],
+  ["listings", listings],
+  ["watch-delivery", watchDelivery(1)],
+  ["watch-fleet", watchDelivery(100)],
+  ["plain-grpc", plainGrpc],
   ["transactions", transactions],
   ["cost", cost],
   ["floor", floor],
   ["open-loop", openLoop],
-  ["unary", unary],
   ["security", security],
-  ["watches", watches],
-  ["restart", restart],
+  ["watch-overhead", watches],
+  ["command", command],
+  ["restart", restart(100_000)],
+  ["restart-large", restart(1_000_000)],
   ["failover", failover],
   ["quorum", quorum],
   ["transfer", transfer],
@@ -50,7 +58,7 @@ const PARTS = new Map<string, Part>([
 ]);
 
 const USAGE = `npm run bench:cluster -- [options]
-Prints the tables of docs/benchmarks.md.
+Prints Markdown tables; see docs/benchmarks.md.
   --parts a,b      any of ${[...PARTS.keys()].join(", ")} [all]
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]

@@ -23,7 +23,7 @@ export type Sampler = (label: string, run: () => Promise<Figures>) => Promise<Fi
 
 export type Figures = Readonly<Record<string, number>>;
 
-/** Measures one subject, and returns its table for docs/benchmarks.md. */
+/** Measures one subject, and returns its Markdown table. */
 export type Part = (stage: Stage) => Promise<string>;
 
 export class Stage {

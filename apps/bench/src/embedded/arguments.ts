@@ -7,7 +7,7 @@ import { PEERS, STORES, type StoreName } from "./engines/engine.js";
 import { ROWS, type Row } from "./rows.js";
 
 export const USAGE = `npm run bench:embedded -- [options]
-Prints the tables of docs/benchmarks.md.
+Prints Markdown tables; see docs/benchmarks.md.
   --quick          smoke test with small stores and one round
   --stores a,b     any of titan, ${PEERS.join(", ")} [all]
   --before dir     also measure another built checkout, and compare

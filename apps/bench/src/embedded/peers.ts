@@ -9,6 +9,8 @@ import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
 const INSTALL = ["install", "--no-package-lock", "--no-audit", "--no-fund", "--foreground-scripts"];
 const INSTALL_TIMEOUT_MS = 20 * 60_000;
 const LOAD_TIMEOUT_MS = 30_000;
+/** Part of Node.js 22.13 and later. */
+const BUILT_IN = "node:sqlite";
 
 /** Returns a module's exports. @throws if it cannot be loaded */
 export const loadPeer: (name: string) => unknown = createRequire(
@@ -18,7 +20,7 @@ export const loadPeer: (name: string) => unknown = createRequire(
 /** Installs missing peers, and returns the versions of those that can be loaded. */
 export function preparePeers(stores: readonly StoreName[]): ReadonlyMap<PeerName, string> {
   const names = stores.filter(isPeer);
-  if (!names.every(canLoad)) {
+  if (!names.every((name) => name === BUILT_IN || canLoad(name))) {
     console.error(`installing the other stores in ${PEERS_DIRECTORY}`);
     spawnSync("npm", INSTALL, {
       cwd: PEERS_DIRECTORY,
@@ -28,11 +30,15 @@ export function preparePeers(stores: readonly StoreName[]): ReadonlyMap<PeerName
   }
   const versions = new Map<PeerName, string>();
   for (const name of names) {
-    const manifest = `./node_modules/${name}/package.json`;
-    if (canLoad(name)) versions.set(name, (loadPeer(manifest) as { version: string }).version);
+    if (canLoad(name)) versions.set(name, versionOf(name));
     else console.error(`skipping ${name}: it could not be installed or loaded`);
   }
   return versions;
+}
+
+function versionOf(name: PeerName): string {
+  if (name === BUILT_IN) return process.versions["sqlite"] ?? "";
+  return (loadPeer(`./node_modules/${name}/package.json`) as { version: string }).version;
 }
 
 /** Uses a child process, because an incompatible native add-on can crash. */

@@ -67,7 +67,7 @@ function durablePut(callers: number): Row {
 function transfer(callers: number, contention: Contention): Row {
   const label = `durable transfer, ${callersOf(callers)}, ${fixed(ACCOUNTS[contention])} accounts`;
   const phase: Phase = { kind: "transfer", callers, contention };
-  const peers = ["lmdb", "better-sqlite3"] as const;
+  const peers = ["lmdb", "better-sqlite3", "node:sqlite"] as const;
   return row(`transfer-${callers}-${contention}`, label, phase, { peers });
 }
 

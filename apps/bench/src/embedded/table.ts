@@ -1,5 +1,5 @@
 /** The result as Markdown. */
-import { fixed, median, PAIRED_COLUMNS, pairedRatio, table } from "../figures.js";
+import { fixed, formatRate, median, PAIRED_COLUMNS, pairedRatio, table } from "../figures.js";
 import type { Arguments } from "./arguments.js";
 import type { StoreName } from "./engines/engine.js";
 import { DATASETS, type Row, type Unit } from "./rows.js";
@@ -53,10 +53,4 @@ function gridTables(rows: readonly Row[], outcome: Outcome): string[] {
 function cellOf(row: Row, store: StoreName, { figures }: Outcome): string {
   const samples = figures.get(row)?.get(store);
   return samples === undefined ? "–" : FORMATS[row.unit](median(samples));
-}
-
-function formatRate(figure: number): string {
-  if (figure >= 1e6) return `${(figure / 1e6).toFixed(2)}M`;
-  if (figure >= 1e4) return `${(figure / 1e3).toFixed(0)}k`;
-  return figure >= 1e3 ? `${(figure / 1e3).toFixed(1)}k` : figure.toFixed(0);
 }

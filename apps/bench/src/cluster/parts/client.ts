@@ -6,8 +6,8 @@ import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
 
-const LOADS = loadsOf(["put", "get", "mix"], [1, 16, 64, 256, 1024]);
-const WARM_UP_MS = 20_000;
+const LOADS = loadsOf(["put", "get", "mix"], [1, 64, 1024]);
+const WARM_UP_MS = 12_000;
 
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);

@@ -62,7 +62,7 @@ async function floorCells(stage: Stage): Promise<Cell[]> {
     await file.write(message, 0, BYTES, (sequence % slots) * BYTES);
     await file.datasync();
   };
-  const echo = stage.use(await startWorker<typeof startEcho>("echo", "tcp"));
+  const echo = stage.use(await startWorker<typeof startEcho>("echo"));
   const [host = "", port] = (await echo.ask()).split(":");
   const socket = connect({ host, port: Number(port), noDelay: true });
   stage.use({ close: () => socket.destroy() });

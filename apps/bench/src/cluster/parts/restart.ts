@@ -11,7 +11,6 @@ import { cpuMicros } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part, Stage } from "../stage.js";
 
-const SIZES = [100_000, 1_000_000];
 /** The last keys are put one by one, which fills the Raft log. Batches load the others faster. */
 const SINGLE_PUTS = 100_000;
 const BATCH_PUTS = 1_000;
@@ -19,21 +18,18 @@ const ETCD_TXN_PUTS = 100;
 
 type End = "kill" | "terminate";
 
-export const restart: Part = async (stage) => {
-  const rows = [];
-  for (const keys of SIZES) {
+export function restart(keys: number): Part {
+  return async (stage) => {
     for (const sample of [sampleTitan, sampleEtcd]) {
       await sample(stage, keys);
       await stage.close();
     }
     const of = (how: string, field = "ms"): number => stage.median(`${keys} keys, ${how}`, field);
-    const killed = fixed(of("kill"));
-    const others = [of("kill", "cpuMs"), of("terminate"), of("etcd")];
-    rows.push([fixed(keys), killed, ...others.map((ms) => fixed(ms))]);
-  }
-  const head = ["Keys", "Killed", "CPU time after kill", "Stopped cleanly", "etcd, killed"];
-  return table(head, rows);
-};
+    const figures = [keys, of("kill"), of("kill", "cpuMs"), of("terminate"), of("etcd")];
+    const head = ["Keys", "Killed", "CPU time after kill", "Stopped cleanly", "etcd, killed"];
+    return table(head, [figures.map((figure) => fixed(figure))]);
+  };
+}
 
 async function sampleTitan(stage: Stage, count: number): Promise<void> {
   const titan = await Titan.start(stage);

@@ -27,6 +27,14 @@ interface Clients {
       options: object,
     ) => EtcdCalls & {
       stm(options: object): { transact(work: (tx: EtcdCalls) => unknown): Promise<unknown> };
+      getAll(): {
+        prefix(prefix: string): { limit(count: number): { buffers(): Promise<object> } };
+      };
+      watch(): {
+        prefix(prefix: string): {
+          create(): Promise<{ on(event: "put" | "error", listener: () => void): unknown }>;
+        };
+      };
       close(): void;
     };
   };
@@ -52,13 +60,28 @@ function load<Name extends keyof Clients>(name: Name): Clients[Name] {
   return createRequire(join(cwd, "package.json"))(name) as Clients[Name];
 }
 
-export function connectEtcd3(
-  stage: Stage,
-  addresses: readonly string[],
-): Store & { transfer: Transfer } {
+interface EtcdClient extends Store {
+  readonly transfer: Transfer;
+  readonly list: (prefix: string, limit?: number) => Promise<number>;
+  watch(prefix: string, onPut: () => void): Promise<void>;
+}
+
+export function connectEtcd3(stage: Stage, addresses: readonly string[]): EtcdClient {
   const hosts = addresses.map((address) => `http://${address}`);
-  const client = stage.use(new (load("etcd3").Etcd3)({ hosts }));
+  const grpcOptions = {
+    "grpc.use_local_subchannel_pool": 1,
+    "grpc.max_receive_message_length": -1,
+  };
+  const client = stage.use(new (load("etcd3").Etcd3)({ hosts, grpcOptions }));
   return {
+    list: async (prefix, limit = 0) =>
+      Object.keys(await client.getAll().prefix(prefix).limit(limit).buffers()).length,
+    async watch(prefix, onPut) {
+      const watcher = await client.watch().prefix(prefix).create();
+      watcher.on("put", onPut);
+      // Closing the client fails its watches.
+      watcher.on("error", () => {});
+    },
     put: (key, value) => client.put(key).value(value).exec(),
     get: (key) => client.get(key).buffer(),
     transfer: (from, to) =>

@@ -7,7 +7,7 @@ import type { Stage } from "../stage.js";
 /** Processes, and a load to put on them. */
 export interface Servers {
   readonly pids: readonly number[];
-  readonly run: () => Promise<Measurement>;
+  readonly run: () => Promise<Pick<Measurement, "calls" | "opsPerSecond">>;
 }
 
 /** A number in proc(5)'s stat, counted as there. The name, field 2, may hold blanks. */

@@ -4,7 +4,7 @@
  */
 import type { Transfer } from "../../bank.js";
 
-export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "rocksdb"] as const;
+export const PEERS = ["lmdb", "classic-level", "better-sqlite3", "node:sqlite", "rocksdb"] as const;
 export type PeerName = (typeof PEERS)[number];
 /** `titan-before` is Titan as another checkout has built it. In the order of the table. */
 export const STORES = ["titan", "titan-before", ...PEERS] as const;

@@ -14,7 +14,9 @@ export async function importEngine(
     case "classic-level":
       return (await import("./level-engine.js")).openLevel;
     case "better-sqlite3":
-      return (await import("./sqlite-engine.js")).openSqlite;
+      return (await import("./sqlite-engine.js")).openBetterSqlite;
+    case "node:sqlite":
+      return (await import("./sqlite-engine.js")).openNodeSqlite;
     case "rocksdb":
       return (await import("./rocksdb-engine.js")).openRocksdb;
   }

@@ -1,0 +1,25 @@
+/**
+ * Runs one step on one store, and prints its figures. It imports little, because the `once` step is
+ * timed as a whole process.
+ */
+import { type Location, OPENERS } from "./stores.js";
+
+export interface Job extends Location {
+  readonly store: keyof typeof OPENERS;
+  readonly step: "load" | "rates" | "once";
+  /** The duration of one measurement. */
+  readonly ms: number;
+}
+
+const job = JSON.parse(process.argv[2] ?? "") as Job;
+const store = await OPENERS[job.store](job);
+let figures = {};
+if (job.step === "once") {
+  if ((await store.get("user:000001:1")) === undefined) throw new Error("a key is missing");
+} else {
+  const { loadUsers, measureRates } = await import("./workloads.js");
+  if (job.step === "load") await loadUsers(store);
+  else figures = await measureRates(store, job.ms);
+}
+await store.close();
+console.log(JSON.stringify(figures));

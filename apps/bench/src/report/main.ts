@@ -1,0 +1,56 @@
+/** `bench:report`: runs the commands that docs/benchmarks.md names, and writes their results into it. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { parseArgs } from "node:util";
+import { describeEnvironment, ROOT } from "../checkout.js";
+import { readArguments } from "../command.js";
+import { adopt } from "../processes.js";
+import { blocksOf, condense, fill, headlinesOf } from "./pages.js";
+
+const USAGE = `npm run bench:report
+Measures all figures of docs/benchmarks.md, and rewrites them there and in the README.
+It takes about 20 minutes. Use an idle machine and the current LTS release of Node.js.`;
+const ENVIRONMENT = "environment";
+
+readArguments(USAGE, (args) => parseArgs({ args }));
+
+/** Returns the parts of the command's first line, and its results. */
+async function run(command: string): Promise<{ facts: string[]; results: string }> {
+  const [name = "", ...args] = command.split(" ");
+  const script = join(import.meta.dirname, "..", name, "main.js");
+  const child = spawn(process.execPath, [script, ...args], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  adopt(child);
+  const [output, [code]] = await Promise.all([text(child.stdout), once(child, "close")]);
+  console.log(output);
+  if (code !== 0) throw new Error(`bench:${command} failed`);
+  const [first = "", ...lines] = output.split("\n");
+  return { facts: first.split(", "), results: condense(lines.join("\n")) };
+}
+
+function rewrite(file: string, contents: ReadonlyMap<string, string>): string {
+  const page = fill(readFileSync(file, "utf8"), contents);
+  writeFileSync(file, page);
+  return page;
+}
+
+const pageFile = join(ROOT, "docs", "benchmarks.md");
+const environment = describeEnvironment();
+const common = environment.split(", ").length;
+const peers = new Set<string>();
+const contents = new Map<string, string>();
+for (const command of blocksOf(readFileSync(pageFile, "utf8"))) {
+  if (command === ENVIRONMENT) continue;
+  const startedAt = performance.now();
+  const { facts, results } = await run(command);
+  console.error(`${Math.round((performance.now() - startedAt) / 1_000)} s: ${command}`);
+  for (const fact of facts.slice(common)) if (!fact.startsWith("seed")) peers.add(fact);
+  contents.set(command, results);
+}
+contents.set(ENVIRONMENT, `${environment} at the start.\nPeers: ${[...peers].join(", ")}.`);
+const headlines = headlinesOf(rewrite(pageFile, contents));
+rewrite(join(ROOT, "README.md"), new Map([["headlines", headlines]]));

@@ -1,0 +1,84 @@
+/** The generated blocks of docs/benchmarks.md and the README. */
+import { fixed, table } from "../figures.js";
+
+/** A block's comment names its command, or its content. */
+const BLOCK = /(<!-- bench: (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
+
+/** A row of the README: its title, then the block, row and peer's column that it is taken from. */
+type Headline = readonly [title: string, block: string, row: string, peer: string];
+
+const HEADLINES: readonly Headline[] = [
+  ["Embedded get, JSON", "everyday", "Get", "lmdb"],
+  ["Embedded list of 10 keys, JSON", "everyday", "List 10", "lmdb"],
+  ["Embedded durable put, 64 callers", "everyday", "Put, 64", "lmdb"],
+  ["A process that opens, gets and closes", "everyday", "A process", "node:sqlite"],
+  ["Embedded get, not cached", "embedded", "get uniform, values not cached", "lmdb"],
+  [
+    "Embedded transfers on 10 accounts",
+    "embedded",
+    "durable transfer, 64 callers, 10 accounts",
+    "better-sqlite3",
+  ],
+  ["Disk index get", "disk-index", "Gets/s, warm", "classic-level"],
+  ["Three nodes, put, 1 caller", "client", "put | 1 |", "etcd, Go"],
+  ["Three nodes, put, 64 callers", "client", "put | 64 |", "etcd, Go"],
+  ["Three nodes, get, 64 callers", "client", "get | 64 |", "etcd, Go"],
+  ["Three nodes against one Redis server, get", "client", "get | 64 |", "Redis"],
+  ["Three nodes, list 10 keys, 16 callers", "listings", "List 10", "etcd"],
+  ["Three nodes, one put seen by 100 watches", "watch-delivery", "One put", "etcd"],
+  ["Three nodes, plain gRPC get", "plain-grpc", "Plain gRPC get", "etcd"],
+  ["Three nodes, transfers, 64 callers", "transactions", "low | 64 |", "etcd"],
+];
+
+export function blocksOf(page: string): string[] {
+  return [...page.matchAll(BLOCK)].map(([, , name = ""]) => name);
+}
+
+/** Replaces the content of the blocks that `contents` has. */
+export function fill(page: string, contents: ReadonlyMap<string, string>): string {
+  return page.replaceAll(BLOCK, (block, start: string, name: string, end: string) =>
+    contents.has(name) ? `${start}${contents.get(name)}\n${end}` : block,
+  );
+}
+
+/** Removes headings, and joins successive tables that have the same columns. */
+export function condense(output: string): string {
+  const paragraphs: string[] = [];
+  for (const paragraph of output.trim().split(/\n{2,}/)) {
+    if (paragraph.startsWith("#")) continue;
+    const [head = "", , ...rows] = paragraph.split("\n");
+    const isSameTable = paragraphs.at(-1)?.startsWith(`${head}\n`) === true;
+    paragraphs.push(isSameTable ? [paragraphs.pop(), ...rows].join("\n") : paragraph);
+  }
+  return paragraphs.join("\n\n");
+}
+
+/** The README's table, from the figures of the benchmark page. */
+export function headlinesOf(page: string): string {
+  const blocks = [...page.matchAll(BLOCK)];
+  const rows = HEADLINES.map(([title, name, row, peer]) => {
+    const block = blocks.find(([, , command = ""]) => command.split(/[ ,]/).includes(name));
+    const lines = block?.[0].split("\n").filter((line) => line.startsWith("| ")) ?? [];
+    const columns = cellsOf(lines[0]).map((column) => column.toLowerCase());
+    const cells = cellsOf(lines.find((line) => line.startsWith(`| ${row}`)));
+    const [ours, theirs] = ["titan", peer.toLowerCase()].map((column) => {
+      const rate = cells[columns.indexOf(column)]?.split(" ")[0];
+      if (rate === undefined || Number.isNaN(parseRate(rate))) {
+        throw new Error(`no figure of ${column} for "${title}"`);
+      }
+      return rate;
+    }) as [string, string];
+    const ratio = fixed(parseRate(ours) / parseRate(theirs), 2);
+    return [title, ours, `${peer.split(",")[0]}: ${theirs}`, ratio];
+  });
+  return table(["Operations per second", "Titan", "Peer", "Ratio"], rows);
+}
+
+function cellsOf(line = ""): string[] {
+  return line.split("|").map((cell) => cell.trim());
+}
+
+function parseRate(text: string): number {
+  const factor = { k: 1e3, M: 1e6 }[text.at(-1) ?? ""] ?? 1;
+  return Number.parseFloat(text.replaceAll(",", "")) * factor;
+}
