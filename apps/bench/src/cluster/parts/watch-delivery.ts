@@ -9,7 +9,7 @@ import type { Part, Stage } from "../stage.js";
 import { versusEtcd } from "../versus.js";
 
 const WATCHES_PER_CLIENT = 100;
-const WARM_UP_MS = 4_000;
+const WARM_UP_MS = 8_000;
 
 interface Watcher extends Pick<Store, "put"> {
   /** Resolves once the watch has started. It ends with its client. */
