@@ -34,9 +34,9 @@ import {
 } from "../../model/errors.js";
 import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { fromKeyText, type LatestState, toKeyText, type Version } from "./latest-state.js";
+import { warmRange } from "./range-reads.js";
 import { keysIn, toTextRange } from "./range-walk.js";
 import { DEFAULT_TIMEOUT_MS } from "./update.js";
-import { warmRange } from "./warm-range.js";
 
 /** A commit checks and queues all keys without yielding to the event loop. */
 const MAX_KEYS = 100_000;
@@ -121,7 +121,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   scan(page: PageRequest): RangePage<StoreRead> | Promise<RangePage<StoreRead>> {
     const { reverse, limit } = page;
     const reads = this.#state.store.reader.isSlow
-      ? warmRange(this.#state, { ...toTextSpan(page), reverse }, limit, "values")
+      ? warmRange(this.#state, { ...toTextSpan(page), reverse }, { rows: limit, bytes: PAGE_BYTES })
       : undefined;
     return reads?.then(() => this.#scan(page)) ?? this.#scan(page);
   }
