@@ -32,8 +32,8 @@ async function run(command: string): Promise<{ facts: string[]; results: string 
   return { facts: first.split(", "), results: condense(lines.join("\n")) };
 }
 
-function rewrite(file: string, contents: ReadonlyMap<string, string>): string {
-  const page = fill(readFileSync(file, "utf8"), contents);
+function rewrite(file: string, block: string, content: string): string {
+  const page = fill(readFileSync(file, "utf8"), block, content);
   writeFileSync(file, page);
   return page;
 }
@@ -42,15 +42,13 @@ const pageFile = join(ROOT, "docs", "benchmarks.md");
 const environment = describeEnvironment();
 const common = environment.split(", ").length;
 const peers = new Set<string>();
-const contents = new Map<string, string>();
 for (const command of blocksOf(readFileSync(pageFile, "utf8"))) {
   if (command === ENVIRONMENT) continue;
   const startedAt = performance.now();
   const { facts, results } = await run(command);
   console.error(`${Math.round((performance.now() - startedAt) / 1_000)} s: ${command}`);
   for (const fact of facts.slice(common)) if (!fact.startsWith("seed")) peers.add(fact);
-  contents.set(command, results);
+  rewrite(pageFile, command, results);
 }
-contents.set(ENVIRONMENT, `${environment} at the start.\nPeers: ${[...peers].join(", ")}.`);
-const headlines = headlinesOf(rewrite(pageFile, contents));
-rewrite(join(ROOT, "README.md"), new Map([["headlines", headlines]]));
+const summary = `${environment} at the start.\nPeers: ${[...peers].join(", ")}.`;
+rewrite(join(ROOT, "README.md"), "headlines", headlinesOf(rewrite(pageFile, ENVIRONMENT, summary)));

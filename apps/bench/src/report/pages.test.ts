@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { ROOT } from "../checkout.js";
 import { blocksOf, condense, fill, headlinesOf } from "./pages.js";
 
-test("only the named blocks are replaced, and their new text is taken literally", () => {
+test("only the named block is replaced, and its new text is taken literally", () => {
   const page =
     "a\n<!-- bench: x -->\nold\n<!-- end -->\nb\n<!-- bench: y -1 -->\nkept\n<!-- end -->";
   expect(blocksOf(page)).toEqual(["x", "y -1"]);
-  expect(fill(page, new Map([["x", "$1"]]))).toBe(page.split("old").join("$1"));
+  expect(fill(page, "x", "$1")).toBe(page.split("old").join("$1"));
 });
 
 test("tables with the same columns are joined", () => {

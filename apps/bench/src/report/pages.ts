@@ -34,10 +34,10 @@ export function blocksOf(page: string): string[] {
   return [...page.matchAll(BLOCK)].map(([, , name = ""]) => name);
 }
 
-/** Replaces the content of the blocks that `contents` has. */
-export function fill(page: string, contents: ReadonlyMap<string, string>): string {
-  return page.replaceAll(BLOCK, (block, start: string, name: string, end: string) =>
-    contents.has(name) ? `${start}${contents.get(name)}\n${end}` : block,
+/** Replaces the content of one block. */
+export function fill(page: string, name: string, content: string): string {
+  return page.replaceAll(BLOCK, (block, start: string, found: string, end: string) =>
+    found === name ? `${start}${content}\n${end}` : block,
   );
 }
 
