@@ -2,6 +2,10 @@ import { rmSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { defineConfig } from "tsup";
 import { defineModuleUrl, programBundle } from "../../scripts/program-bundle.js";
+import { logSites } from "./log-sites.config.js";
+
+const EXTERNAL = ["@opentelemetry/api", "@titan/client", "prom-client"];
+const program = programBundle("src/wiring/process.ts", EXTERNAL);
 
 export default defineConfig(({ clean }) => {
   // The builds run in parallel, so none may clean up by itself.
@@ -15,6 +19,6 @@ export default defineConfig(({ clean }) => {
       onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),
     },
     { entry: ["src/main.ts"], format: ["cjs"], esbuildOptions: defineModuleUrl },
-    programBundle("src/wiring/process.ts", ["@opentelemetry/api", "@titan/client", "prom-client"]),
+    { ...program, esbuildPlugins: [...program.esbuildPlugins, logSites] },
   ];
 });

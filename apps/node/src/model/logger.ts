@@ -158,12 +158,18 @@ export class ComponentLogger implements Logger {
   }
 }
 
+/** The source positions of the bundled program's logging calls; see `log-sites.config.ts`. */
+declare const LOG_SITES: Readonly<Record<string, string>> | undefined;
+
 /** `function (file:line)` of the code that is calling this method, without the directory. */
 function callerOf(logger: Logger, method: keyof Logger): string | undefined {
   const trace = { stack: "" };
   Error.captureStackTrace(trace, logger[method]);
-  const frame = /^\s*at (?:(.+?) \()?(?:.*[\\/])?([^\\/]+:\d+):\d+\)?$/m.exec(trace.stack);
-  return frame?.[1] === undefined ? frame?.[2] : `${frame[1]} (${frame[2]})`;
+  const frame = /^\s*at (?:(.+?) \()?(?:.*[\\/])?(([^\\/]+:\d+):\d+)\)?$/m.exec(trace.stack);
+  if (frame === null) return undefined;
+  const [, name, position = "", line] = frame;
+  const source = (typeof LOG_SITES === "undefined" ? undefined : LOG_SITES[position]) ?? line;
+  return name === undefined ? source : `${name} (${source})`;
 }
 
 /** The root logger of a node. `output` should let every level through. */
