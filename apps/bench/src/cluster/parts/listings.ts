@@ -9,7 +9,9 @@ import { versusEtcd } from "../versus.js";
 
 const USERS = 2_000;
 const KEYS_PER_USER = 10;
-const WARM_UP_MS = 4_000;
+const WARM_UP_MS = 5_000;
+/** The SDK changes its node after 64 scans, and each node must have run the code. */
+const WARM_UP_CALLS = 3 * 64;
 
 /** Reads keys and values, and returns their number. */
 type List = (prefix: string, limit?: number) => Promise<number>;
@@ -51,6 +53,7 @@ export const listings: Part = async (stage) => {
         if (found !== rows) throw new Error(`${subject.store} listed ${found} keys, not ${rows}`);
       };
       await measure(call, callers, WARM_UP_MS);
+      if (subject.store === "Titan") await repeat(call, callers, WARM_UP_CALLS);
       const run = () => measure(call, callers, stage.settings.ms);
       stores.set(subject.store, { pids: subject.pids, run });
     }
