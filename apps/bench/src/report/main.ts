@@ -14,6 +14,7 @@ const USAGE = `npm run bench:report
 Measures all figures of docs/benchmarks.md, and rewrites them there and in the README.
 It takes about 20 minutes. Use an idle machine and the current LTS release of Node.js.`;
 const ENVIRONMENT = "environment";
+const PEER_VERSION = /^\S+ \d+\.\d/;
 
 readArguments(USAGE, (args) => parseArgs({ args }));
 
@@ -47,7 +48,7 @@ for (const command of blocksOf(readFileSync(pageFile, "utf8"))) {
   const startedAt = performance.now();
   const { facts, results } = await run(command);
   console.error(`${Math.round((performance.now() - startedAt) / 1_000)} s: ${command}`);
-  for (const fact of facts.slice(common)) if (!fact.startsWith("seed")) peers.add(fact);
+  for (const fact of facts.slice(common)) if (PEER_VERSION.test(fact)) peers.add(fact);
   rewrite(pageFile, command, results);
 }
 const summary = `${environment} at the start.\nPeers: ${[...peers].join(", ")}.`;
