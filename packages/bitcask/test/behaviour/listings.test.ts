@@ -106,3 +106,11 @@ test("a typed scan waits for a promise that its codec returns", async () => {
   };
   expect(await collect(db.view({ values }).values())).toEqual([7, 7]);
 });
+
+test("a listing does not count as repeated because another store has listed the same keys", async () => {
+  for (let store = 0; store < 3; store++) {
+    await using db = (await filled(10)).db;
+    expect(valuesOf(db)).toHaveLength(10);
+    expect(db.stats().cache.bytes).toBe(0);
+  }
+});

@@ -16,7 +16,7 @@ const MIN_SEGMENTS = 16;
 const WANTED_SEGMENTS = 128;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
 /** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
-const SHARED = Symbol.for("@titan/bitcask.cacheBudget.1");
+const SHARED = Symbol.for("@titan/bitcask.cacheBudget.2");
 
 /** A cache that holds segments. */
 export interface BudgetMember {
@@ -35,6 +35,8 @@ export class CacheBudget {
   readonly members = new Set<BudgetMember>();
   /** Counts the segments that were taken. */
   tick = 0;
+  /** Counts the caches that have used this budget. */
+  caches = 0;
   readonly #initialSegments: number;
   #maxSegments: number;
   readonly #mayGrow: (() => boolean) | undefined;

@@ -66,6 +66,8 @@ export class ValueCache implements BudgetMember {
   /** Holds the key of an entry that is being evicted. */
   readonly #leaving: KeyProbe;
   readonly #ahead = new Int32Array(PREFETCH_KEYS);
+  /** Keeps this store's listed keys apart from those of other stores, whose hashes may be equal. */
+  readonly #listingSalt: number;
   #unpaidWrites = 0;
   #readsAtLastWrite = 0;
   hits = 0;
@@ -83,6 +85,8 @@ export class ValueCache implements BudgetMember {
     this.#segmentBytes = budget.segmentBytes;
     this.#entries = new CacheEntries(this.#segmentBytes);
     this.#leaving = new KeyProbe(seed);
+    budget.caches += 1;
+    this.#listingSalt = Math.imul(budget.caches, 0x9e3779b1);
   }
 
   get bytes(): number {
@@ -176,8 +180,9 @@ export class ValueCache implements BudgetMember {
     const budget = this.#budget;
     // A cache of its own takes scanned values into its free room anyway.
     if (!budget.isShared) return;
-    if (budget.ghosts.takeOut(probe.hash)) this.#addTo(this.#small, probe, version);
-    else budget.ghosts.add(probe.hash);
+    const hash = probe.hash ^ this.#listingSalt;
+    if (budget.ghosts.takeOut(hash)) this.#addTo(this.#small, probe, version);
+    else budget.ghosts.add(hash);
   }
 
   #addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
