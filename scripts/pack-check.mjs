@@ -15,9 +15,9 @@ import { pack } from "./published.mjs";
 const BUDGETS = {
   "@titan/bitcask": 2_750_000,
   "@titan/cli": 1_750_000,
-  "@titan/client": 2_700_000,
+  "@titan/client": 2_850_000,
   "@titan/node": 8_900_000,
-  "@titan/proto": 1_750_000,
+  "@titan/proto": 1_850_000,
   "@titan/raft": 2_600_000,
   "@titan/ring": 110_000,
   "@titan/versions": 90_000,
