@@ -15,7 +15,6 @@ import {
   holdersOf,
   holdsReplicas,
   type MapNode,
-  type MapShard,
   NO_CLAIM,
   nodeById,
   nodeOf,
@@ -26,6 +25,7 @@ import {
   changed,
   done,
   factsOf,
+  fenced,
   type MapChange,
   type MapCommand,
   MapRefusal,
@@ -33,7 +33,10 @@ import {
   type NodeFacts,
   type PartOf,
   refuse,
+  requireShard,
+  withShard,
 } from "./map-command.js";
+import { beginSplit, cancelSplit, finishSplit, growShards, setAutoSplit } from "./splits.js";
 
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 const MAX_KEYSPACES = 1024;
@@ -116,6 +119,16 @@ function change(
       return finishMove(map, command);
     case "set-replica-order":
       return setReplicaOrder(map, command.shard, command.replicas);
+    case "grow-shards":
+      return growShards(map, command);
+    case "set-auto-split":
+      return setAutoSplit(map, command);
+    case "begin-split":
+      return beginSplit(map, command.shard);
+    case "finish-split":
+      return finishSplit(map, command);
+    case "cancel-split":
+      return cancelSplit(map, command);
     case "pause-balancer":
       if (map.isBalancerPaused === command.isPaused) return done(map);
       return changed(map, { isBalancerPaused: command.isPaused });
@@ -272,11 +285,6 @@ function createQuorumKeyspace(
   return { map: { ...map, keyspaces, quorumSecret, quorumFence: map.epoch }, number };
 }
 
-/** Makes nodes refuse the quorum operations that began before this change. */
-function fenced({ map, number }: MapChange): MapChange {
-  return { map: map.quorumFence === undefined ? map : { ...map, quorumFence: map.epoch }, number };
-}
-
 function dropKeyspace(map: ClusterMap, name: string): MapChange {
   if (name === DEFAULT_KEYSPACE) {
     const message = `name: the keyspace ${DEFAULT_KEYSPACE} cannot be dropped`;
@@ -302,6 +310,7 @@ function beginMove(map: ClusterMap, number: number, move: ShardMove): MapChange 
     if (isSameMove(shard.move, move)) return done(map);
     throw refuse("CLUSTER_STATE", `shard ${number} is being moved already`);
   }
+  if (shard.split !== undefined) throw refuse("CLUSTER_STATE", `shard ${number} is being split`);
   const { add, remove } = move;
   if (add === undefined && remove === undefined) {
     throw refuse("CLUSTER_STATE", `a move of shard ${number} that moves nothing`);
@@ -363,12 +372,6 @@ function requireNode(map: ClusterMap, number: number): MapNode {
   throw refuse("NODE_UNKNOWN", `there is no node ${number}`, { node_id: String(number) });
 }
 
-function requireShard(map: ClusterMap, number: number): MapShard {
-  const shard = map.shards[number];
-  if (shard !== undefined) return shard;
-  throw refuse("CLUSTER_STATE", `there is no shard ${number}`);
-}
-
 function isSameMove(a: ShardMove, b: ShardMove): boolean {
   return a.add === b.add && a.remove === b.remove;
 }
@@ -376,11 +379,6 @@ function isSameMove(a: ShardMove, b: ShardMove): boolean {
 function withNode(map: ClusterMap, node: MapNode): MapChange {
   const nodes = map.nodes.map((one) => (one.number === node.number ? node : one));
   return changed(map, { nodes });
-}
-
-function withShard(map: ClusterMap, shard: MapShard): MapChange {
-  const shards = map.shards.map((one) => (one.shard === shard.shard ? shard : one));
-  return changed(map, { shards });
 }
 
 function setQuota(map: ClusterMap, command: PartOf<MapCommand, "set-quota">): MapChange {

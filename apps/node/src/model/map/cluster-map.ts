@@ -63,15 +63,49 @@ export const moveSchema = record({
 }).transform(({ add, remove }) => ({ add, remove }) as const);
 export type ShardMove = z.output<typeof moveSchema>;
 
+export const MAX_SHARDS = 1024;
+
+/** A token, in 16 hex digits. */
+const token = z.string().regex(/^[0-9a-f]{16}$/);
+
+/** Why the shard count grows: `requested`, `size`, `keys`, `nodes` or `load`. */
+export const splitReason = z.string().min(1).max(32);
+
+/** A split that has begun. The shard's leader carries it out. */
+const splitSchema = record({
+  /** The number of the new shard. */
+  child: count,
+  /** The child's first token. The parent keeps the tokens below it. */
+  start: token,
+  /** The epoch at which the split began. It tells this attempt from a cancelled one. */
+  epoch: count,
+  reason: splitReason,
+});
+export type ShardSplit = z.output<typeof splitSchema>;
+
+/** Where a shard that a split made comes from. */
+const originSchema = record({
+  parent: z.int().min(0),
+  /** The index of the parent's seal, at which the child's log begins. */
+  index: count,
+  /** The revision of that entry. The child's own changes have higher ones. */
+  revision: count,
+  reason: splitReason,
+});
+export type ShardOrigin = z.output<typeof originSchema>;
+
 const shardSchema = record({
   shard: z.int().min(0),
-  /** First token, in 16 hex digits; the range ends where the next shard's begins. */
-  start: z.string().regex(/^[0-9a-f]{16}$/),
+  /** The first token. The range ends at the next higher `start` of any shard; see `shard-layout.ts`. */
+  start: token,
   /** Node numbers; the first one should lead. */
   replicas: z.array(count).min(1),
   /** The members that the group was founded with. */
   founders: z.array(count).min(1),
   move: moveSchema.optional(),
+  split: splitSchema.optional(),
+  /** Absent for the shards that the cluster was founded with. */
+  origin: originSchema.optional(),
 }).transform((shard) => ({ ...shard, move: shard.move }) as const);
 export type MapShard = z.output<typeof shardSchema>;
 
@@ -114,8 +148,12 @@ export const mapSchema = record({
   virtualNodes: count,
   /** Sorted by number. Nodes that have left stay. */
   nodes: z.array(nodeSchema).min(1),
-  /** A shard's number is its index. */
+  /** A shard's number is its index. After a split this is not the order of their tokens. */
   shards: z.array(shardSchema).min(1),
+  /** The balancer splits shards until there are `target`. Absent once there are. */
+  growth: record({ target: count, reason: splitReason }).optional(),
+  /** Whether the balancer sets `growth` by itself. */
+  isAutoSplit: z.boolean().optional(),
   /** Sorted by number. */
   keyspaces: z.array(keyspaceSchema).min(1),
   /** Keyspaces whose keys are still being removed. */
@@ -195,11 +233,24 @@ function assertNodes({ nodes, nextNodeNumber }: ClusterMap): void {
 function assertShards(map: ClusterMap): void {
   const { shards } = map;
   demand(shards[0]?.start === "0".repeat(16), "the first shard begins at token 0");
+  demand(areDistinct(shards.map(({ start }) => start)), "shards begin at different tokens");
+  demand(shards.filter(({ split }) => split).length <= 1, "one shard splits at a time");
   for (const [at, shard] of shards.entries()) {
     const { replicas, founders, move, start } = shard;
     demand(shard.shard === at, `shard ${at} is at its own index`);
-    const before = shards[at - 1]?.start;
-    demand(before === undefined || before < start, `shard ${at} begins after the previous shard`);
+    const before = shards[shard.origin?.parent ?? at - 1];
+    demand(
+      at === 0 || (before !== undefined && before.shard < at && before.start < start),
+      `shard ${at} begins after ${shard.origin ? "its parent" : "the previous shard"}`,
+    );
+    demand(
+      shard.origin !== undefined || before?.origin === undefined,
+      `founding shard ${at} precedes all children`,
+    );
+    demand(
+      shard.split === undefined || (move === undefined && shard.split.child === shards.length),
+      `a split of shard ${at} makes the next shard, and excludes a move`,
+    );
     demand(replicas.length > 0, `shard ${at} has a replica`);
     demand(founders.length > 0, `shard ${at} has founders`);
     const holders = holdersOf(shard);

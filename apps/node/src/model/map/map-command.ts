@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { KvErrorCode } from "../kv/kv-error.js";
-import type { ClusterMap, MapNode, nodeFacts } from "./cluster-map.js";
+import type { ClusterMap, MapNode, MapShard, nodeFacts } from "./cluster-map.js";
 import type { mapCommandSchema } from "./map-schema.js";
 
 export type NodeFacts = Pick<MapNode, keyof typeof nodeFacts>;
@@ -62,4 +62,20 @@ export function done(map: ClusterMap): MapChange {
 
 export function changed(map: ClusterMap, change: Partial<ClusterMap>, number?: number): MapChange {
   return { map: { ...map, ...change, epoch: map.epoch + 1 }, number };
+}
+
+/** Makes nodes refuse the quorum operations that began before this change. */
+export function fenced({ map, number }: MapChange): MapChange {
+  return { map: map.quorumFence === undefined ? map : { ...map, quorumFence: map.epoch }, number };
+}
+
+export function requireShard(map: ClusterMap, number: number): MapShard {
+  const shard = map.shards[number];
+  if (shard !== undefined) return shard;
+  throw refuse("CLUSTER_STATE", `there is no shard ${number}`);
+}
+
+export function withShard(map: ClusterMap, shard: MapShard): MapChange {
+  const shards = map.shards.map((one) => (one.shard === shard.shard ? shard : one));
+  return changed(map, { shards });
 }

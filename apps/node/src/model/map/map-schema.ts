@@ -16,6 +16,7 @@ import {
   quorumLevel,
   quorumSchema,
   quotaSchema,
+  splitReason,
   text,
 } from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
@@ -90,6 +91,21 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("finish-move", { ...ofShard, move: moveSchema, replicas }),
   // The same replicas in another order; the first one should lead.
   command("set-replica-order", { ...ofShard, replicas }),
+  // From feature level 7, as are the next four. A target equal to the shard count ends a growth.
+  command("grow-shards", { target: count, reason: splitReason, ifEpoch: count.optional() }),
+  // Turning it off also ends an automatic growth. `stopsGrowth` ends a requested one too.
+  command("set-auto-split", { isOn: z.boolean(), stopsGrowth: z.boolean().optional() }),
+  command("begin-split", ofShard),
+  // A majority of `founders` has cloned the shard as of its seal. `epoch` is that of the intent.
+  command("finish-split", {
+    shard: ofShard.shard,
+    epoch: count,
+    index: count,
+    revision: count,
+    founders: replicas,
+  }),
+  // Only one of `finish-split` and `cancel-split` succeeds for an intent.
+  command("cancel-split", { shard: ofShard.shard, epoch: count }),
   command("pause-balancer", { isPaused: z.boolean() }),
   // Every node in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),

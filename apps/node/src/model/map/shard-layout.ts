@@ -1,0 +1,114 @@
+/** Which tokens each shard owns, and how shards descend from each other. */
+import { TOKEN_SPACE, type Token, TokenRanges, toToken } from "@titan/ring";
+import type { ClusterMap, MapShard } from "./cluster-map.js";
+
+type Shards = Pick<ClusterMap, "shards">;
+
+/** The tokens from `start` up to, but without, `end`, which is at most 2^64. */
+export interface TokenRange {
+  readonly start: bigint;
+  readonly end: bigint;
+}
+
+export function parseToken(hex: string): Token {
+  return toToken(BigInt(`0x${hex}`));
+}
+
+export function formatToken(token: bigint): string {
+  return token.toString(16).padStart(16, "0");
+}
+
+/** A *position* is a shard's rank in token order. It equals the shard's number until a split. */
+export class ShardLayout {
+  /** The shards' numbers, by position. */
+  readonly order: readonly number[];
+  /** The ranges, by position. */
+  readonly ranges: TokenRanges;
+  /** The number of shards that the cluster was founded with. They are the first ones. */
+  readonly foundingCount: number;
+  readonly #parents: readonly (number | undefined)[];
+  readonly #positions: number[] = [];
+  readonly #children: number[][];
+
+  constructor(shards: readonly MapShard[]) {
+    const sorted = shards.toSorted((a, b) => (a.start < b.start ? -1 : 1));
+    this.order = sorted.map(({ shard }) => shard);
+    this.ranges = new TokenRanges(sorted.map(({ start }) => parseToken(start)));
+    this.#parents = shards.map(({ origin }) => origin?.parent);
+    this.foundingCount = this.#parents.filter((parent) => parent === undefined).length;
+    this.#children = shards.map(() => []);
+    for (const [position, shard] of this.order.entries()) this.#positions[shard] = position;
+    for (const { shard, origin } of shards) if (origin) this.#children[origin.parent]?.push(shard);
+  }
+
+  get count(): number {
+    return this.order.length;
+  }
+
+  shardOf(key: string | Uint8Array): number {
+    return this.order[this.ranges.rangeOf(key)] as number;
+  }
+
+  shardOfToken(token: Token): number {
+    return this.order[this.ranges.rangeOfToken(token)] as number;
+  }
+
+  /** @throws RangeError for a shard that the layout does not have */
+  positionOf(shard: number): number {
+    const position = this.#positions[shard];
+    if (position === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return position;
+  }
+
+  /** @throws RangeError for a shard that the layout does not have */
+  rangeOf(shard: number): TokenRange {
+    const { starts } = this.ranges;
+    const position = this.positionOf(shard);
+    return { start: starts[position] as Token, end: starts[position + 1] ?? TOKEN_SPACE };
+  }
+
+  /** The number of the shard's newest child, or 0. It rises whenever the shard's range narrows. */
+  generationOf(shard: number): number {
+    return this.#children[shard]?.at(-1) ?? 0;
+  }
+
+  /** Oldest first. */
+  childrenOf(shard: number): readonly number[] {
+    return this.#children[shard] ?? [];
+  }
+
+  /** The shards that own what `shard` has given away since it had `generation`, by number. */
+  descendantsOf(shard: number, generation = 0): readonly number[] {
+    const found = this.childrenOf(shard).filter((child) => child > generation);
+    for (const one of found) found.push(...this.childrenOf(one));
+    return found.toSorted((a, b) => a - b);
+  }
+
+  /** The parent first, and a founding shard last. */
+  ancestorsOf(shard: number): readonly number[] {
+    const parent = this.#parents[shard];
+    return parent === undefined ? [] : [parent, ...this.ancestorsOf(parent)];
+  }
+
+  /** The founding shard that once owned this shard's tokens, which may be the shard itself. */
+  foundingAncestorOf(shard: number): number {
+    return this.ancestorsOf(shard).at(-1) ?? shard;
+  }
+}
+
+const layouts = new WeakMap<readonly MapShard[], ShardLayout>();
+
+/** The current layout. It is cached, so calls are cheap. */
+export function layoutOf({ shards }: Shards): ShardLayout {
+  let layout = layouts.get(shards);
+  if (layout === undefined) {
+    layout = new ShardLayout(shards);
+    layouts.set(shards, layout);
+  }
+  return layout;
+}
+
+/** The layout as it was when the cluster had `count` shards. Earlier layouts are not cached. */
+export function layoutAt(map: Shards, count: number): ShardLayout {
+  return count >= map.shards.length ? layoutOf(map) : new ShardLayout(map.shards.slice(0, count));
+}

@@ -1,0 +1,118 @@
+/** The commands that raise the number of shards. */
+
+import { isDeepStrictEqual } from "node:util";
+import { type ClusterMap, MAX_SHARDS, type MapShard } from "./cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./feature-level.js";
+import {
+  changed,
+  done,
+  fenced,
+  type MapChange,
+  type MapCommand,
+  type PartOf,
+  refuse,
+  requireShard,
+  withShard,
+} from "./map-command.js";
+import { formatToken, layoutOf } from "./shard-layout.js";
+
+/** The reason of a growth that an operator asked for. */
+export const REQUESTED = "requested";
+
+/** The shard that is being split, if any. */
+export function splittingShard({ shards }: Pick<ClusterMap, "shards">): MapShard | undefined {
+  return shards.find(({ split }) => split !== undefined);
+}
+
+export function growShards(
+  map: ClusterMap,
+  { target, reason }: PartOf<MapCommand, "grow-shards">,
+): MapChange {
+  checkTarget(map, target);
+  const growth = target > map.shards.length ? { target, reason } : undefined;
+  return isDeepStrictEqual(growth, map.growth) ? done(map) : withGrowth(changed(map, {}), growth);
+}
+
+export function checkTarget({ shards }: ClusterMap, target: number): void {
+  if (target < shards.length) {
+    const message = `count: the cluster has ${shards.length} shards, and shards cannot be merged: for ${target}, restore a backup into a new cluster`;
+    throw refuse("FIELD_INVALID", message, { field: "count" });
+  }
+  if (target > MAX_SHARDS) {
+    const message = `count: a cluster has at most ${MAX_SHARDS} shards, not ${target}`;
+    throw refuse("FIELD_INVALID", message, { field: "count" });
+  }
+}
+
+export function setAutoSplit(
+  map: ClusterMap,
+  { isOn, stopsGrowth }: PartOf<MapCommand, "set-auto-split">,
+): MapChange {
+  const keepsGrowth = stopsGrowth !== true && (isOn || map.growth?.reason === REQUESTED);
+  const growth = keepsGrowth ? map.growth : undefined;
+  if (isOn === (map.isAutoSplit === true) && growth === map.growth) return done(map);
+  return withGrowth(changed(map, { isAutoSplit: isOn }), growth);
+}
+
+export function beginSplit(map: ClusterMap, number: number): MapChange {
+  const shard = requireShard(map, number);
+  if (shard.split !== undefined) return done(map);
+  const obstacle = obstacleTo(map, shard);
+  if (obstacle !== undefined) throw refuse("CLUSTER_STATE", obstacle);
+  const { start, end } = layoutOf(map).rangeOf(number);
+  const split = {
+    child: map.shards.length,
+    start: formatToken((start + end) / 2n),
+    epoch: map.epoch + 1,
+    reason: map.growth?.reason ?? REQUESTED,
+  };
+  return withShard(map, { ...shard, split });
+}
+
+function obstacleTo(map: ClusterMap, { shard, move }: MapShard): string | undefined {
+  if (featureLevelOf(map) < FEATURE_LEVELS.corrections) return "not all nodes can split shards";
+  if (map.shards.length >= MAX_SHARDS) return `there are ${MAX_SHARDS} shards already`;
+  if (move !== undefined) return `shard ${shard} is being moved`;
+  const { start, end } = layoutOf(map).rangeOf(shard);
+  if (end - start < 2n) return `shard ${shard} has only one token`;
+  const other = splittingShard(map);
+  return other && `shard ${other.shard} is being split`;
+}
+
+export function finishSplit(
+  map: ClusterMap,
+  { shard: number, epoch, index, revision, founders }: PartOf<MapCommand, "finish-split">,
+): MapChange {
+  const { split, ...parent } = requireShard(map, number);
+  if (split?.epoch !== epoch) {
+    if (map.shards.some(({ origin }) => origin?.parent === number && origin.index === index)) {
+      return done(map);
+    }
+    throw refuse("CLUSTER_STATE", `no such split of shard ${number} is under way`);
+  }
+  const child: MapShard = {
+    shard: split.child,
+    start: split.start,
+    replicas: parent.replicas,
+    founders,
+    move: undefined,
+    origin: { parent: number, index, revision, reason: split.reason },
+  };
+  const shards = [...map.shards.with(number, parent), child];
+  const isReached = shards.length >= (map.growth?.target ?? 0);
+  return fenced(withGrowth(changed(map, { shards }), isReached ? undefined : map.growth));
+}
+
+/** Succeeds without a change if the intent is gone: the resulting map tells how it ended. */
+export function cancelSplit(
+  map: ClusterMap,
+  { shard: number, epoch }: PartOf<MapCommand, "cancel-split">,
+): MapChange {
+  const { split, ...shard } = requireShard(map, number);
+  return split?.epoch === epoch ? withShard(map, shard) : done(map);
+}
+
+function withGrowth({ map, number }: MapChange, growth: ClusterMap["growth"]): MapChange {
+  const { growth: _, ...rest } = map;
+  return { map: growth === undefined ? rest : { ...rest, growth }, number };
+}
