@@ -29,6 +29,25 @@ const PATIENT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 
 describe.each(Object.entries(STORES))("in the %s", (_, open) => {
+  test("putMany takes a Map, pairs and other iterables", async () => {
+    const db = (await open())();
+    await db.putMany(new Map([["a", 1]]));
+    await db.putMany(Object.entries({ b: [2, 3] }), { ttlMs: 600_000 });
+    await db.putMany(new Set([{ key: "c", value: 4 }, ["d", 5] as const]).values());
+    expect(await db.getMany(["a", "b", "c", "d"])).toEqual([1, [2, 3], 4, 5]);
+  });
+
+  test.each([
+    [{ a: 1 }, "Object.entries(object)"],
+    ["ab", "expected an array"],
+    [[["a", 1], ["b"]], "its length is 1"],
+    [[["a", 1, 1000]], "pass { key, value, ttlMs }"],
+  ])("putMany refuses %j and writes nothing", async (entries, message) => {
+    const db = (await open())();
+    await expect(db.putMany(entries as never)).rejects.toThrow(message);
+    expect(await db.get("a")).toBeUndefined();
+  });
+
   test.each([
     ["zod", z.object({ age: z.number() })],
     ["valibot", v.object({ age: v.number() })],

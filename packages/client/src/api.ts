@@ -92,10 +92,11 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): Promise<(V | undefined)[]>;
 
   /**
-   * Stores each value separately, in any order and on any shards, within one deadline. After a
-   * failure some may have been written; {@link TitanClient.batch} writes all or nothing.
+   * Stores entries, `[key, value]` pairs or a `Map`: each value separately, in any order and on any
+   * shards, within one deadline. After a failure some may have been written;
+   * {@link TitanClient.batch} writes all or nothing.
    */
-  putMany(entries: readonly PutEntry<W>[], options?: PutOptions): Promise<void>;
+  putMany(entries: Iterable<PutEntry<W> | readonly [Key, W]>, options?: PutOptions): Promise<void>;
 
   /** Removes `key`. @returns whether there was a value to remove */
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;

@@ -3,6 +3,7 @@
 import {
   type ActiveTransactionCallback,
   type Change,
+  listEntries,
   type RawEntry,
   type ResolvedCodec,
   resolveValues,
@@ -186,7 +187,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return forMany(this.shared.caller, keys, get, options);
   }
 
-  async putMany(entries: readonly api.PutEntry<V>[], options: api.PutOptions = {}): Promise<void> {
+  async putMany(
+    entries: Iterable<api.PutEntry<V> | readonly [Key, V]>,
+    options: api.PutOptions = {},
+  ): Promise<void> {
     checkOptions(options, PUT_OPTIONS, "putMany()");
     const { caller } = this.shared;
     const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
@@ -198,7 +202,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     };
     const write = (request: PutRequest, one: api.PutOptions) =>
       caller.call("put", request, one, nature);
-    await writeMany(caller, entries, { prepare, write }, options);
+    await writeMany(
+      caller,
+      listEntries<api.PutEntry<V>, Key, V>(entries),
+      { prepare, write },
+      options,
+    );
   }
 
   async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {

@@ -25,6 +25,7 @@ export {
   type TxnStepResult,
   toCondition,
 } from "./kv-messages.js";
+export { listEntries } from "./put-entries.js";
 export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export { SpanTree } from "./span-tree.js";
 export type { StandardSchema } from "./standard-schema.js";

@@ -3,6 +3,7 @@ import {
   type Change,
   type ConditionContext,
   KeyTurns,
+  listEntries,
   type TransactionCoding,
   type TransactionRunner,
   takeDecodable,
@@ -73,17 +74,23 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;
 
   /**
-   * Stores all entries as one batch. The call's expiry applies to entries without their own.
+   * Stores entries, `[key, value]` pairs or a `Map` as one batch. The call's expiry applies to
+   * entries without their own.
    * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`
    */
-  async putMany(entries: readonly PutEntry<W>[], options: PutOptions = {}): Promise<void> {
+  async putMany(
+    entries: Iterable<PutEntry<W> | readonly [Key, W]>,
+    options: PutOptions = {},
+  ): Promise<void> {
     checkOptions(options, PUT_OPTIONS, "putMany()");
-    const puts = entries.map((entry): WriteOperation<W> => {
-      checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
-      const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
-      const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
-      return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
-    });
+    const puts = listEntries<PutEntry<W>, Key, W>(entries).map(
+      (entry: PutEntry<W>): WriteOperation<W> => {
+        checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
+        const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
+        const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
+        return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
+      },
+    );
     await this.batch(puts, { sync: options.sync });
   }
 
