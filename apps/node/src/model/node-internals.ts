@@ -17,5 +17,21 @@ export function allowPartialTrustChain(server: Server): void {
 
 /** Whether the system's send buffer is full. HTTP/2 writes past the socket's `writableLength`. */
 export function hasQueuedWrites(socket: Socket): boolean {
-  return ((socket as { _handle?: { writeQueueSize?: number } })._handle?.writeQueueSize ?? 0) > 0;
+  return queuedBytes(socket) > 0;
+}
+
+/** How much the system has taken. `bytesWritten` counts a large write at once, however slow. */
+export function deliveredBytes(socket: Socket): number {
+  // Only the TCP socket beneath TLS has a queue.
+  const tcp = (socket as { _parent?: Socket | null })._parent ?? socket;
+  return (handleOf(tcp)?.bytesWritten ?? 0) - queuedBytes(tcp);
+}
+
+function queuedBytes(socket: Socket): number {
+  return handleOf(socket)?.writeQueueSize ?? 0;
+}
+
+function handleOf(socket: Socket) {
+  return (socket as { _handle?: { writeQueueSize?: number; bytesWritten?: number } | null })
+    ._handle;
 }

@@ -32,6 +32,7 @@ import { HealthState } from "../services/grpc/health-service.js";
 import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
 import { SERVED_NAMES } from "../services/grpc/reflection-service.js";
 import { createWatchService } from "../services/grpc/watch-service.js";
+import type { ApiPort } from "../services/http/api-port.js";
 import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
 import type { NodeIdentity } from "../services/join/node-identity.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
@@ -87,6 +88,7 @@ export class GrpcFrontEnd {
   /** Is told of each Hello before it is answered. */
   onHello: ((request: HelloRequest) => void) | undefined;
   webConsole: WebConsole | undefined;
+  api: ApiPort | undefined;
   readonly #settings: PlacedSettings;
   readonly #deps: GrpcFrontEndDeps;
   readonly #budgets: CallBudgets;
@@ -95,7 +97,7 @@ export class GrpcFrontEnd {
   readonly #stopping = sharedController();
   readonly #startedMs: number;
   readonly #recent: Record<"read" | "write", RecentCalls>;
-  #listening: { server: GrpcServer; self: Self; handlers: ContractHandlers } | undefined;
+  #listening: { server: GrpcServer; self: Self; path: CallPath } | undefined;
   #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
   #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
 
@@ -139,25 +141,42 @@ export class GrpcFrontEnd {
       extra,
     });
     const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
-    this.#listening = { server, self, handlers };
+    this.#listening = { server, self, path };
   }
 
   /** Does nothing without `--console-addr`. @throws NodeError */
   async openConsole(): Promise<void> {
     const settings = this.#settings;
     if (settings.consoleAddr === undefined) return;
-    const { self, handlers } = started(this.#listening);
+    const { self, path } = started(this.#listening);
     const { WebConsole } = await import("../services/console/web-console.js");
     this.webConsole = await WebConsole.open(settings.consoleAddr, {
       ...this.#deps,
       settings,
-      handlers,
+      handlers: path.handlers,
       clock: this.#deps.ports.clock,
       nodeId: self.id,
       grpcAddr: self.grpcAddr,
       cluster: () => started(this.#open),
       status: () => this.status(),
     });
+  }
+
+  /** Does nothing without `--api-addr`. @throws NodeError `NODE_ADDRESS` */
+  async openApi(): Promise<void> {
+    const { apiAddr } = this.#settings;
+    if (apiAddr === undefined) return;
+    const { self, path } = started(this.#listening);
+    const { openApi } = await import("./open-api.js");
+    const { tls, logger } = this.#deps;
+    const parts = { tls, logger, uploads: this.#budgets.uploads, health: this.health };
+    this.api = await openApi(apiAddr, path, { ...parts, grpcAddr: self.grpcAddr });
+  }
+
+  /** Closes the ports for clients. @returns whether all calls ended within `timeoutMs` */
+  async close(timeoutMs: number): Promise<boolean> {
+    const results = await Promise.all([this.server.close(timeoutMs), this.api?.close(timeoutMs)]);
+    return !results.includes(false);
   }
 
   /** Serves the calls of peers. It must be called once, before their transport starts. */
@@ -208,7 +227,7 @@ export class GrpcFrontEnd {
 
   open(cluster: Cluster): void {
     const { access, raftPort } = this.#deps;
-    const listeners = [this.server, raftPort, this.webConsole];
+    const listeners = [this.server, raftPort, this.webConsole, this.api];
     const addresses = listeners.flatMap((listener) => listener?.address ?? []);
     access.open(cluster, addresses);
     this.#admission.quotas = cluster.quotas;

@@ -175,7 +175,8 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
   const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
   await front.listen();
-  opened.push(() => front.server.close(0));
+  opened.push(() => front.close(0));
+  await front.openApi();
   await front.openConsole();
   opened.push(async () => front.webConsole?.close());
   const { self } = front;

@@ -52,6 +52,8 @@ export class RunningNode {
   readonly httpAddress: string | undefined;
   /** `HOST:PORT` of the web console; undefined without `consoleAddr`. */
   readonly consoleAddress: string | undefined;
+  /** `HOST:PORT` of the HTTP API; undefined without `apiAddr`. */
+  readonly apiAddress: string | undefined;
   readonly nodeId: string;
   /**
    * Resolves when the disk has failed, or with `NODE_CLUSTER_REFUSED` when the data directory turns
@@ -71,6 +73,7 @@ export class RunningNode {
     this.raftAddress = parts.raftPort.address;
     this.httpAddress = parts.monitoring?.httpAddress;
     this.consoleAddress = front.webConsole?.address;
+    this.apiAddress = front.api?.address;
     this.nodeId = front.self.id;
     this.storeFailed = failure.happened;
     this.left = parts.left;
@@ -103,7 +106,7 @@ export class RunningNode {
     front.health.close();
     // A crash ignores whatever the disk or the peers refuse.
     const ignore = (): undefined => undefined;
-    await Promise.all([front.server.close(0).catch(ignore), cluster.close().catch(ignore)]);
+    await Promise.all([front.close(0).catch(ignore), cluster.close().catch(ignore)]);
     await closeLog().catch(ignore);
   }
 
@@ -118,7 +121,7 @@ export class RunningNode {
     const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
     await cluster.resign(Math.min(resignMs, shutdownTimeout));
     front.stop();
-    const isDrained = await front.server.close(Math.max(0, cutMs - clock.monotonicMs()));
+    const isDrained = await front.close(Math.max(0, cutMs - clock.monotonicMs()));
     if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "requests in flight were aborted");
     await front.router.recovery.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
     await cluster.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));

@@ -9,6 +9,12 @@ const url = z
   .string()
   .refine((text) => /^https?:\/\/[^*]+$/i.test(text) && URL.canParse(text), PROBLEM);
 
+export function urlList() {
+  return z
+    .union([z.array(z.string()), z.string().transform(splitList)], PROBLEM)
+    .pipe(z.array(url));
+}
+
 export const CONSOLE_SETTINGS = {
   consoleAddr: setting(
     hostPort().optional(),
@@ -16,10 +22,7 @@ export const CONSOLE_SETTINGS = {
     "Address to serve the web console on, with the same TLS and access rules as gRPC. If unset, there is no console.",
   ),
   consoleOrigins: setting(
-    z
-      .union([z.array(z.string()), z.string().transform(splitList)], PROBLEM)
-      .pipe(z.array(url))
-      .optional(),
+    urlList().optional(),
     "URL,...",
     "URLs at which browsers reach the console, such as that of a proxy. IP addresses, localhost and the node's advertised name are always allowed.",
   ),

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
+import { API_SETTINGS } from "./api-settings.js";
 import { CONSOLE_SETTINGS } from "./console-settings.js";
 import { nextPort, overlap } from "./host-port.js";
 import { MEMORY_SETTINGS } from "./memory-settings.js";
@@ -307,6 +308,7 @@ const MONITORING_SETTINGS = {
     "HOST:PORT",
     "Address to serve /metrics, /livez, /readyz and /rolloutz on. If unset, no HTTP port is opened.",
   ),
+  ...API_SETTINGS,
   ...CONSOLE_SETTINGS,
   slowCallThreshold: setting(
     duration(0, 3_600_000).optional(),
@@ -443,6 +445,7 @@ function portConflict(settings: Settings): string | undefined {
       : ["--raft-addr", raftAddr],
     ["--http-addr", httpAddr],
     ["--console-addr", consoleAddr],
+    ["--api-addr", settings.apiAddr],
   ] as const;
   for (const [at, [flag, address]] of listeners.entries()) {
     if (address === undefined) continue;

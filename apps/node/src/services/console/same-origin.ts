@@ -30,15 +30,26 @@ export class SameOrigin {
 
   refusalOf({ host = "", origin }: IncomingHttpHeaders): string | undefined {
     const advice = "if the console is meant to be used there, add its URL to --console-origins";
-    const match = HOST.exec(host);
-    const name = (match?.[1] ?? match?.[2] ?? "").toLowerCase();
-    // DNS rebinding needs a name, so any IP address is safe.
-    if (isIP(name) === 0 && !this.#names.has(name)) {
+    if (!this.allowsName(nameInHost(host))) {
       return `the host ${JSON.stringify(host)} is not allowed: ${advice}`;
     }
-    if (origin === undefined || this.#origins.has(origin)) return undefined;
-    // The scheme may differ from that of the connection, if a proxy terminates TLS.
-    if (origin === `http://${host}` || origin === `https://${host}`) return undefined;
+    if (origin === undefined || this.allowsOrigin(origin, host)) return undefined;
     return `the origin ${JSON.stringify(origin)} is not allowed: ${advice}`;
   }
+
+  /** DNS rebinding needs a name, so any IP address is safe. */
+  allowsName(name: string): boolean {
+    return isIP(name) !== 0 || this.#names.has(name);
+  }
+
+  /** The scheme may differ from that of the connection, if a proxy terminates TLS. */
+  allowsOrigin(origin: string, host: string): boolean {
+    return this.#origins.has(origin) || origin === `http://${host}` || origin === `https://${host}`;
+  }
+}
+
+/** The name or address in a Host header, in lower case; empty if the header is malformed. */
+export function nameInHost(host: string): string {
+  const match = HOST.exec(host);
+  return (match?.[1] ?? match?.[2] ?? "").toLowerCase();
 }

@@ -1,119 +1,34 @@
-/**
- * Keeps the memory of answers reserved until the client has read them, and lets the budget cut off
- * a client that does not.
- */
+/** The unread answers of an HTTP/2 stream. */
+
 import { constants, type ServerHttp2Stream } from "node:http2";
-import type { Reservation, Stallable } from "../../model/memory-budget.js";
 import { hasQueuedWrites } from "../../model/node-internals.js";
-import type { StreamOutlet } from "../rpc/calls.js";
+import { AnswerOutlet, MOVING_BYTES } from "../rpc/answer-outlet.js";
 
-/** How many checks of the budget, at four per second, a message may stay unread. */
-const PATIENCE = { silent: 8, stream: 16, unary: 80 };
-/** A connection that sends less between two checks carries only pings and small answers. */
-const MOVING_BYTES = 16 * 1024;
-
-export class Outlet implements StreamOutlet, Stallable {
-  owner = "";
-  isSlow = false;
+export class Outlet extends AnswerOutlet {
   readonly #stream: ServerHttp2Stream;
-  #memory: Reservation | undefined;
-  /** How long a message may take on a connection that is busy with others. */
-  #patience = PATIENCE.unary;
-  #checks = 0;
-  #silentChecks = 0;
-  /** The checks at which the connection could have carried more. */
-  #ignoredChecks = 0;
-  #writtenBytes = 0;
-  #evictedAt: number | undefined;
-  /** The sizes of a stream's messages that are not written yet, the oldest first. */
-  readonly #unsent: number[] = [];
-  #unsentBytes = 0;
-  #unsentMemory: Reservation | undefined;
-  #onSent: (() => void) | undefined;
 
   constructor(stream: ServerHttp2Stream) {
+    super(stream);
     this.#stream = stream;
   }
 
-  get unsentBytes(): number {
-    return this.#unsentBytes;
-  }
-
-  holdUntilClosed(memory: Reservation): void {
-    if (this.#attach(memory)) memory.budget.supervise(this);
-  }
-
-  beginStream(memory: Reservation): void {
-    this.#patience = PATIENCE.stream;
-    if (this.#attach(memory)) this.#unsentMemory = memory.part();
-  }
-
-  sending(bytes: number): void {
-    if (this.#unsentMemory === undefined) return;
-    if (this.#unsent.push(bytes) === 1) this.#unsentMemory.budget.supervise(this);
-    this.#unsentBytes += bytes;
-    this.#unsentMemory.resize(this.#unsentBytes);
-  }
-
-  sent(): void {
-    this.#unsentBytes -= this.#unsent.shift() ?? 0;
-    this.#checks = 0;
-    this.#silentChecks = 0;
-    this.#ignoredChecks = 0;
-    this.#unsentMemory?.resize(this.#unsentBytes);
-    if (this.#unsent.length === 0) this.#memory?.budget.forget(this);
-    this.#onSent?.();
-  }
-
-  async drained(bytes: number): Promise<void> {
-    while (this.#unsentBytes > bytes) {
-      await new Promise<void>((resolve) => {
-        this.#onSent = resolve;
-      });
-    }
-  }
-
-  isStalled(): boolean {
+  protected writtenBytes(): number {
     const { session } = this.#stream;
-    const written = session?.destroyed === false ? (session.socket.bytesWritten ?? 0) : 0;
-    const isMoving = written - this.#writtenBytes >= MOVING_BYTES;
-    if (isMoving) this.#writtenBytes = written;
-    this.#silentChecks = isMoving ? 0 : this.#silentChecks + 1;
-    this.#checks += 1;
-    if (!isSaturated(session)) this.#ignoredChecks += 1;
-    const isSilent = this.#silentChecks >= PATIENCE.silent;
-    this.isSlow = !isSilent && 2 * this.#ignoredChecks < this.#checks;
-    return (isSilent || this.#checks >= this.#patience) && (this.#memory?.bytes ?? 0) > 0;
+    return session?.destroyed === false ? (session.socket.bytesWritten ?? 0) : 0;
+  }
+
+  /** A client that has paused one stream leaves the connection's window open and its socket empty. */
+  protected isSaturated(): boolean {
+    const { session } = this.#stream;
+    if (session?.destroyed !== false) return false;
+    const { remoteWindowSize = Infinity } = session.state;
+    return remoteWindowSize < MOVING_BYTES || hasQueuedWrites(session.socket);
   }
 
   /** A status would queue behind the unread data. The SDK retries or resumes after a reset. */
-  evict(): void {
-    this.#evictedAt ??= this.#checks;
+  protected cutOff(isOverdue: boolean): void {
     // A connection whose socket is full cannot even take the reset.
-    if (this.#checks - this.#evictedAt >= PATIENCE.silent / 2) this.#stream.session?.destroy();
+    if (isOverdue) this.#stream.session?.destroy();
     else this.#stream.close(constants.NGHTTP2_CANCEL);
   }
-
-  /** @returns false if the stream has closed already */
-  #attach(memory: Reservation): boolean {
-    this.#memory = memory;
-    this.owner = memory.owner;
-    const end = (): void => {
-      memory.budget.forget(this);
-      memory.release();
-      this.#unsentMemory = undefined;
-      this.#unsentBytes = 0;
-      this.#onSent?.();
-    };
-    if (this.#stream.destroyed) end();
-    else this.#stream.once("close", end);
-    return !this.#stream.destroyed;
-  }
-}
-
-/** A client that has paused one stream leaves the connection's window open and its socket empty. */
-function isSaturated(session: ServerHttp2Stream["session"]): boolean {
-  if (session?.destroyed !== false) return false;
-  const { remoteWindowSize = Infinity } = session.state;
-  return remoteWindowSize < MOVING_BYTES || hasQueuedWrites(session.socket);
 }

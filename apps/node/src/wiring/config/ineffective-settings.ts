@@ -22,6 +22,8 @@ export function ineffectiveSettings(settings: Settings): string[] {
   const rules: readonly Rule[] = [
     ["syncInterval", sync !== "interval", `with --sync ${sync}; it requires --sync interval`],
     ["consoleOrigins", settings.consoleAddr === undefined, "without --console-addr"],
+    ["apiHosts", settings.apiAddr === undefined, "without --api-addr"],
+    ["apiOrigins", settings.apiAddr === undefined, "without --api-addr"],
     ["maxKeyMemory", settings.index === "disk", "with --index disk; use --max-memory"],
     ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [

@@ -61,7 +61,13 @@ interface ModeInput {
 }
 
 const MAX_LIST_ENTRIES = 1_000;
-const LISTENERS: readonly SettingName[] = ["grpcAddr", "raftAddr", "httpAddr", "consoleAddr"];
+const LISTENERS: readonly SettingName[] = [
+  "grpcAddr",
+  "raftAddr",
+  "httpAddr",
+  "consoleAddr",
+  "apiAddr",
+];
 
 /** An input that reads the files of this machine. */
 export function configInput(args: readonly string[], environment: Environment): ConfigInput {

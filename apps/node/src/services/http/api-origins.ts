@@ -1,0 +1,72 @@
+/** Keeps web sites from using the API through a visitor's browser, unless CORS allows them. */
+
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import type { Settings } from "../../model/settings/settings.js";
+import { nameInHost, SameOrigin } from "../console/same-origin.js";
+import type { ApiConnection } from "./api-connection.js";
+import type { Exchange, HeaderList } from "./exchange.js";
+
+const METHODS = "GET, HEAD, PUT, DELETE, POST";
+/** The longest that Chromium accepts. */
+const PREFLIGHT_SECONDS = "7200";
+
+export class ApiOrigins {
+  readonly #sameOrigin: SameOrigin;
+  /** The ends of the names that begin with a wildcard. */
+  readonly #suffixes: readonly string[];
+
+  /** @param names the node's own host names */
+  constructor(names: readonly string[], { apiHosts = [], apiOrigins = [] }: Settings) {
+    const wildcards = apiHosts.filter((name) => name.startsWith("*"));
+    this.#sameOrigin = new SameOrigin([...names, ...apiHosts], apiOrigins);
+    this.#suffixes = wildcards.map((name) => name.slice(1).toLowerCase());
+  }
+
+  /** Gives an allowed request from a page its CORS headers. @returns why it is refused */
+  judge(exchange: Exchange, connection: ApiConnection): string | undefined {
+    // Browsers always send a host. Health checks over HTTP/1.0 do not.
+    const { host = "localhost", origin } = exchange.request.headers;
+    if (host !== connection.allowedHost) {
+      if (!this.#allowsName(nameInHost(host).replace(/\.$/, ""), connection.socket)) {
+        return `the host ${quote(host)} is not allowed: if it names this server, add it to --api-hosts`;
+      }
+      connection.allowedHost = host;
+    }
+    if (origin === undefined) return undefined;
+    if (!this.#sameOrigin.allowsOrigin(origin, host)) {
+      return `the origin ${quote(origin)} is not allowed: if its pages may use the API, add it to --api-origins`;
+    }
+    exchange.corsHeaders = [
+      ...["access-control-allow-origin", origin],
+      ...["access-control-expose-headers", "*"],
+      ...["vary", "origin"],
+    ];
+    return undefined;
+  }
+
+  #allowsName(name: string, socket: Socket): boolean {
+    if (name === "") return false;
+    if (this.#sameOrigin.allowsName(name)) return true;
+    if (this.#suffixes.some((suffix) => name.endsWith(suffix))) return true;
+    const own = socket instanceof TLSSocket ? socket.getX509Certificate() : undefined;
+    return own?.checkHost(name) !== undefined;
+  }
+}
+
+/** The answer to a preflight request from an allowed origin; undefined for any other request. */
+export function preflightHeaders({ request, corsHeaders }: Exchange): HeaderList | undefined {
+  const { method, headers } = request;
+  if (method !== "OPTIONS" || corsHeaders === undefined) return undefined;
+  if (headers["access-control-request-method"] === undefined) return undefined;
+  return [
+    ...["access-control-allow-methods", METHODS],
+    // The wildcard does not include this header.
+    ...["access-control-allow-headers", "*, authorization"],
+    ...["access-control-max-age", PREFLIGHT_SECONDS],
+  ];
+}
+
+function quote(text: string): string {
+  return JSON.stringify(text.slice(0, 256));
+}

@@ -1,0 +1,163 @@
+/**
+ * Reads request bodies within the memory for uploads, which gRPC uses too. A large body reserves
+ * its size before it is read. Until then it stays in the socket, or with `Expect: 100-continue` at
+ * the client.
+ */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import {
+  type MemoryBudget,
+  noMemory,
+  Reservation,
+  SMALL_BYTES,
+  type Stallable,
+} from "../../model/memory-budget.js";
+import { HttpError } from "./http-failure.js";
+
+/** In checks of the budget, at four per second. They apply only while others wait for memory. */
+const SILENT_CHECKS = 4;
+const INCOMPLETE_CHECKS = 40;
+/** An upload that has sent less than this counts as silent. */
+const PROGRESS_BYTES = 8 * 1024;
+const EMPTY = Buffer.alloc(0);
+
+export interface BodyLimit {
+  readonly bytes: number;
+  /** @param actualBytes as announced, or as received so far */
+  exceeded(actualBytes: number): Error;
+}
+
+interface BodySource {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly peer: string;
+  readonly signal: AbortSignal;
+  readonly expectsContinue: boolean;
+}
+
+export class RequestBody implements Stallable {
+  readonly owner: string;
+  readonly #source: BodySource;
+  readonly #budget: MemoryBudget;
+  readonly #waitMs: number;
+  #limit: BodyLimit | undefined;
+  /** The announced size, or for a chunked body the limit. */
+  #mostBytes = 0;
+  #buffer: Buffer = EMPTY;
+  #size = 0;
+  #memory: Reservation | undefined;
+  #reject: ((error: unknown) => void) | undefined;
+  #checks = 0;
+  #progress = { checks: 0, size: 0 };
+
+  constructor(source: BodySource, budget: MemoryBudget, waitMs: number) {
+    this.owner = source.peer;
+    this.#source = source;
+    this.#budget = budget;
+    this.#waitMs = waitMs;
+  }
+
+  /** Whether the server, and not the client, is holding the body up. */
+  get isWaiting(): boolean {
+    return this.#reject !== undefined && this.#source.request.isPaused();
+  }
+
+  read(limit: BodyLimit): Promise<Buffer> {
+    const { request } = this.#source;
+    const announced = request.headers["content-length"];
+    this.#limit = limit;
+    this.#mostBytes = announced === undefined ? limit.bytes : Number(announced);
+    if (this.#mostBytes > limit.bytes) return Promise.reject(limit.exceeded(this.#mostBytes));
+    return new Promise((resolve, reject) => {
+      this.#reject = reject;
+      request.on("data", (chunk: Buffer) => this.#add(chunk));
+      request.on("end", () => {
+        const whole = this.#buffer;
+        if (this.#stop())
+          resolve(whole.length > this.#size ? whole.subarray(0, this.#size) : whole);
+      });
+      if (announced !== undefined && this.#mostBytes > SMALL_BYTES) this.#reserve(true);
+      else this.#invite();
+    });
+  }
+
+  /** The memory stays reserved while the request is served, so a burst waits at its clients. */
+  release(): void {
+    if (this.#reject !== undefined) this.timeOut();
+    this.#memory?.release();
+  }
+
+  timeOut(): void {
+    const message = "the body arrived too slowly; the request was not applied";
+    this.#fail(new HttpError("REQUEST_TIMED_OUT", message));
+  }
+
+  isStalled(): boolean {
+    this.#checks += 1;
+    if (this.#size - this.#progress.size >= PROGRESS_BYTES) {
+      this.#progress = { checks: this.#checks, size: this.#size };
+    }
+    const isSilent = this.#checks - this.#progress.checks >= SILENT_CHECKS;
+    return isSilent || this.#checks >= INCOMPLETE_CHECKS;
+  }
+
+  evict(): void {
+    this.#fail(noMemory());
+  }
+
+  #invite(): void {
+    if (this.#source.expectsContinue) this.#source.response.writeContinue();
+  }
+
+  #reserve(isAtStart: boolean): void {
+    const { request, signal } = this.#source;
+    const begin = (): void => {
+      if (this.#reject === undefined) return;
+      this.#budget.supervise(this);
+      if (isAtStart) this.#invite();
+      request.resume();
+    };
+    this.#memory = new Reservation(this.#budget, this.owner);
+    const turn = this.#memory.reserve(this.#mostBytes, { timeoutMs: this.#waitMs, signal });
+    if (turn === undefined) return begin();
+    request.pause();
+    turn.then(begin, () => this.evict());
+  }
+
+  /** Chunks are copied, since each one costs far more than its bytes if it is small. */
+  #add(chunk: Buffer): void {
+    if (this.#reject === undefined) return;
+    const size = this.#size + chunk.length;
+    if (size > this.#mostBytes) return this.#fail(this.#limit?.exceeded(size));
+    if (this.#size === 0) this.#buffer = chunk;
+    else {
+      if (size > this.#buffer.length) {
+        const larger = Buffer.allocUnsafe(Math.min(this.#mostBytes, 4 * size));
+        this.#buffer.copy(larger, 0, 0, this.#size);
+        this.#buffer = larger;
+      }
+      chunk.copy(this.#buffer, this.#size);
+    }
+    this.#size = size;
+    if (size > SMALL_BYTES && this.#memory === undefined) this.#reserve(false);
+  }
+
+  /** The rest is read and dropped, because many clients see no answer before they have sent all. */
+  #fail(error: unknown): void {
+    const reject = this.#reject;
+    if (!this.#stop()) return;
+    this.#memory?.release();
+    this.#source.request.resume();
+    reject?.(error);
+  }
+
+  /** @returns false if it had stopped already */
+  #stop(): boolean {
+    if (this.#reject === undefined) return false;
+    this.#reject = undefined;
+    this.#buffer = EMPTY;
+    if (this.#memory !== undefined) this.#budget.forget(this);
+    this.#memory?.resize(this.#size);
+    return true;
+  }
+}

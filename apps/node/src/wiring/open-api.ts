@@ -1,0 +1,37 @@
+/** The port at `--api-addr` and its protocols. This module is loaded only with that flag. */
+
+import type { Logger } from "../model/logger.js";
+import type { MemoryBudget } from "../model/memory-budget.js";
+import { hostOf } from "../model/settings/host-port.js";
+import type { HealthState } from "../services/grpc/health-service.js";
+import { ApiPort, type ApiProtocol } from "../services/http/api-port.js";
+import type { NodeTls } from "../services/tls/node-tls.js";
+import type { CallPath } from "./node-extension.js";
+
+interface ApiParts {
+  readonly tls: NodeTls | undefined;
+  readonly logger: Logger;
+  readonly uploads: MemoryBudget;
+  readonly health: HealthState;
+  /** The advertised address, whose host name the API answers to. */
+  readonly grpcAddr: string;
+}
+
+/** @throws NodeError `NODE_ADDRESS` */
+export async function openApi(address: string, path: CallPath, parts: ApiParts): Promise<ApiPort> {
+  const { settings, handlers, calls, ports } = path;
+  // The first one that accepts a request serves it.
+  const protocols: ApiProtocol[] = [];
+  const port = new ApiPort(protocols, {
+    ...parts,
+    settings,
+    handlers,
+    clock: ports.clock,
+    describe: (error) => calls.describe(error),
+    names: [address, parts.grpcAddr].map(hostOf),
+  });
+  await port.listen(address);
+  const url = `${parts.tls === undefined ? "http" : "https"}://${port.address}`;
+  parts.logger.info({ api: url }, "the HTTP API is open");
+  return port;
+}
