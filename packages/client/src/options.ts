@@ -96,6 +96,11 @@ export interface ResolvedOptions extends Readonly<Record<Limit, number> & Record
   };
   readonly interceptors: readonly Interceptor[];
   readonly logger: Logger;
+  /**
+   * Set where the runtime may drop a call without running its timers or `finally` blocks, as Workers
+   * do when a request ends. No call may then wait for another, or for a slot that another holds.
+   */
+  readonly isolatesCalls?: boolean;
 }
 
 /** A Node timer that is set for longer than this fires at once. */

@@ -52,8 +52,16 @@ export interface Connection {
   ): Promise<UnaryCalls[M][1]>;
   /** Flow-controlled: reads at most a few pages ahead. Ending the iteration cancels the call. */
   scan(request: ScanRequest, signal: AbortSignal): AsyncIterable<ScanResponse>;
-  /** Like {@link Connection.scan}, but the stream does not end by itself. */
-  watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse>;
+  /**
+   * Like {@link Connection.scan}, but the stream does not end by itself.
+   * @param restart gives the request that continues after the frames taken so far. A connection
+   *   that calls it must drop the other frames, and go on with the answers to that request.
+   */
+  watch(
+    request: WatchRequest,
+    signal: AbortSignal,
+    restart?: () => WatchRequest,
+  ): AsyncIterable<WatchResponse>;
   /** Whether calls can be sent at this moment. */
   isUp(): boolean;
   /** Whether an answer is arriving. A large one takes long without the server being silent. */
@@ -74,6 +82,14 @@ export interface Transport {
    * @param onLeader is called when the server says which node leads a shard
    */
   connect(endpoint: Endpoint, signal: AbortSignal, onLeader: OnLeader): Promise<Connection>;
+}
+
+/**
+ * Reaches a cluster through one address, at which any node may answer any call. Its connection is
+ * always up, since a failed call says nothing about the next one.
+ */
+export interface BalancedTransport extends Transport {
+  readonly balanced: Connection;
 }
 
 /** A call that a server, or the connection to it, failed. */

@@ -1,22 +1,13 @@
 /** Puts a client together from its options and ports. */
 
 import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/kv-common";
-import { createAlterAdmin } from "./admin/alter-admin.js";
-import { createClusterAdmin } from "./admin/cluster-admin.js";
-import { createLogAdmin } from "./admin/log-admin.js";
-import { createQuotaAdmin } from "./admin/quota-admin.js";
 import type { TitanClient as Api } from "./api.js";
-import { Caller } from "./call/caller.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
 import { KvClient } from "./kv-client.js";
-import { type ClientOptions, type ResolvedOptions, resolveOptions } from "./options.js";
+import { type ClientOptions, resolveOptions } from "./options.js";
 import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
-import { Scanner } from "./scanner.js";
-import { Transactions } from "./transaction/transactions.js";
+import { share } from "./share.js";
 import { createGrpcTransport } from "./transport/grpc-transport.js";
-import { Updater } from "./updater.js";
-import { type Shared } from "./view.js";
-import { Watcher } from "./watch/watcher.js";
 
 /**
  * A client of values `V` whose keys come back as `K`. A generic function that takes a
@@ -55,29 +46,13 @@ export const TitanClient: TitanClientConstructor = class TitanClient extends KvC
 > {
   constructor(options: ClientOptions = {}, ports: Partial<ClientPorts> = {}) {
     const resolved = resolveOptions(options);
-    const shared = share(resolved, ports);
+    const clock = ports.clock ?? systemClock;
+    const shared = share(resolved, {
+      clock,
+      random: ports.random ?? systemRandom,
+      transport: ports.transport ?? createGrpcTransport(resolved, clock),
+    });
     const values = resolveValues(options.values ?? "string") as never;
     super(shared, { values, keys: resolved.keys, keyspace: "", closesConnections: true });
   }
 };
-
-function share(options: ResolvedOptions, given: Partial<ClientPorts>): Shared {
-  const clock = given.clock ?? systemClock;
-  const caller = new Caller(options, {
-    clock,
-    random: given.random ?? systemRandom,
-    transport: given.transport ?? createGrpcTransport(options, clock),
-  });
-  const scanner = new Scanner(caller);
-  return {
-    caller,
-    scanner,
-    transactions: new Transactions(caller, scanner),
-    updater: new Updater(caller),
-    watcher: new Watcher(caller),
-    admin: createClusterAdmin(caller),
-    alter: createAlterAdmin(caller),
-    logs: createLogAdmin(caller),
-    quotas: createQuotaAdmin(caller),
-  };
-}

@@ -31,6 +31,8 @@ const QUORUM_WRITES: ReadonlySet<Method> = new Set(["put", "delete", "batch"]);
 const CLOSE_MS = 500;
 /** Only calls with this very object as their options may be made while the client closes. */
 const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
+/** Calls that the runtime has dropped never finish, so the oldest are forgotten at this number. */
+const MAX_ISOLATED_SCOPES = 2_048;
 
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
@@ -58,7 +60,9 @@ export class Caller {
   ) {
     const { retry, logger } = options;
     const { clock, random } = ports;
-    this.#slots = new CallSlots(options.maxConcurrentCalls, options.maxQueuedCalls);
+    const { isolatesCalls = false } = options;
+    const slots = isolatesCalls ? Number.MAX_SAFE_INTEGER : options.maxConcurrentCalls;
+    this.#slots = new CallSlots(slots, options.maxQueuedCalls);
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
       check: async (address, connection, signal) => {
@@ -73,6 +77,7 @@ export class Caller {
     this.#kinds = new KeyspaceKinds({
       clock,
       timeoutMs: options.timeoutMs,
+      isolatesCalls,
       openScope: (call) => this.openScope(call),
       fetchMap: async (call) =>
         (await this.#make("getClusterMap", WITHOUT_WAITING, READ, call)).answer,
@@ -93,7 +98,7 @@ export class Caller {
       budget: new RetryBudget(retry.budget, { perSecond: retry.renewedPerSecond, clock }),
       retry: { maxAttempts: retry.maxAttempts, baseMs: retry.baseDelayMs, maxMs: retry.maxDelayMs },
     };
-    this.#sessions = new Sessions(this.context);
+    this.#sessions = new Sessions(this.context, isolatesCalls);
   }
 
   /**
@@ -202,6 +207,10 @@ export class Caller {
     const signal = options?.signal;
     if (signal !== undefined && !isAbortSignal(signal)) {
       throw new TypeError("signal must be an AbortSignal");
+    }
+    if (this.options.isolatesCalls === true && this.#scopes.size >= MAX_ISOLATED_SCOPES) {
+      for (const old of this.#scopes.values().slice(0, MAX_ISOLATED_SCOPES / 2))
+        this.#scopes.delete(old);
     }
     return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes, firstCheckMs);
   }

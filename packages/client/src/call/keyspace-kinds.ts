@@ -21,6 +21,8 @@ type Send<Result> = (isQuorum: boolean, options: CallOptions | undefined) => Pro
 interface KeyspaceKindsDeps {
   readonly clock: Clock;
   readonly timeoutMs: number;
+  /** Whether each call does its own lookup, instead of waiting for another's. */
+  readonly isolatesCalls: boolean;
   readonly openScope: (options: CallOptions | undefined) => CallScope;
   readonly fetchMap: (options: CallOptions | undefined) => Promise<GetClusterMapResponse>;
 }
@@ -69,7 +71,7 @@ export class KeyspaceKinds {
     const deadlineMs = clock.monotonicMs() + (given?.timeoutMs ?? timeoutMs);
     const rest = () => ({ ...given, timeoutMs: wholeMs(deadlineMs - clock.monotonicMs()) });
     let options = given;
-    if (this.#lookup !== undefined && this.#needsLookup(request)) {
+    if (this.#lookup !== undefined && !this.#deps.isolatesCalls && this.#needsLookup(request)) {
       const scope = this.#deps.openScope(options);
       await scope.race(this.#lookup).catch(nothing);
       scope.finish();

@@ -28,15 +28,27 @@ type Open = (scope: CallScope, extend?: SessionShard) => Promise<OpenSessionResp
 
 /** Stands for the opening of a new session, among those of single shards. */
 const NEW_SESSION = -1;
+/** An isolated write polls for another's opening at this interval, and then opens by itself. */
+const POLL_MS = 10;
+const PATIENCE_MS = 1_000;
+
+interface Opening {
+  readonly by: CallScope;
+  readonly sinceMs: number;
+  readonly done: Promise<void>;
+}
 
 export class SessionPool {
   readonly #open: Open;
   readonly #sessions = new Set<WriteSession>();
-  readonly #openings = new Map<number, { readonly by: CallScope; readonly done: Promise<void> }>();
+  readonly #openings = new Map<number, Opening>();
   readonly #line = new Set<() => void>();
+  readonly #isolatesCalls: boolean;
 
-  constructor(open: Open) {
+  /** @param isolatesCalls whether a write may vanish without settling its ticket or its opening */
+  constructor(open: Open, isolatesCalls = false) {
     this.#open = open;
+    this.#isolatesCalls = isolatesCalls;
   }
 
   /** Returns a ticket if a session has room now, and is open on the shards of `request`. */
@@ -59,6 +71,9 @@ export class SessionPool {
         await Promise.all(partial.lacks(request).map(extend));
       } else if (this.#sessions.size < MAX_SESSIONS) {
         await this.#share(NEW_SESSION, scope, async () => this.#add(await this.#open(scope)));
+      } else if (this.#isolatesCalls) {
+        // The oldest session may stay full for ever. It is left to expire.
+        this.#sessions.delete([...this.#sessions][0] as WriteSession);
       } else await this.#room(scope);
     }
   }
@@ -84,12 +99,14 @@ export class SessionPool {
   /** Runs `open`, or waits for another write that is opening the same. */
   async #share(subject: number, scope: CallScope, open: () => Promise<void>): Promise<void> {
     const opening = this.#openings.get(subject);
-    if (opening === undefined) {
+    const nowMs = scope.clock.monotonicMs();
+    if (opening === undefined || (this.#isolatesCalls && nowMs - opening.sinceMs >= PATIENCE_MS)) {
       const done = open().finally(() => this.#openings.delete(subject));
-      this.#openings.set(subject, { by: scope, done });
+      this.#openings.set(subject, { by: scope, sinceMs: nowMs, done });
       await done;
       return;
     }
+    if (this.#isolatesCalls) return scope.sleep(POLL_MS);
     try {
       await scope.race(opening.done);
     } catch (error) {

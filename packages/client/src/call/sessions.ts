@@ -14,9 +14,10 @@ const MAX_RENEWALS = 3;
 
 export class Sessions {
   readonly #context: CallContext;
-  readonly #pool = new SessionPool((scope, extend) => this.#open(scope, extend));
+  readonly #pool: SessionPool;
 
-  constructor(context: CallContext) {
+  constructor(context: CallContext, isolatesCalls: boolean) {
+    this.#pool = new SessionPool((scope, extend) => this.#open(scope, extend), isolatesCalls);
     this.#context = context;
   }
 

@@ -1,6 +1,14 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
 import { type BackoffBounds, equalJitterMs, onTimeoutOrAbort, reasonOf } from "@titan/platform";
-import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
+import type {
+  BalancedTransport,
+  ClientPorts,
+  Connection,
+  Endpoint,
+  LogEntry,
+  Logger,
+  OnLeader,
+} from "../ports.js";
 import { throwIfAborted } from "../retry/call-scope.js";
 import { WrongCluster } from "./cluster-identity.js";
 
@@ -32,7 +40,10 @@ export class EndpointLink {
   #connection: Connection | undefined;
   #hasConnected = false;
   #attempt: Promise<Connection> | undefined;
-  readonly #closing = new AbortController();
+  /** Made on first use, since Workers allow none outside a request. */
+  #closer: AbortController | undefined;
+  /** Whether the endpoint is a load balancer, whose connection is never dropped or probed. */
+  readonly isBalanced: boolean;
   // The failures since a server last answered on this link.
   #failures = 0;
   /** The monotonic time before which this endpoint is not dialled again. */
@@ -58,6 +69,12 @@ export class EndpointLink {
   ) {
     this.#ports = ports;
     this.#options = options;
+    this.#connection = (ports.transport as Partial<BalancedTransport>).balanced;
+    this.isBalanced = this.#connection !== undefined;
+  }
+
+  get #closing(): AbortController {
+    return (this.#closer ??= new AbortController());
   }
 
   /** Returns the connection if it takes calls, and starts replacing one that is worn. */
@@ -127,6 +144,7 @@ export class EndpointLink {
 
   /** Drops a broken connection and backs off. Of all calls that fail with it, the first counts. */
   broke(connection: Connection, problem: string): void {
+    if (this.isBalanced) return;
     if (connection !== this.#connection) {
       connection.close();
       return;

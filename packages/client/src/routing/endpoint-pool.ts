@@ -40,7 +40,8 @@ export class EndpointPool {
   readonly #given: number;
   #preferred: number;
   #round: Promise<Route> | undefined;
-  readonly #closing = new AbortController();
+  /** Made on first use, since Workers allow none outside a request. */
+  #closer: AbortController | undefined;
 
   /** @param endpoints at least one, no two with the same address */
   constructor(endpoints: readonly Endpoint[], ports: ClientPorts, linkOptions: LinkOptions) {
@@ -52,8 +53,12 @@ export class EndpointPool {
     this.#preferred = ports.random.nextInt(endpoints.length);
   }
 
+  get #closing(): AbortController {
+    return (this.#closer ??= new AbortController());
+  }
+
   get isClosed(): boolean {
-    return this.#closing.signal.aborted;
+    return this.#closer?.signal.aborted === true;
   }
 
   /** The number of endpoints. */
@@ -94,7 +99,7 @@ export class EndpointPool {
   /** Finds the address of another endpoint that can take a call now. */
   besides(address: string | undefined): string | undefined {
     const isFit = (link: EndpointLink): boolean =>
-      link.endpoint.address !== address &&
+      (link.endpoint.address !== address || link.isBalanced) &&
       link.up() !== undefined &&
       link.health === "fit" &&
       !link.isSilent();
@@ -159,7 +164,7 @@ export class EndpointPool {
 
   /** Replaces the discovered endpoints by these. The user's own endpoints always stay. */
   learn(endpoints: readonly Endpoint[]): void {
-    if (this.#closing.signal.aborted) return;
+    if (this.isClosed) return;
     const preferred = this.#links[this.#preferred];
     const given = this.#links.slice(0, this.#given);
     const isGiven = new Set(given.map(({ endpoint }) => endpoint.address));

@@ -110,6 +110,7 @@ export class LeaderRoutes {
   }
 
   succeeded(route: Route): void {
+    if (route.link.isBalanced) return;
     this.touch();
     if (this.#isAsking || (!this.#options.discovery && this.#identity.isKnown)) return;
     const nowMs = route.link.heardAtMs;

@@ -60,7 +60,8 @@ export class ReplicaRoutes {
     this.#pool.connectAll();
   }
 
-  avoid({ connection }: Route, sinceMs: number): void {
+  avoid({ connection, link }: Route, sinceMs: number): void {
+    if (link.isBalanced) return;
     this.#avoided.set(connection, { sinceMs, probeAtMs: sinceMs + PROBE_MS });
   }
 

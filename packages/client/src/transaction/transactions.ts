@@ -35,6 +35,7 @@ export class Transactions {
       random,
       timeoutMs,
       error: transactionError,
+      owner: caller,
     });
     caller.onClose = () => this.#runner.stop(closedError());
   }

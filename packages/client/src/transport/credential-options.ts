@@ -95,6 +95,13 @@ function checkTls(tls: TlsOptions): TlsOptions {
   return { ...tls };
 }
 
+/** Makes the `authorization` header. @throws TypeError, RangeError */
+export function toAuthorization(token: unknown, source: string): string {
+  if (typeof token !== "string") throw new TypeError(`${source} is not a string`);
+  if (/^[!-~]{1,8192}$/.test(token.trim())) return `Bearer ${token.trim()}`;
+  throw new RangeError(`${source} must be one word of 1 to 8192 printable ASCII characters`);
+}
+
 /** A key that was given in place of its path must not end up in an error message. */
 function checkLine(value: unknown, name: string): void {
   if (value === undefined || (typeof value === "string" && /^(?!-----).+$/.test(value))) return;

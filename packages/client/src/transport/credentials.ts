@@ -17,7 +17,11 @@ import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
 import { RpcFailure } from "../ports.js";
 import { throwIfAborted } from "../retry/call-scope.js";
 import { STATUS } from "../retry/failure-mapping.js";
-import type { ResolvedCredentials, TlsOptions } from "./credential-options.js";
+import {
+  type ResolvedCredentials,
+  type TlsOptions,
+  toAuthorization,
+} from "./credential-options.js";
 
 export class Credentials {
   readonly #options: ResolvedCredentials;
@@ -186,10 +190,4 @@ function readText(path: string, source: string): string {
     [why] = reasonOf(error).split(",");
   }
   throw new RangeError(`cannot read ${source} (${why}): check its path and permissions`);
-}
-
-function toAuthorization(token: unknown, source: string): string {
-  if (typeof token !== "string") throw new TypeError(`${source} is not a string`);
-  if (/^[!-~]{1,8192}$/.test(token.trim())) return `Bearer ${token.trim()}`;
-  throw new RangeError(`${source} must be one word of 1 to 8192 printable ASCII characters`);
 }

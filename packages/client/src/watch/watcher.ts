@@ -138,6 +138,8 @@ class WatchRun {
   /** The position after which the next stream begins. */
   readonly #places: HistoryPlaces;
   readonly #bounds: WatchBounds;
+  /** The changes that the current stream will send again. */
+  #repeats: Repeats;
   #heardAtMs: number;
   /** How many streams in a row have delivered nothing. */
   #failures = 0;
@@ -153,6 +155,7 @@ class WatchRun {
     this.#startQueue = startQueue;
     this.#request = request;
     this.#places = places;
+    this.#repeats = places.repeats();
     this.#bounds = bounds;
     this.#heardAtMs = caller.context.clock.monotonicMs();
   }
@@ -168,7 +171,7 @@ class WatchRun {
         const stream = new WatchAttempt(this.#caller, this.#startQueue, this.#bounds);
         // Each further generator or async function in this loop would add to every event's cost.
         try {
-          const repeats = await this.#open(stream);
+          await this.#open(stream);
           for (;;) {
             let result: IteratorResult<WatchResponse>;
             try {
@@ -179,7 +182,7 @@ class WatchRun {
             }
             stream.heard();
             if (result.done === true) break;
-            const group = this.#groupOf(result.value, repeats);
+            const group = this.#groupOf(result.value, this.#repeats);
             if (group === undefined) continue;
             yield group;
             this.#heardAtMs = clock.monotonicMs();
@@ -207,8 +210,7 @@ class WatchRun {
     }
   }
 
-  /** @returns the changes that the stream will send again */
-  async #open(stream: WatchAttempt): Promise<Repeats> {
+  async #open(stream: WatchAttempt): Promise<void> {
     if (!stream.tryTurn()) {
       try {
         await stream.waitForTurn();
@@ -217,9 +219,14 @@ class WatchRun {
         this.#heardAtMs = Math.max(this.#heardAtMs, this.#startQueue.heardAtMs);
       }
     }
+    await stream.open(() => this.#restart());
+  }
+
+  /** Makes the request for a stream that begins at the current position. */
+  #restart(): WatchRequest {
     const { revisions: from, keyspace: keyspaceNumber } = this.#places;
-    await stream.open({ ...this.#request, from, keyspaceNumber });
-    return this.#places.repeats();
+    this.#repeats = this.#places.repeats();
+    return { ...this.#request, from, keyspaceNumber };
   }
 
   /** Moves the position past a frame. @returns undefined if all its changes were delivered before */
@@ -276,14 +283,14 @@ class WatchAttempt {
     this.#hasTurn = true;
   }
 
-  async open(request: WatchRequest): Promise<void> {
+  async open(restart: () => WatchRequest): Promise<void> {
     const scope = this.#scope;
     const route = await this.#attempts.route();
     scope.onSlow = () => {
       this.#hasLeft ||= this.#attempts.isOnUnfitNode;
       if (this.#hasLeft) scope.close();
     };
-    const frames = route.connection.watch(request, scope.signal)[Symbol.asyncIterator]();
+    const frames = route.connection.watch(restart(), scope.signal, restart)[Symbol.asyncIterator]();
     this.#open = { route, frames };
   }
 

@@ -54,9 +54,12 @@ export interface TransactionHost {
   readonly random: Random;
   readonly timeoutMs: number;
   readonly error: TransactionErrorFactory;
+  /** Transactions of one owner cannot be nested. @default the runner */
+  readonly owner?: object;
 }
 
 interface Shared extends TransactionHost {
+  readonly owner: object;
   readonly turns: KeyTurns;
   readonly queue: RunQueue;
   readonly priority: Priority;
@@ -70,6 +73,7 @@ export class TransactionRunner {
   constructor(host: TransactionHost) {
     this.#shared = {
       ...host,
+      owner: host.owner ?? this,
       turns: new KeyTurns(host.clock),
       queue: new RunQueue(),
       priority: new Priority(),
@@ -92,7 +96,7 @@ export class TransactionRunner {
       if (typeof callback !== "function") {
         throw new TypeError("transaction() requires a function: async (tx) => result");
       }
-      if (isInsideCallback(this.#shared)) {
+      if (isInsideCallback(this.#shared.owner)) {
         const message =
           "transactions cannot be nested; pass tx to the inner function, " +
           "or call it after the outer transaction";
@@ -170,7 +174,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
         this.attempt += 1;
         const attempt = new Attempt(this);
         this.#current = attempt;
-        settled = await runCallback(this.#shared, () => callback(attempt.tx), attempt);
+        settled = await runCallback(this.#shared.owner, () => callback(attempt.tx), attempt);
         if (attempt.failure !== undefined) throw attempt.failure.error;
         const request = attempt.request("value" in settled);
         const delay = this.#shared.priority.delay(

@@ -1,0 +1,43 @@
+/** Builds what a client and its views share, whatever carries their calls. */
+
+import { createAlterAdmin } from "./admin/alter-admin.js";
+import { createClusterAdmin } from "./admin/cluster-admin.js";
+import { createLogAdmin } from "./admin/log-admin.js";
+import { createQuotaAdmin } from "./admin/quota-admin.js";
+import { Caller } from "./call/caller.js";
+import type { ResolvedOptions } from "./options.js";
+import type { ClientPorts } from "./ports.js";
+import { Scanner } from "./scanner.js";
+import { Transactions } from "./transaction/transactions.js";
+import { Updater } from "./updater.js";
+import type { Shared } from "./view.js";
+import { Watcher } from "./watch/watcher.js";
+
+export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
+  const caller = new Caller(options, ports);
+  const build = <Part extends object>(create: () => Part): Part =>
+    options.isolatesCalls === true ? perCall(create) : create();
+  const scanner = build(() => new Scanner(caller));
+  return {
+    caller,
+    scanner,
+    transactions: build(() => new Transactions(caller, scanner)),
+    updater: build(() => new Updater(caller)),
+    watcher: build(() => new Watcher(caller)),
+    admin: createClusterAdmin(caller),
+    alter: createAlterAdmin(caller),
+    logs: createLogAdmin(caller),
+    quotas: createQuotaAdmin(caller),
+  };
+}
+
+/** Runs each method call on a new instance, so that calls share none of its queues and counters. */
+function perCall<Part extends object>(create: () => Part): Part {
+  return new Proxy({} as Part, {
+    get(_target, name) {
+      const part = create();
+      const member: unknown = Reflect.get(part, name);
+      return typeof member === "function" ? (member.bind(part) as unknown) : member;
+    },
+  });
+}
