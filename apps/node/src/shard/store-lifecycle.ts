@@ -165,7 +165,7 @@ export class StoreLifecycle {
     this.giveUpWaiting();
     this.#owner.onDetach();
     const opened = this.#opened;
-    if (opened === undefined) return;
+    if (opened === undefined) return this.#owner.history.reset(this.#owner.revision());
     const { db, store } = opened;
     try {
       let history: Uint8Array;
@@ -184,6 +184,7 @@ export class StoreLifecycle {
       // shard's disk must not block shutdown.
     } finally {
       this.#opened = undefined;
+      this.#owner.history.reset(this.#owner.revision());
       this.#owner.onChange();
     }
   }

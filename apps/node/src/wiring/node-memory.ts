@@ -1,14 +1,15 @@
 /** Applies the memory plan to a node's replicas and caches. */
 
 import { MIN_INDEX_MEMORY_BYTES, resizeCacheGroup } from "@titan/bitcask";
+import type { RaftGroup } from "@titan/raft";
 import { type Logger, loggerOf } from "../model/logger.js";
 import { type ClusterMap, presentNodes } from "../model/map/cluster-map.js";
+import type { MapView } from "../model/map/map-source.js";
 import { MemoryBudget } from "../model/memory-budget.js";
 import { callPlanOf, type MemoryPlan, replicaPlanOf } from "../model/settings/memory-settings.js";
 import type { Timers } from "../model/waiting.js";
 import type { NodeReports } from "../services/cluster/node-reports.js";
 import { MemoryGovernor } from "../services/limits/memory-governor.js";
-import { resolveShardOptions } from "../shard/shard-options.js";
 import type { NodeData } from "./open-data.js";
 
 /** Below `--max-request-bytes`, so that large requests queue before admission would refuse them. */
@@ -44,13 +45,21 @@ export function createGovernor(
   });
 }
 
-/** The options of a replica and of its Raft group, on a node with an average share of the shards. */
-export function replicaLimits({ memory, shard }: NodeData, map: ClusterMap) {
+/** Resizes the windows of the open replicas when shards, nodes or the replication factor change. */
+export function followReplicaPlan(
+  memory: MemoryPlan,
+  map: MapView,
+  replicas: { replicas(): readonly { readonly group: Pick<RaftGroup, "setWindows"> }[] },
+): void {
+  map.onChange((current) => {
+    const windows = windowsOf(memory, current);
+    for (const { group } of replicas.replicas()) group.setWindows(windows);
+  });
+}
+
+/** The windows of a Raft group, on a node with an average share of the shards. */
+export function windowsOf(memory: MemoryPlan, map: ClusterMap) {
   const share = Math.min(1, map.replicationFactor / presentNodes(map).length);
-  const { historyBytes, windowBytes } = replicaPlanOf(memory, share * map.shards.length);
-  const options = resolveShardOptions(shard);
-  return {
-    options: { ...options, history: { ...options.history, bytes: historyBytes } },
-    windows: { maxApplyingBytes: windowBytes, maxInflightBytes: windowBytes },
-  };
+  const { windowBytes } = replicaPlanOf(memory, share * map.shards.length);
+  return { maxApplyingBytes: windowBytes, maxInflightBytes: windowBytes };
 }

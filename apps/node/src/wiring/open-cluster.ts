@@ -59,7 +59,7 @@ import { QuorumRepair } from "../services/repair/quorum-repair.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { progressLogger } from "./index-mode.js";
-import { createGovernor, replicaLimits } from "./node-memory.js";
+import { createGovernor, followReplicaPlan, windowsOf } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
 import { openQuorum, quorumReportOf } from "./open-quorum.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
@@ -221,8 +221,12 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
         quotas,
       }),
     isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
-    onOpened: (replica) => leadWhenPreferred(replica, shared),
+    onOpened: (replica) => {
+      replica.group.setWindows(windowsOf(data.memory, map.current));
+      leadWhenPreferred(replica, shared);
+    },
   });
+  followReplicaPlan(data.memory, map, replicas);
   const stores = () =>
     data.shard.store?.index === "disk"
       ? []
@@ -265,11 +269,11 @@ function replicaInit(
 ) {
   const { ports, directory } = data;
   const group = groupOfShard(shard);
-  const { options, windows } = replicaLimits(data, map.current);
+  const windows = windowsOf(data.memory, map.current);
   const onOpenProgress = progressLogger(ports.clock, loggerOf(logger, "store"), { shard });
   return {
     shard,
-    options: { ...options, store: { ...options.store, onOpenProgress } },
+    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress } },
     ports,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     droppedKeyspaces: () => map.current.droppedKeyspaces,

@@ -4,7 +4,7 @@ import { brotliCodec, deflateCodec, IndexMemory } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../model/logger.js";
-import { type MemoryPlan, memoryPlanOf } from "../model/settings/memory-settings.js";
+import { historyPlanOf, type MemoryPlan, memoryPlanOf } from "../model/settings/memory-settings.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
 import { sleep } from "../model/waiting.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
@@ -12,6 +12,7 @@ import { checkKeysInUse, readKeyFile } from "../services/encryption/key-file.js"
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
 import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import type { NodeDirectory } from "../services/join/node-identity.js";
+import { HistoryBudget } from "../shard/history/history-budget.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import { RecentValues } from "../shard/state/change-history.js";
 import { discardDepartedData } from "./departed-node.js";
@@ -134,6 +135,10 @@ export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): 
   const cache = { valueCacheBytes: memory.cacheBytes, cacheGroup: {} };
   return {
     dataFileMaxBytes: settings.dataFileBytes,
+    history: {
+      ...historyPlanOf(memory, 1),
+      budget: new HistoryBudget((replicas) => historyPlanOf(memory, replicas)),
+    },
     recentValues: new RecentValues(memory.bufferBytes),
     store: {
       ...cache,

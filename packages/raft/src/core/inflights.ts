@@ -19,7 +19,7 @@ const FIRST_SLOTS = 8;
 
 export class Inflights {
   readonly #maxMessages: number;
-  readonly #maxBytes: number;
+  #maxBytes: number;
   #slots: (Inflight | undefined)[] = [];
   #oldest = 0;
   #count = 0;
@@ -46,6 +46,11 @@ export class Inflights {
   /** No further message may be sent before one is acknowledged. */
   get isFull(): boolean {
     return this.#count >= this.#maxMessages || (this.#count > 0 && this.#bytes >= this.#maxBytes);
+  }
+
+  /** Messages in flight stay, even if they exceed the new limit. */
+  resize(maxBytes: number): void {
+    this.#maxBytes = maxBytes;
   }
 
   /** Records a message just sent. */

@@ -43,7 +43,7 @@ import type { HardState } from "./storage.js";
 
 export class NodeState {
   readonly id: NodeId;
-  readonly options: ResolvedOptions;
+  options: ResolvedOptions;
   readonly log: RaftLog;
   readonly #random: Random;
   readonly #observer: CoreObserver | undefined;

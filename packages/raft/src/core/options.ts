@@ -246,3 +246,15 @@ function requireLimit(name: string, value: number, min: number): void {
     );
   }
 }
+
+/** The options that can change while a node runs. */
+export type Windows = Pick<RaftCoreOptions, "maxApplyingBytes" | "maxInflightBytes">;
+
+/** @throws RangeError naming the option that is out of range */
+export function withWindows(options: ResolvedOptions, windows: Windows): ResolvedOptions {
+  const { maxApplyingBytes = options.maxApplyingBytes } = windows;
+  const { maxInflightBytes = options.maxInflightBytes } = windows;
+  requireLimit("maxApplyingBytes", maxApplyingBytes, 1);
+  requireLimit("maxInflightBytes", maxInflightBytes, Math.max(1, options.maxAppendBytes));
+  return { ...options, maxApplyingBytes, maxInflightBytes };
+}

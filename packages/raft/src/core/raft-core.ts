@@ -58,6 +58,8 @@ import {
   type RaftCoreOptions,
   type Role,
   resolveOptions,
+  type Windows,
+  withWindows,
 } from "./options.js";
 import { acceptProposal, maybeLeaveJoint } from "./proposals.js";
 import { type Ready, ReadyBuilder } from "./ready.js";
@@ -249,6 +251,16 @@ export class RaftCore {
   setReluctance(ticks: number): void {
     requireType("ticks", ticks, "number");
     this.#node.reluctanceTicks = ticks;
+  }
+
+  /** Changes these options of a running node. @throws RangeError as the constructor does */
+  setWindows(windows: Windows): void {
+    const node = this.#node;
+    node.options = withWindows(node.options, windows);
+    const { maxApplyingBytes, maxInflightBytes } = node.options;
+    node.log.resizeApplying(maxApplyingBytes);
+    for (const { inflights } of node.membership.progress.values())
+      inflights.resize(maxInflightBytes);
   }
 
   /**

@@ -24,7 +24,7 @@ import { UnstableLog } from "./unstable-log.js";
 export class RaftLog {
   readonly unstable: UnstableLog;
   readonly #storage: LogStorage;
-  readonly #maxApplyingBytes: number;
+  #maxApplyingBytes: number;
   #committed: LogIndex;
   #applying: LogIndex;
   #applied: LogIndex;
@@ -235,6 +235,11 @@ export class RaftLog {
     this.#isApplyingPaused =
       this.#applyingBytes >= this.#maxApplyingBytes ||
       last.index < this.#maxAppliable(allowUnstable);
+  }
+
+  resizeApplying(maxBytes: number): void {
+    this.#maxApplyingBytes = maxBytes;
+    this.#isApplyingPaused ||= this.#applyingBytes >= maxBytes;
   }
 
   /** Everything up to `index` has been applied, freeing `bytes` of the apply limit. */

@@ -13,7 +13,7 @@ import {
 } from "../core/arguments.js";
 import { type ConfigChange, encodeConfigChange } from "../core/config-change.js";
 import { type LogIndex, type NodeId, toLogIndex, toNodeId } from "../core/ids.js";
-import type { Role } from "../core/options.js";
+import type { Role, Windows } from "../core/options.js";
 import type { ConfigChangeOptions } from "../core/raft-core.js";
 import type { NodeStatus } from "../core/status.js";
 import {
@@ -220,6 +220,15 @@ export class RaftGroup {
       throw new RangeError(`forMs must be a number of at least 0, not ${describe(forMs)}`);
     }
     this.#hosted.expectCommits(forMs);
+  }
+
+  /**
+   * Changes `maxApplyingBytes` and `maxInflightBytes` on this host, for example to divide memory
+   * among a growing number of groups. Entries that are already in a window stay there.
+   * @throws RangeError as `openGroup` does
+   */
+  setWindows(windows: Windows): void {
+    this.#hosted.core.setWindows(windows);
   }
 
   /**

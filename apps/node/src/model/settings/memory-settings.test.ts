@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memoryPlanOf, memoryWarnings, replicaPlanOf } from "./memory-settings.js";
+import { historyPlanOf, memoryPlanOf, memoryWarnings, replicaPlanOf } from "./memory-settings.js";
 import { settingsSchema } from "./settings.js";
 import { MiB } from "./value-types.js";
 
@@ -9,8 +9,11 @@ test("--max-memory and a container of that size give the same plan", () => {
   const plan = memoryPlanOf({ maxMemory: GiB }, 64 * GiB);
   expect(plan).toEqual(memoryPlanOf({}, GiB));
   expect(Object.values(plan).map((bytes) => bytes / MiB)).toEqual([1024, 512, 224, 64, 64, 32]);
-  expect(replicaPlanOf(plan, 16)).toEqual({ historyBytes: 4 * MiB, windowBytes: 2 * MiB });
-  expect(replicaPlanOf(plan, 256)).toEqual({ historyBytes: MiB / 4, windowBytes: MiB / 2 });
+  expect(replicaPlanOf(plan, 16)).toEqual({ windowBytes: 2 * MiB });
+  expect(replicaPlanOf(plan, 256)).toEqual({ windowBytes: MiB / 2 });
+  expect(historyPlanOf(plan, 1)).toEqual({ changes: 16 * 16_384, bytes: 64 * MiB });
+  expect(historyPlanOf(plan, 16)).toEqual(historyPlanOf(plan, 1));
+  expect(historyPlanOf(plan, 512)).toEqual({ changes: 512 * 16_384, bytes: 128 * MiB });
 });
 
 test("the specific flags keep their meaning, with a warning if they do not fit", () => {

@@ -87,12 +87,18 @@ export function callPlanOf({ maxBytes }: MemoryPlan) {
   };
 }
 
+/** The watch history of a node that has `replicas`. Fewer than 16 share as much as 16 get. */
+export function historyPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
+  const shares = Math.max(16, replicas);
+  const bytes = Math.min(shares * 4 * MiB, Math.floor(maxBytes / 16));
+  return { changes: shares * 16_384, bytes: Math.max(bytes, (replicas * MiB) / 4) };
+}
+
 /** The limits of one replica on a node that has `replicas` of them. */
 export function replicaPlanOf({ maxBytes }: MemoryPlan, replicas: number) {
   const share = (divisor: number, min: number, max: number) =>
     Math.max(min, Math.min(max, Math.floor(maxBytes / divisor / Math.max(1, replicas))));
   return {
-    historyBytes: share(16, MiB / 4, 4 * MiB),
     /** Each of the entries being applied, and those in flight to one follower. */
     windowBytes: share(32, MiB / 2, 8 * MiB),
   };

@@ -50,17 +50,23 @@ export async function loadEarlier(
     const { revisionOffset = 0 } = readShardHead(view);
     history.reset(index + revisionOffset);
     if (file !== undefined && loadFile(history, index + revisionOffset, file)) return;
+    // A shard that was split off continues from the revision of its founding entry.
+    const first = revisionOffset === 0 ? 0 : revisionOffset + 1;
     const numbered = revisionOffset === 0 ? commands : byRevision(commands, revisionOffset);
-    await historyFromLog(history, numbered, (key) => view.getSync(key), clock);
+    await historyFromLog(history, numbered, (key) => view.getSync(key), clock, first);
   } finally {
     view.release();
   }
 }
 
 /** Replaces indexes with revisions, back to the command before which the offset is unknown. */
-function* byRevision(commands: Iterable<Command>, offset: number): Generator<Command> {
-  for (const command of commands) {
-    if (decodeCommand(command.data).body.type === "raise-revision") return;
+function* byRevision(commands: Iterable<Command>, offset: number): Generator<Command, boolean> {
+  const iterator = commands[Symbol.iterator]();
+  for (;;) {
+    const next = iterator.next();
+    if (next.done === true) return next.value === true;
+    const command = next.value;
+    if (decodeCommand(command.data).body.type === "raise-revision") return false;
     yield { ...command, index: (command.index + offset) as Command["index"] };
   }
 }
@@ -93,18 +99,20 @@ interface Change {
  * the state after all of them, so a key's earlier value is known only if it was last written before
  * the replay or within it. Where a command's effect cannot be known, the history begins after it.
  * @param commands the newest first; their iterator returns `true` if there never was an earlier one
+ * @param first the revision before the first command that there ever was
  */
 export async function historyFromLog(
   history: ChangeHistory,
   commands: Iterable<Command>,
   lookup: Lookup,
   clock: Pick<Clock, "schedule">,
+  first = 0,
 ): Promise<void> {
   const { latest, isAll } = await latestOf(commands, clock);
   const [oldest] = latest;
   if (oldest === undefined) return;
   // A watch of a shard without commands stands at 0, before the entries that founded the group.
-  history.reset(isAll ? 0 : oldest.index - 1);
+  history.reset(isAll ? first : oldest.index - 1);
   const past = new PastState(lookup, history.floor);
   for (const [at, command] of latest.entries()) {
     const { index } = command;
@@ -180,6 +188,8 @@ class PastState implements WritableState {
       }
       if ("range" in body) return this.#findRemoved();
       if (!isKeyWrite(body)) {
+        // Trimmed keys live on in another shard.
+        if ((body.type as string) === "trim") return [];
         // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
         if (hasTrait(data, "walksKeys")) throw new Unknowable();
         return [];

@@ -12,6 +12,7 @@
 import { MalformedBytes } from "@titan/platform";
 import { countBefore } from "../../model/collections.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
+import type { HistoryBudget, HistorySize } from "../history/history-budget.js";
 import type { ShardChange, ShardHistory } from "../shard-replica.js";
 import {
   checkRecords,
@@ -26,10 +27,9 @@ import {
 } from "./history-record.js";
 import { revisionOf } from "./stored-record.js";
 
-export interface HistoryLimits {
-  readonly changes: number;
-  /** The bytes of keys, values and headers, without large values. */
-  readonly bytes: number;
+export interface HistoryLimits extends HistorySize {
+  /** A further limit, shared with other histories. A history leaves it when it is reset. */
+  readonly budget?: HistoryBudget;
 }
 
 export type ChangeKind = ShardChange["kind"];
@@ -46,6 +46,7 @@ interface Segment {
   readonly bytes: Buffer;
   length: number;
   changes: number;
+  readonly maxChanges: number;
   lastRevision: number;
   /** Where every `MARK_EVERY`th change begins, and its revision. */
   readonly marks: { readonly at: number; readonly revision: number }[];
@@ -71,15 +72,15 @@ const MARK_EVERY = 32;
 /** A full history has about this many segments. */
 const SEGMENTS = 16;
 const MIN_SEGMENT_BYTES = 256;
+const MAX_SEGMENT = { changes: 1024, bytes: 256 * 1024 } as const;
+/** A snapshot holds its history in memory, outside the budget. */
+const MAX_SENT_BYTES = 4 * 1024 * 1024;
 
 export class ChangeHistory {
   readonly #limits: HistoryLimits;
   readonly #recent: RecentValues;
-  readonly #segmentBytes: number;
-  readonly #segmentChanges: number;
   #segments: Segment[] = [];
-  #changes = 0;
-  #bytes = 0;
+  readonly #size = { changes: 0, bytes: 0 };
   #floor = 0;
   /** The revisions between these two were skipped, so they are positions of another cluster. */
   #gap = NO_GAP;
@@ -89,8 +90,10 @@ export class ChangeHistory {
   constructor(limits: HistoryLimits, recent = new RecentValues()) {
     this.#limits = limits;
     this.#recent = recent;
-    this.#segmentBytes = Math.max(MIN_SEGMENT_BYTES, Math.ceil(limits.bytes / SEGMENTS));
-    this.#segmentChanges = Math.max(1, Math.ceil(limits.changes / SEGMENTS));
+  }
+
+  get size(): HistorySize {
+    return this.#size;
   }
 
   /** All changes with a revision above this one are known. */
@@ -124,9 +127,10 @@ export class ChangeHistory {
       earlier.reset(through);
       return;
     }
-    this.#segments.unshift(...earlier.#segments);
-    this.#changes += earlier.#changes;
-    this.#bytes += earlier.#bytes;
+    const { changes, bytes } = earlier.#size;
+    this.#segments.unshift(...earlier.#segments.splice(0));
+    earlier.#count(-changes, -bytes);
+    this.#count(changes, bytes);
     this.#floor = earlier.#floor;
     this.#trim();
   }
@@ -139,7 +143,7 @@ export class ChangeHistory {
 
   /** Forgets all changes, and goes on from `floor`. */
   reset(floor: number): void {
-    while (this.#segments.length > 0) this.#dropOldest();
+    while (this.#segments.length > 0) this.dropOldest();
     this.#largeOfLast.clear();
     this.#gap = NO_GAP;
     this.#floor = floor;
@@ -190,11 +194,12 @@ export class ChangeHistory {
     const records: Uint8Array[] = [];
     let bytes = 0;
     let floor = this.#floor;
+    const maxBytes = Math.min(this.#limits.bytes, withReferences ? Infinity : MAX_SENT_BYTES);
     for (const place of this.#newestFirst()) {
       const record = encodeRecord(place, lookup, withReferences);
       const revision = revisionAt(place.segment.bytes, place.at);
       bytes += record?.length ?? 0;
-      if (record === undefined || bytes > this.#limits.bytes) {
+      if (record === undefined || bytes > maxBytes) {
         floor = revision;
         break;
       }
@@ -255,15 +260,21 @@ export class ChangeHistory {
     segment.length += size;
     segment.changes += 1;
     segment.lastRevision = revision;
-    this.#changes += 1;
-    this.#bytes += size;
+    this.#count(1, size);
     this.#trim();
     return { segment, at };
   }
 
   #trim(): void {
-    const { changes, bytes } = this.#limits;
-    while (this.#changes > changes || this.#bytes > bytes) this.#dropOldest();
+    const { changes, bytes, budget } = this.#limits;
+    while (this.#size.changes > changes || this.#size.bytes > bytes) this.dropOldest();
+    budget?.enforce();
+  }
+
+  #count(changes: number, bytes: number): void {
+    this.#size.changes += changes;
+    this.#size.bytes += bytes;
+    this.#limits.budget?.count(this, changes, bytes);
   }
 
   #noteReplaced({ revision, storeKey }: RecordHead): void {
@@ -290,13 +301,19 @@ export class ChangeHistory {
     const hasRoom =
       last !== undefined &&
       last.length + size <= last.bytes.length &&
-      last.changes < this.#segmentChanges;
+      last.changes < last.maxChanges;
     if (hasRoom) return last;
+    const full = this.#limits.budget?.share ?? this.#limits;
+    const part = (measure: keyof HistorySize): number =>
+      Math.min(MAX_SEGMENT[measure], Math.ceil(full[measure] / SEGMENTS));
+    // The segments of a shard with few changes are small.
+    const bytes = Math.max(size, MIN_SEGMENT_BYTES, Math.min(part("bytes"), this.#size.bytes));
     const segment: Segment = {
       // A pooled buffer would keep the whole pool alive.
-      bytes: Buffer.allocUnsafeSlow(Math.max(size, this.#nextSegmentBytes())),
+      bytes: Buffer.allocUnsafeSlow(bytes),
       length: 0,
       changes: 0,
+      maxChanges: part("changes"),
       lastRevision: 0,
       marks: [],
       large: new Map(),
@@ -305,17 +322,12 @@ export class ChangeHistory {
     return segment;
   }
 
-  /** The segments of a shard with few changes are small. */
-  #nextSegmentBytes(): number {
-    return Math.min(this.#segmentBytes, Math.max(MIN_SEGMENT_BYTES, this.#bytes));
-  }
-
-  #dropOldest(): void {
+  /** Drops the oldest segment. */
+  dropOldest(): void {
     const oldest = this.#segments.shift();
     if (oldest === undefined) return;
     for (const value of oldest.large.values()) this.#recent.drop(value);
-    this.#changes -= oldest.changes;
-    this.#bytes -= oldest.length;
+    this.#count(-oldest.changes, -oldest.length);
     this.#floor = Math.max(this.#floor, oldest.lastRevision);
   }
 }

@@ -1,0 +1,61 @@
+/**
+ * The memory for the watch histories of all replicas of a node. Beyond it, the largest history drops
+ * its oldest changes. So a single or busy shard can use all of it, and a new replica gets its share
+ * at once.
+ */
+
+export interface HistorySize {
+  readonly changes: number;
+  /** The bytes of keys, values and headers, without large values. */
+  readonly bytes: number;
+}
+
+interface BudgetedHistory {
+  readonly size: HistorySize;
+  /** Drops at least one change, and reports that to the budget. */
+  dropOldest(): void;
+}
+
+export class HistoryBudget {
+  readonly #limitFor: (histories: number) => HistorySize;
+  /** The histories that are not empty. */
+  readonly #histories = new Set<BudgetedHistory>();
+  readonly #used = { changes: 0, bytes: 0 };
+  #limit: HistorySize;
+
+  /** @param limitFor the total for a number of histories */
+  constructor(limitFor: (histories: number) => HistorySize) {
+    this.#limitFor = limitFor;
+    this.#limit = limitFor(1);
+  }
+
+  get used(): HistorySize {
+    return this.#used;
+  }
+
+  /** What each history can keep when all are busy. */
+  get share(): HistorySize {
+    const count = Math.max(1, this.#histories.size);
+    return { changes: this.#limit.changes / count, bytes: this.#limit.bytes / count };
+  }
+
+  /** Notes that a history has grown by these amounts, which may be negative. */
+  count(history: BudgetedHistory, changes: number, bytes: number): void {
+    this.#used.changes += changes;
+    this.#used.bytes += bytes;
+    const after = history.size.changes;
+    if (after > 0 && after > changes) return;
+    if (after > 0) this.#histories.add(history);
+    else this.#histories.delete(history);
+    this.#limit = this.#limitFor(Math.max(1, this.#histories.size));
+  }
+
+  enforce(): void {
+    while (this.#used.bytes > this.#limit.bytes) this.#largest("bytes").dropOldest();
+    while (this.#used.changes > this.#limit.changes) this.#largest("changes").dropOldest();
+  }
+
+  #largest(measure: keyof HistorySize): BudgetedHistory {
+    return [...this.#histories].reduce((a, b) => (b.size[measure] > a.size[measure] ? b : a));
+  }
+}
