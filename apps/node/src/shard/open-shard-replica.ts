@@ -41,13 +41,17 @@ import type {
 import { RowScans } from "./shard-scan.js";
 import { shardStatus } from "./shard-status.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
+import { GenerationCheck } from "./split/generation-check.js";
+import { ReplicaSplit } from "./split/replica-split.js";
+import { filterOf, ownedView } from "./state/key-filter.js";
+import { type ReplicaLayout, readLayout } from "./state/layout-record.js";
 import type { ShardUsage } from "./state/shard-usage.js";
 import { removeShardDirectory } from "./store/shard-directory.js";
 import type { StoreStats, StoreView } from "./store/shard-store.js";
 import type { LockStats, Part, PreparedSummary, Vote } from "./transaction-types.js";
 
 interface ShardReplicaInit
-  extends Omit<ShardMachineDeps, "options" | "lostBy">,
+  extends Omit<ShardMachineDeps, "options" | "lostBy" | "shard">,
     Omit<ProposerInit, "ports"> {
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
   readonly founders?: readonly number[];
@@ -55,6 +59,7 @@ interface ShardReplicaInit
   readonly successors?: () => readonly number[];
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
+  readonly onReclaimFailed?: (error: unknown) => void;
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
 }
@@ -105,6 +110,8 @@ export class OpenShardReplica implements ShardReplica {
   readonly shard: number;
   readonly group: RaftGroup;
   readonly rows: RowScans;
+  readonly split: ReplicaSplit;
+  readonly #generations: GenerationCheck;
   readonly #host: RaftHost;
   readonly #init: ShardReplicaInit;
   readonly #machine: ShardMachine;
@@ -131,9 +138,12 @@ export class OpenShardReplica implements ShardReplica {
     this.#waits = new LockWaits(machine, init.ports.clock);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);
     this.#liveReads = new LiveReads(machine, this.#clock, () => this.#upkeep.poke());
+    this.#generations = new GenerationCheck(machine, init.ports.clock);
+    this.split = new ReplicaSplit(machine, group, init);
     this.rows = new RowScans({
       machine,
       barrier: this.#barrier,
+      generations: this.#generations,
       locks: this.#lockedReads,
       shardClock: this.#clock,
       timers: init.ports.clock,
@@ -147,6 +157,7 @@ export class OpenShardReplica implements ShardReplica {
       now: () => this.#clock.nowMs(),
       isLeader: () => this.isLeader,
       earliestDueMs: () => nextUpkeepMs(machine, this.#clock),
+      trimDueMs: () => this.split.trimDueMs,
       keyspacesToClear: () =>
         (init.droppedKeyspaces?.() ?? []).filter((keyspace) => this.#hasKeys(keyspace)),
       propose: (command) => this.propose(command, UPKEEP_LIMITS),
@@ -163,6 +174,14 @@ export class OpenShardReplica implements ShardReplica {
 
   get leader(): number | undefined {
     return this.group.leader;
+  }
+
+  get layout(): ReplicaLayout | undefined {
+    return this.#machine.layout;
+  }
+
+  get isSealed(): boolean {
+    return this.#machine.isSealed;
   }
 
   get stalenessMs(): number {
@@ -209,10 +228,14 @@ export class OpenShardReplica implements ShardReplica {
     const loading = this.#machine.prefetch(keyspace, keys);
     if (loading !== undefined) await loading;
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
+    const splitting = this.#generations.beforeRead(freshness, deadline);
+    if (splitting !== undefined) await splitting;
     const step = limits.trace?.begin("store.read", this.shard);
     try {
-      const read = (): ReadEntry[] =>
-        readKeys(this.#machine, keyspace, keys, this.#clock.nowMs(), limits.memory);
+      const read = (): ReadEntry[] => {
+        this.#generations.assert(freshness.generation);
+        return readKeys(this.#machine, keyspace, keys, this.#clock.nowMs(), limits.memory);
+      };
       const readUnlocked = (): ReadEntry[] | Promise<ReadEntry[]> => {
         if (!this.#lockedReads.concerns(freshness)) return read();
         const footprint = keysFootprint(keyspace, keys, false);
@@ -239,13 +262,17 @@ export class OpenShardReplica implements ShardReplica {
     this.#assertState();
     const deadline = new Deadline(this.#init.ports.clock, limits);
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
+    const splitting = this.#generations.beforeRead(freshness, deadline);
+    if (splitting !== undefined) await splitting;
     const { clock } = this.#init.ports;
     const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
       const sized = { ...size, memory: limits.memory };
-      const read = (rest: ShardRange) =>
-        readPage(this.#machine, rest, sized, pause, this.#clock.nowMs());
+      const read = (rest: ShardRange) => {
+        this.#generations.assert(freshness.generation);
+        return readPage(this.#machine, rest, sized, pause, this.#clock.nowMs());
+      };
       const page = await this.#liveReads.page(range, freshness, deadline, (rest) => {
         const nowMs = this.#clock.nowMs();
         const locked = this.#lockedReads;
@@ -266,10 +293,11 @@ export class OpenShardReplica implements ShardReplica {
     const deadline = new Deadline(this.#init.ports.clock, limits);
     const keys = [...part.compares, ...part.then].map(({ key }) => key);
     await machine.prefetch(part.keyspace, keys);
-    await this.#catchUp(limits);
+    await this.#catchUp(part, limits);
     const read = () =>
       this.#lockedReads.whenFree(partFootprint(part), LINEARIZABLE, deadline, () =>
         this.#readStore(() => {
+          this.#generations.assert(part.generation);
           const found = evaluate(machine.db, machine.state, part);
           for (const { bytes, results } of [found.ifTrue, found.ifFalse]) {
             if (results.length > 0) takeMemory(limits.memory, bytes);
@@ -283,7 +311,8 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   async validate(part: Part, revision: number, limits: RequestScope): Promise<boolean> {
-    await this.#catchUp(limits);
+    await this.#catchUp(part, limits);
+    this.#generations.assert(part.generation);
     return this.#readStore(() => this.#lockedReads.isUnchanged(partFootprint(part), revision));
   }
 
@@ -315,16 +344,25 @@ export class OpenShardReplica implements ShardReplica {
     if (from === "now") {
       const deadline = new Deadline(this.#init.ports.clock, limits);
       await this.#barrier.pass(LINEARIZABLE, limits);
-      if (!machine.hasLocks) return { type: "changes", changes: [], progress: machine.revision };
+      await this.#generations.beforeRead(LINEARIZABLE, deadline);
+      const at = (progress: number): ShardHistory => {
+        const { generation } = machine;
+        return { type: "changes", changes: [], progress, ...(generation > 0 && { generation }) };
+      };
+      if (!machine.hasLocks) return at(machine.revision);
       const timeoutMs = Math.min(deadline.leftMs, range === undefined ? ALL_LOCKS_MS : Infinity);
       const wait = new Deadline(this.#init.ports.clock, { ...limits, timeoutMs });
-      const progress = await this.#lockedReads.currentRevision(range, wait);
-      return { type: "changes", changes: [], progress };
+      return at(await this.#lockedReads.currentRevision(range, wait));
     }
     checkLimits(limits);
+    this.#generations.assert(undefined);
+    const { generation } = machine;
     if (from < machine.history.floor) await machine.loadWatchHistory();
     this.group.expectCommits(waitMs);
-    const isReady = (): boolean => machine.history.floor > from || machine.latestChange > from;
+    const isReady = (): boolean =>
+      machine.history.floor > from ||
+      machine.latestChange > from ||
+      machine.generation !== generation;
     if (!isReady() && waitMs > 0) {
       await machine.waitUntil(isReady, Math.min(waitMs, limits.timeoutMs), limits.signal);
     }
@@ -347,22 +385,33 @@ export class OpenShardReplica implements ShardReplica {
     }
   }
 
-  /** A frozen view of the store, which the caller releases, and the shard's time. */
+  /** A frozen view of the store, which the caller releases, with the shard's time and layout. */
   async pin(
     freshness: Freshness,
     limits: RequestScope,
-  ): Promise<{ view: StoreView; nowMs: number }> {
+  ): Promise<{ view: StoreView; nowMs: number; layout?: ReplicaLayout | undefined }> {
     this.#assertState();
+    const deadline = new Deadline(this.#init.ports.clock, limits);
     await this.#barrier.pass(freshness, limits);
+    await this.#generations.beforeRead(freshness, deadline);
+    this.#generations.assert(freshness.generation);
     return new Promise((resolve, reject) => {
       // A slow disk can delay the view indefinitely.
       let isLate = false;
-      const cancel = this.#init.ports.clock.schedule(limits.timeoutMs, () => {
+      const cancel = this.#init.ports.clock.schedule(deadline.leftMs, () => {
         isLate = true;
         reject(timedOut("not-applied"));
       });
-      const take = (view: StoreView): void =>
-        isLate ? view.release() : resolve({ view, nowMs: this.#clock.nowMs() });
+      const take = (view: StoreView): void => {
+        if (isLate) return view.release();
+        try {
+          const layout = readLayout(view);
+          resolve({ view: ownedView(view, filterOf(layout)), nowMs: this.#clock.nowMs(), layout });
+        } catch (error) {
+          view.release();
+          fail(error);
+        }
+      };
       const fail = (error: unknown): never => {
         throw this.#recordError(error);
       };
@@ -387,7 +436,9 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   status(): ShardStatus {
-    return shardStatus(this.shard, this.group.status(), this.#machine);
+    const status = shardStatus(this.shard, this.group.status(), this.#machine);
+    const { problem } = this.split;
+    return problem === undefined ? status : { ...status, splitProblem: problem };
   }
 
   async close(): Promise<void> {
@@ -408,11 +459,14 @@ export class OpenShardReplica implements ShardReplica {
     await closing;
   }
 
-  async #catchUp(limits: RequestScope): Promise<void> {
+  async #catchUp({ generation }: Part, limits: RequestScope): Promise<void> {
+    const deadline = new Deadline(this.#init.ports.clock, limits);
     this.requests += 1;
     this.#assertState();
     const passing = this.#barrier.pass(LINEARIZABLE, limits);
     await traced(limits, "raft.read", this.shard, passing);
+    const splitting = this.#generations.beforeRead({ type: "linearizable", generation }, deadline);
+    if (splitting !== undefined) await splitting;
   }
 
   #readStore<Result>(read: () => Result): Result {

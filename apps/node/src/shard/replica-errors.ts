@@ -85,6 +85,13 @@ export function isLockTimeout(error: unknown): boolean {
   return error instanceof KvError && error.metadata["locked"] === "true";
 }
 
+/** @param generation the replica's own; a sealed shard refuses commands of that one too */
+export function wrongShard(generation: number): KvError {
+  const message = "the shard is being split, or the request was routed by another cluster map";
+  const metadata = { generation: String(generation) };
+  return new KvError({ code: "WRONG_SHARD", message, metadata });
+}
+
 export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }

@@ -9,24 +9,29 @@ import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@
 import { toStoreKey } from "../model/kv/keyspace.js";
 import type { KvError } from "../model/kv/kv-error.js";
 import { waitFor } from "../model/waiting.js";
-import { hasTrait, keysNamedBy } from "./commands/command-codec.js";
+import { hasTrait, isUnseal, keysNamedBy } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
 import { SessionTable } from "./commands/session-table.js";
 import type { ReceivedSnapshot } from "./install-snapshot.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
 import type { ShardHistory } from "./shard-replica.js";
+import { type KeepClone, StoreCloner } from "./split/store-cloner.js";
 import type { BufferedStore } from "./state/buffered-store.js";
 import { ChangeHistory } from "./state/change-history.js";
+import type { ReplicaLayout } from "./state/layout-record.js";
 import { ShardState } from "./state/shard-state.js";
 import { readShardHead } from "./state/system-keys.js";
 import { takeSnapshot } from "./store/shard-snapshot.js";
 import type { ShardStore, StoreReader, StoreStats, StoreView } from "./store/shard-store.js";
-import { isStoreError } from "./store/store-errors.js";
+import { DamagedDirectory, isStoreError } from "./store/store-errors.js";
 import { type LifecycleDeps, type Opened, StoreLifecycle } from "./store-lifecycle.js";
 
 export interface ShardMachineDeps extends LifecycleDeps {
   /** Syncs a log that does not sync each write, so that a synced store is never ahead of it. */
   readonly syncLog?: () => Promise<void>;
+  /** Whether the shard was split off another, so that its log alone cannot rebuild its state. */
+  readonly isChild?: boolean;
+  readonly keepClone?: KeepClone;
 }
 
 /** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
@@ -42,6 +47,7 @@ export class ShardMachine implements OnDiskStateMachine {
   readonly #lifecycle: StoreLifecycle;
   readonly #sessions = new SessionTable();
   readonly #checksums: ShardChecksums;
+  readonly #cloner: StoreCloner;
   readonly #listeners = new Set<() => void>();
   #isAwaited: ((index: Command["index"]) => boolean) | undefined;
   #appliedIndex = 0;
@@ -54,6 +60,7 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#deps = deps;
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
     this.#checksums = new ShardChecksums(deps.ports.clock);
+    this.#cloner = new StoreCloner(deps);
     this.#lifecycle = new StoreLifecycle(deps, {
       history: this.history,
       revision: () => this.#revision,
@@ -120,6 +127,40 @@ export class ShardMachine implements OnDiskStateMachine {
     return (this.prepared?.size ?? 0) > 0;
   }
 
+  get layout(): ReplicaLayout | undefined {
+    return this.#lifecycle.opened?.state.layout;
+  }
+
+  get generation(): number {
+    return this.layout?.generation ?? 0;
+  }
+
+  get isSealed(): boolean {
+    return this.layout?.seal !== undefined;
+  }
+
+  /** Whether this is a child that has neither a clone nor a snapshot yet. */
+  get lacksClone(): boolean {
+    return this.#deps.isChild === true && this.layout === undefined;
+  }
+
+  /** Resolves when this node has a durable clone for the current seal. */
+  async clone(): Promise<void> {
+    const opened = this.#lifecycle.require();
+    const seal = opened.state.layout?.seal;
+    if (seal === undefined) throw new Error("assertion: only a sealed store is cloned");
+    await this.#cloner.clone(seal, opened);
+  }
+
+  /** Frees the disk space of the keys that were trimmed. */
+  async reclaim(): Promise<void> {
+    const { db, store } = this.#lifecycle.require();
+    // Loading the history holds a view of the store, which keeps its files.
+    await this.loadWatchHistory();
+    await store.write();
+    await db.reclaim();
+  }
+
   /** Every command up to here shows in reads, and none after. */
   get appliedIndex(): number {
     return this.#appliedIndex;
@@ -155,8 +196,9 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** The applied changes after `from`. @throws storage errors */
   changes(from: number, page: { readonly changes: number; readonly bytes: number }): ShardHistory {
-    const { db } = this;
-    return this.history.read(from, this.#revision, page, (key) => db.getSync(key));
+    const { db, generation } = this;
+    const history = this.history.read(from, this.#revision, page, (key) => db.getSync(key));
+    return history.type === "changes" && generation > 0 ? { ...history, generation } : history;
   }
 
   /** Loads the changes from before the restart. @returns undefined once done */
@@ -210,6 +252,7 @@ export class ShardMachine implements OnDiskStateMachine {
     let rest: Promise<void> | undefined;
     try {
       if (this.#lifecycle.loss === undefined) {
+        if (this.lacksClone) throw new DamagedDirectory("the store of a split shard is missing");
         const isDone = !this.#lifecycle.require().store.mustWrite && this.#run(commands, results);
         if (!isDone) rest = this.#writeAndRun(commands, results);
       }
@@ -278,6 +321,7 @@ export class ShardMachine implements OnDiskStateMachine {
     while (!mustWrite && results.length < commands.length) {
       const { index, data } = commands[results.length] as Command;
       mustWrite = store.bytes >= (hasTrait(data, "walksKeys") ? MAX_WALKED_BYTES : flushBytes);
+      mustWrite ||= this.#awaitsClone(data);
       if (mustWrite) break;
       const result = runner.run(index, data);
       // A replica that catches up would otherwise hold the values that a whole batch has read.
@@ -299,10 +343,18 @@ export class ShardMachine implements OnDiskStateMachine {
       do {
         await store.write();
         if (runner.takeChecksum()) this.#checksums.begin(this.#revision, db.snapshot());
+        // A replica whose clone fails receives the child's state as a snapshot instead.
+        if (this.#awaitsClone(commands[results.length]?.data))
+          await this.clone().catch(() => undefined);
       } while (store.mustWrite || !this.#run(commands, results));
     } catch (error) {
       await this.#lifecycle.fail(error);
     }
+  }
+
+  #awaitsClone(next: Uint8Array | undefined): boolean {
+    const seal = next !== undefined && isUnseal(next) ? this.layout?.seal : undefined;
+    return seal !== undefined && !this.#cloner.hasTried(seal);
   }
 
   #finishBatch(commands: readonly Command[], results: readonly Uint8Array[]): ApplyResults {
@@ -311,6 +363,9 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   #notify(): void {
+    const seal = this.layout?.seal;
+    // The leader asks for the outcome, which also repeats a failed attempt.
+    if (seal !== undefined && !this.#cloner.hasBegun(seal)) this.clone().catch(() => undefined);
     for (const listener of this.#listeners) listener();
   }
 

@@ -10,18 +10,28 @@ import { waitFor } from "../model/waiting.js";
 import {
   COMMAND_HEADER_BYTES,
   decodeResult,
+  generationOf,
   hasTrait,
+  isUnseal,
   mayAddKeys,
   stampCommand,
   writesNothing,
 } from "./commands/command-codec.js";
-import { isLockedResult } from "./commands/command-runner.js";
+import { isDeferredResult } from "./commands/command-runner.js";
 import { LockQueue } from "./lock-queue.js";
 import type { LockWaits } from "./lock-waits.js";
 import { LogTail } from "./log-tail.js";
-import { lostAnswer, memoryFull, notLeader, tooShort, toShardError } from "./replica-errors.js";
+import {
+  lostAnswer,
+  memoryFull,
+  notLeader,
+  tooShort,
+  toShardError,
+  wrongShard,
+} from "./replica-errors.js";
 import { type ShardClock, waitsForTime } from "./shard-clock.js";
 import type { ShardMachine } from "./shard-machine.js";
+import { GenerationCheck } from "./split/generation-check.js";
 import { isStoreError } from "./store/store-errors.js";
 
 export interface ProposerInit {
@@ -88,6 +98,11 @@ export class ShardProposer {
     const refusal = mayLead ? limitsRefusal(limits) : notLeader(loss ? undefined : group.leader);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
+    if (this.#machine.isSealed && !isUnseal(command)) return this.#proposeUnsealed(command, limits);
+    const { generation } = this.#machine;
+    if (generation > 0 && (generationOf(command) ?? generation) < generation) {
+      return Promise.reject(wrongShard(generation));
+    }
     if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
     if (this.#queue.concerns(command)) return this.#queue.propose(command, limits);
     return unlessCancelled(this.#admit(command, limits), limits, "unknown");
@@ -108,6 +123,12 @@ export class ShardProposer {
             this.#tail,
           );
     return traced(limits, "raft.propose", shard, result);
+  }
+
+  async #proposeUnsealed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
+    const check = new GenerationCheck(this.#machine, this.#init.ports.clock);
+    const left = await check.beforeWrite(limits, () => this.#group.role === "leader");
+    return this.propose(command, left);
   }
 
   async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
@@ -134,7 +155,7 @@ export class ShardProposer {
         // An empty result means that the replica lost its state; the others applied the command.
         if (result.length === 0) throw lostAnswer(this.#machine.loss);
         // This refusal is not final, so it is thrown here, where routers retry.
-        if (isLockedResult(result)) decodeResult(result);
+        if (isDeferredResult(result)) decodeResult(result);
         return result;
       },
       (error: unknown) => {

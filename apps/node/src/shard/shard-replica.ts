@@ -3,10 +3,14 @@
 import { z } from "zod";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { ReplicaLayout } from "./state/layout-record.js";
 import type { KeyRange } from "./store/shard-store.js";
 import type { Part, PreparedSummary, Vote } from "./transaction-types.js";
 
-export type Freshness =
+export type Freshness = {
+  /** The shard's generation by the router's map. Unchecked if absent. */
+  readonly generation?: number | undefined;
+} & (
   | { readonly type: "linearizable" }
   | {
       readonly type: "stale";
@@ -14,7 +18,8 @@ export type Freshness =
       readonly maxStalenessMs: number;
       /** The state has to include this revision. 0: none in particular. */
       readonly atLeast: number;
-    };
+    }
+);
 
 /** Keys of one keyspace in byte order. `afterFrom` excludes `from` itself. */
 export interface ShardRange {
@@ -100,6 +105,8 @@ export type ShardHistory =
       readonly type: "changes";
       readonly changes: readonly ShardChange[];
       readonly progress: number;
+      /** The replica's generation, if the shard has been split. */
+      readonly generation?: number;
     }
   /** Changes after `from` are not known any more; a watch can start from `oldest`. */
   | { readonly type: "compacted"; readonly oldest: number };
@@ -127,6 +134,13 @@ export const shardStatusSchema = z.object({
   learners: z.array(count).readonly(),
   /** How many entries each member is behind; only the leader knows. */
   lag: countsByNode,
+  /** The following are absent unless they apply. */
+  generation: count.optional(),
+  isSealed: z.boolean().optional(),
+  /** Foreign keys remain. The figures leave them out, in a large store by an estimate. */
+  isTrimming: z.boolean().optional(),
+  /** What the leader's split is waiting for. */
+  splitProblem: z.string().optional(),
 });
 export type ShardStatus = Readonly<z.output<typeof shardStatusSchema>>;
 
@@ -139,6 +153,8 @@ export interface ShardReplica {
   readonly isLeader: boolean;
   /** Number of the node that leads, as far as this replica knows. */
   readonly leader: number | undefined;
+  /** What the applied state says about splits; undefined if it has seen none. */
+  readonly layout?: ReplicaLayout | undefined;
   /**
    * Replicates an encoded command at the leader, which stamps its time into `command`.
    * @returns the encoded result, whose refusals `decodeResult` throws

@@ -5,7 +5,7 @@
  */
 
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
-import type { RequestScope } from "../model/request-scope.js";
+import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { sleep, type Timers } from "../model/waiting.js";
 import type { LockedReads } from "./locked-reads.js";
 import type { ReadBarrier } from "./read-barrier.js";
@@ -19,11 +19,13 @@ import type {
   ShardRange,
   TimedEntry,
 } from "./shard-replica.js";
+import type { GenerationCheck } from "./split/generation-check.js";
 import { decodeStoredRecord } from "./state/stored-record.js";
 
 export interface RowScansDeps {
   readonly machine: ShardMachine;
   readonly barrier: ReadBarrier;
+  readonly generations: GenerationCheck;
   readonly locks: LockedReads;
   readonly shardClock: ShardClock;
   readonly timers: Timers;
@@ -44,15 +46,20 @@ export class RowScans implements RowSource {
   }
 
   async confirm(freshness: Freshness, limits: RequestScope): Promise<number> {
-    const { machine, barrier } = this.#deps;
+    const { machine, barrier, generations, timers } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
+    const deadline = new Deadline(timers, limits);
     await barrier.pass(freshness, limits);
+    const waiting = generations.beforeRead(freshness, deadline);
+    if (waiting !== undefined) await waiting;
+    generations.assert(freshness.generation);
     return machine.revision;
   }
 
   open(request: RowScanRequest): RowScan {
-    const { machine, onRequest } = this.#deps;
+    const { machine, generations, onRequest } = this.#deps;
     if (machine.loss !== undefined) throw machine.loss;
+    generations.assert(request.freshness.generation);
     onRequest();
     return new RowScan(this.#deps, request);
   }

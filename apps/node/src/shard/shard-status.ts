@@ -1,16 +1,22 @@
 /** Combines the figures of a replica's Raft group and store. */
 import type { NodeStatus } from "@titan/raft";
+import { keyspacePrefix, SYSTEM_KEYSPACE } from "../model/kv/keyspace.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { ShardStatus } from "./shard-replica.js";
+import { isStoreError } from "./store/store-errors.js";
 
-export function shardStatus(
-  shard: number,
-  status: NodeStatus,
-  machine: Pick<ShardMachine, "stats" | "ownRecords">,
-): ShardStatus {
+/** Up to this many keys, the foreign ones are counted instead of estimated. */
+const MAX_COUNTED_KEYS = 8192;
+
+type Machine = Pick<ShardMachine, "stats" | "ownRecords" | "layout" | "db">;
+
+export function shardStatus(shard: number, status: NodeStatus, machine: Machine): ShardStatus {
   // A failed store has no figures, but its replica still reports a status.
   const store = machine.stats();
   const { voters, votersOutgoing, learners } = status.config;
+  const { generation = 0, seal, trim } = machine.layout ?? {};
+  const stored = Math.max(0, (store?.keys ?? 0) - machine.ownRecords);
+  const keys = trim === undefined || stored === 0 ? stored : ownKeys(machine, stored, trim.removed);
   return {
     shard,
     role: roleOf(status),
@@ -18,8 +24,8 @@ export function shardStatus(
     term: status.term,
     commitIndex: status.commitIndex,
     appliedIndex: status.appliedIndex,
-    keys: Math.max(0, (store?.keys ?? 0) - machine.ownRecords),
-    liveBytes: store?.liveBytes ?? 0,
+    keys,
+    liveBytes: Math.round((store?.liveBytes ?? 0) * (stored === 0 ? 1 : keys / stored)),
     deadBytes: store?.deadBytes ?? 0,
     dataFiles: store?.files.length ?? 0,
     voters,
@@ -28,7 +34,22 @@ export function shardStatus(
     lag: new Map(
       status.members.map(({ id, match }) => [id, Math.max(0, status.lastIndex - match)]),
     ),
+    ...(generation > 0 && { generation }),
+    ...(seal !== undefined && { isSealed: true }),
+    ...(trim !== undefined && { isTrimming: true }),
   };
+}
+
+/** The keys that an untrimmed store keeps. Hashing gives each half about as many. */
+function ownKeys({ db }: Machine, stored: number, removed: number): number {
+  const estimate = Math.min(stored, Math.round((stored + removed) / 2));
+  if (stored > MAX_COUNTED_KEYS) return estimate;
+  try {
+    return Array.from(db.keysSync({ gte: keyspacePrefix(SYSTEM_KEYSPACE + 1) })).length;
+  } catch (error) {
+    if (isStoreError(error)) return estimate;
+    throw error;
+  }
 }
 
 function roleOf({ id, role, config }: NodeStatus): ShardStatus["role"] {

@@ -1,6 +1,6 @@
 /**
- * A shard's leader proposes to expire what is due and to clear dropped keyspaces, one bounded
- * command at a time. The other replicas only watch the time, in case they come to lead.
+ * A shard's leader proposes to expire what is due, to clear dropped keyspaces and to trim, one
+ * bounded command at a time. The other replicas only watch the time, in case they come to lead.
  */
 
 import type { Clock } from "@titan/platform";
@@ -14,6 +14,8 @@ interface UpkeepDeps {
   readonly isLeader: () => boolean;
   /** Nothing is due before this time of the shard's clock. */
   readonly earliestDueMs: () => number;
+  /** When to remove the keys that a split has left behind. @default never */
+  readonly trimDueMs?: () => number;
   /** Keyspaces that are dropped and still have keys here. */
   readonly keyspacesToClear: () => readonly number[];
   readonly propose: (command: Uint8Array) => Promise<Uint8Array>;
@@ -46,7 +48,7 @@ export class ShardUpkeeper {
   /** Called after commands were applied, since something may be due earlier now. */
   poke(): void {
     if (this.#loop.isRunning) return;
-    const dueMs = this.#deps.earliestDueMs();
+    const dueMs = this.#dueMs();
     if (dueMs === Infinity) return;
     const leftMs = this.#coveredMs - this.#deps.clock.monotonicMs();
     const isStuck = leftMs < -STUCK_MS;
@@ -58,11 +60,15 @@ export class ShardUpkeeper {
     void this.#loop.stop();
   }
 
+  #dueMs(): number {
+    return Math.min(this.#deps.earliestDueMs(), this.#deps.trimDueMs?.() ?? Infinity);
+  }
+
   /** @param minMs the least time until the next poll, whatever is due @returns that poll's delay */
   #planPoll(minMs = MIN_POLL_MS): number | undefined {
     if (this.#loop.isStopped) return undefined;
     const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
-    const leftMs = Math.max(minMs, this.#deps.earliestDueMs() - this.#deps.now());
+    const leftMs = Math.max(minMs, this.#dueMs() - this.#deps.now());
     const nowMs = this.#deps.clock.monotonicMs();
     // The next multiple of POLL_MS after `minMs`, since a timer may fire just before a multiple.
     const commonMs = POLL_MS - ((nowMs + minMs) % POLL_MS) + minMs;
@@ -84,12 +90,17 @@ export class ShardUpkeeper {
 
   /** @returns whether there may be more to do now */
   async #step(): Promise<boolean> {
-    if (this.#deps.earliestDueMs() <= this.#deps.now()) return this.#propose({ type: "expire" });
+    const nowMs = this.#deps.now();
+    // Constant expiries must not starve the trim, so the two take turns.
+    const isTrimDue = (this.#deps.trimDueMs?.() ?? Infinity) <= nowMs;
+    if (isTrimDue) await this.#propose({ type: "trim" });
+    if (this.#deps.earliestDueMs() <= nowMs)
+      return (await this.#propose({ type: "expire" })) || isTrimDue;
     const [keyspace] = this.#deps.keyspacesToClear();
-    return keyspace === undefined ? false : this.#propose({ type: "drop-keyspace", keyspace });
+    return keyspace === undefined ? isTrimDue : this.#propose({ type: "drop-keyspace", keyspace });
   }
 
-  async #propose(body: ShardUpkeep): Promise<boolean> {
+  async #propose(body: ShardUpkeep | { readonly type: "trim" }): Promise<boolean> {
     const command = encodeCommand({ body, atMs: 0, writeId: undefined });
     const result = decodeResult(await this.#deps.propose(command));
     return result.type === "drop-keyspace" || (result.type === "expire" && result.isMore);

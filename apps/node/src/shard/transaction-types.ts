@@ -62,7 +62,10 @@ export type PartRange = ValueOf<typeof PART_RANGE>;
  * the values that the whole transaction reads.
  */
 export const PART_FIELDS = { ...TXN_FIELDS, ranges: list(PART_RANGE, 3) };
-export type Part = Pick<Prepare, keyof typeof PART_FIELDS | "credit">;
+export type Part = Pick<Prepare, keyof typeof PART_FIELDS | "credit"> & {
+  /** In a consistent read, the shard's generation by the router's map. Unchecked if absent. */
+  readonly generation?: number | undefined;
+};
 
 const BRANCH_RESULTS = struct({
   /** What the results count towards `responseBytes`. Above that limit, `results` is empty. */

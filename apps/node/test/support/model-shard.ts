@@ -85,6 +85,9 @@ export class ModelShard {
           }
         }
         return { type: "drop-keyspace", isMore: false };
+      case "seal":
+      case "unseal":
+      case "trim":
       case "set-ttl":
       case "take":
       case "delete-range":

@@ -44,6 +44,8 @@ export const KV_ERRORS = {
   NEEDS_CONSENSUS: { status: "FAILED_PRECONDITION" },
   NOT_QUORUM_KEYSPACE: { status: "FAILED_PRECONDITION" },
   CONTEXT_INVALID: { status: "INVALID_ARGUMENT" },
+  /** Only between nodes: the router's map is older or newer than the shard's range. */
+  WRONG_SHARD: { status: "UNAVAILABLE", retryMs: 50 },
   INTERNAL: { status: "INTERNAL" },
 } as const;
 

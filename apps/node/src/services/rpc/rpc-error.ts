@@ -61,8 +61,8 @@ export class RpcErrors {
     if (defect !== undefined) this.#logger.error({ error: known.cause, ...known.metadata }, defect);
     const { status, retryMs }: ErrorMapping = KV_ERRORS[known.code];
     const metadata = withOutcome(known.metadata, kind, known.outcome);
-    const { code: reason, message } = known;
-    return { status, message, reason, metadata, retryMs };
+    const reason = known.code === "WRONG_SHARD" ? "NOT_SERVING" : known.code;
+    return { status, message: known.message, reason, metadata, retryMs };
   }
 
   #toDefect(error: unknown, kind: "read" | "write"): FailureStatus {

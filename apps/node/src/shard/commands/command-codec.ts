@@ -2,7 +2,7 @@
  * The table of all commands, and what surrounds their bodies and results as bytes
  * (docs/formats/shard.md):
  *
- *     command   version (1 byte), kind (1), time of the leader (8), flag, write id if it is 1, body
+ *     command   version (1 byte), kind (1), time of the leader (8), flags, generation, write id, body
  *     result    kind (1 byte; 0 for a refusal), what the command's definition writes
  */
 
@@ -14,10 +14,17 @@ import type { BodyIn, CommandDefinition, ResultIn, ShardRefusal, WriteId } from 
 import { METADATA, OUTCOME } from "./fields.js";
 import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT, type ShardWrite } from "./key-writes.js";
 import { RANGE_COMMANDS } from "./range-commands.js";
+import { SPLIT_COMMANDS } from "./split-commands.js";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
-const COMMANDS = { ...KEY_WRITES, ...RANGE_COMMANDS, ...TRANSACTION_COMMANDS, ...UPKEEP_COMMANDS };
+const COMMANDS = {
+  ...KEY_WRITES,
+  ...RANGE_COMMANDS,
+  ...TRANSACTION_COMMANDS,
+  ...UPKEEP_COMMANDS,
+  ...SPLIT_COMMANDS,
+};
 
 export type CommandBody = BodyIn<typeof COMMANDS>;
 export type ShardAnswer = ResultIn<typeof COMMANDS>;
@@ -33,12 +40,17 @@ export interface ShardCommand {
   /** The time of the proposing leader, in ms since the Unix epoch. */
   readonly atMs: number;
   readonly writeId: WriteId | undefined;
+  /** The shard's generation by the router's map. Above 0 it needs feature level 7. @default 0 */
+  readonly generation?: number | undefined;
 }
 
 const VERSION = 1;
 const KIND_AT = 1;
 const TIME_AT = 2;
-/** Bytes before the write id. */
+const FLAGS_AT = 10;
+const HAS_WRITE_ID = 1;
+const HAS_GENERATION = 2;
+/** Bytes before the generation and the write id. */
 export const COMMAND_HEADER_BYTES = 11;
 const REFUSED = 0;
 const REFUSAL = struct({ code: text, message: text, outcome: OUTCOME, metadata: METADATA });
@@ -58,7 +70,7 @@ export function definitionOf(type: CommandBody["type"]): Definition {
 /** Whether an encoded command has a trait, as its kind alone says. */
 export function hasTrait(
   command: Uint8Array,
-  trait: "freesSpace" | "walksKeys" | "takesLocks",
+  trait: "freesSpace" | "walksKeys" | "takesLocks" | "ignoresGeneration",
 ): boolean {
   const kind = command[KIND_AT] ?? REFUSED;
   return kind !== PUT.kind && BY_KIND[kind]?.[trait] === true;
@@ -66,13 +78,14 @@ export function hasTrait(
 
 /** Encodes a command; the leader may still overwrite its time with {@link stampCommand}. */
 export function encodeCommand(command: ShardCommand): Uint8Array {
-  const { body, writeId } = command;
+  const { body, writeId, generation = 0 } = command;
   const writer = new ByteWriter(COMMAND_HEADER_BYTES + 64 + sizeHint(body));
   writer.u8(VERSION);
   writer.u8(body.type === "put" ? PUT.kind : COMMANDS[body.type].kind);
   writer.u32(command.atMs % TWO_TO_32);
   writer.u32(Math.floor(command.atMs / TWO_TO_32));
-  writer.flag(writeId !== undefined);
+  writer.u8((writeId === undefined ? 0 : HAS_WRITE_ID) | (generation > 0 ? HAS_GENERATION : 0));
+  if (generation > 0) writer.varint(generation);
   if (writeId !== undefined) {
     writer.sizedBytes(writeId.sessionId);
     writer.varint(writeId.sequence);
@@ -106,8 +119,24 @@ export function stampCommand(bytes: Uint8Array, atMs: number): void {
  */
 export function decodeCommand(bytes: Uint8Array): ShardCommand {
   const reader = new ByteReader(bytes);
-  const { kind, atMs, writeId } = readHead(reader);
-  return { body: readBody(reader, kind), atMs, writeId };
+  const { kind, atMs, writeId, generation } = readHead(reader);
+  return { body: readBody(reader, kind), atMs, writeId, ...(generation > 0 && { generation }) };
+}
+
+/** The generation that an encoded command requires; undefined if it suits any, or is malformed. */
+export function generationOf(command: Uint8Array): number | undefined {
+  if (hasTrait(command, "ignoresGeneration")) return undefined;
+  if (((command[FLAGS_AT] ?? 0) & HAS_GENERATION) === 0) return 0;
+  try {
+    return readHead(new ByteReader(command)).generation;
+  } catch (error) {
+    if (error instanceof MalformedBytes) return undefined;
+    throw error;
+  }
+}
+
+export function isUnseal(command: Uint8Array): boolean {
+  return command[KIND_AT] === SPLIT_COMMANDS.unseal.kind;
 }
 
 export interface CommandHead {
@@ -115,6 +144,7 @@ export interface CommandHead {
   readonly kind: number;
   readonly atMs: number;
   readonly writeId: WriteId | undefined;
+  readonly generation: number;
 }
 
 /** Reads up to the body. @throws MalformedBytes */
@@ -125,14 +155,19 @@ export function readHead(reader: ByteReader): CommandHead {
   const low = reader.u32();
   const atMs = reader.u32() * TWO_TO_32 + low;
   if (!Number.isSafeInteger(atMs)) throw new MalformedBytes("a time that is no safe integer");
-  const writeId = reader.flag()
-    ? {
-        sessionId: reader.sizedBytes(),
-        sequence: reader.varint(),
-        acknowledgedBelow: reader.varint(),
-      }
-    : undefined;
-  return { kind, atMs, writeId };
+  const flags = reader.u8();
+  if (flags > (HAS_WRITE_ID | HAS_GENERATION)) throw new MalformedBytes(`${flags} is no flag`);
+  const generation = flags & HAS_GENERATION ? reader.varint() : 0;
+  if (flags & HAS_GENERATION && generation === 0) throw new MalformedBytes(`${flags} is no flag`);
+  const writeId =
+    flags & HAS_WRITE_ID
+      ? {
+          sessionId: reader.sizedBytes(),
+          sequence: reader.varint(),
+          acknowledgedBelow: reader.varint(),
+        }
+      : undefined;
+  return { kind, atMs, writeId, generation };
 }
 
 /** @throws MalformedBytes */

@@ -1,6 +1,7 @@
 /** Applies the commands of a shard's log to its state, one after the other. */
 
 import { ByteReader } from "@titan/platform";
+import { wrongShard } from "../replica-errors.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
   bodyOf,
@@ -10,6 +11,7 @@ import {
   encodePutResult,
   encodeResult,
   hasTrait,
+  isUnseal,
   readBody,
   readHead,
   type ShardAnswer,
@@ -27,16 +29,28 @@ import { footprintOf } from "./footprints.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
 import { passesLocks, RANGE_COMMANDS, TAKE } from "./range-commands.js";
 import type { SessionTable } from "./session-table.js";
+import { SPLIT_COMMANDS } from "./split-commands.js";
 import { isAbortedResult, TRANSACTION_COMMANDS } from "./transaction-commands.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
-const STORE_COMMANDS = { ...RANGE_COMMANDS, ...TRANSACTION_COMMANDS, ...UPKEEP_COMMANDS };
+const STORE_COMMANDS = {
+  ...RANGE_COMMANDS,
+  ...TRANSACTION_COMMANDS,
+  ...UPKEEP_COMMANDS,
+  ...SPLIT_COMMANDS,
+};
 const PHASED_COMMANDS: readonly PhasedCommand<CommandBody, ShardAnswer>[] = [TAKE];
 /** Only a leader that did not know of the lock yet proposes such a command. Routers try again. */
 const LOCKED = encodeResult(refusal("NOT_SERVING", "a transaction has locked a key of this write"));
 
-export function isLockedResult(result: Uint8Array): boolean {
-  return result.length === LOCKED.length && Buffer.compare(result, LOCKED) === 0;
+/** The kind and code of a refusal, with which all refusals of that code begin. */
+const WRONG_SHARD = encodeResult(toRefusal(wrongShard(0))).slice(0, 2 + "WRONG_SHARD".length);
+
+/** Whether a command was refused for now, with its write id left unused. */
+export function isDeferredResult(result: Uint8Array): boolean {
+  if (result[0] !== LOCKED[0]) return false;
+  const start = result.subarray(0, WRONG_SHARD.length);
+  return Buffer.compare(result, LOCKED) === 0 || Buffer.compare(start, WRONG_SHARD) === 0;
 }
 
 export class CommandRunner {
@@ -73,12 +87,22 @@ export class CommandRunner {
       return encodeResult(toRefusal(error));
     }
     this.#state.begin(index, head.atMs);
+    if (this.#isMisrouted(head, data)) {
+      this.#state.transactions.noteEffect(this.#state.revision, "locked");
+      return encodeResult(toRefusal(wrongShard(this.#state.layout?.generation ?? 0)));
+    }
     if (this.#state.prepared.size > 0 && this.#meetsLock(data)) {
       this.#state.transactions.noteEffect(this.#state.revision, "locked");
       return LOCKED;
     }
     if (head.writeId !== undefined) return this.#runOnce(head.writeId, head.kind, reader);
     return this.#apply(head.kind, reader);
+  }
+
+  #isMisrouted({ generation }: CommandHead, data: Uint8Array): boolean {
+    const { layout } = this.#state;
+    if (layout?.seal !== undefined) return !isUnseal(data);
+    return generation !== (layout?.generation ?? 0) && !hasTrait(data, "ignoresGeneration");
   }
 
   /** A prepare checks the locks itself, since it may hold them. */

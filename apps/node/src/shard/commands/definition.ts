@@ -28,6 +28,8 @@ export interface CommandDefinition<Body, Result> {
   readonly takesLocks?: true;
   /** Applying it twice is as good as once, so it may be retried without a write id. */
   readonly isIdempotent?: true;
+  /** It means the same whatever range the shard has, so its generation is not checked. */
+  readonly ignoresGeneration?: true;
   readonly body: Layout<Body>;
   readonly result: Layout<Result>;
   /** Whether it may start a time to live, a hold or a timeout, and so needs an agreed time. */

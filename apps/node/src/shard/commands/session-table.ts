@@ -140,7 +140,7 @@ export class SessionTable {
     const session: Session = {
       id: Uint8Array.from(sessionId),
       idleTimeoutMs,
-      usedIndex: state.index,
+      usedIndex: state.lineageIndex,
       usedAtMs: state.nowMs(),
       acknowledgedBelow: known?.acknowledgedBelow ?? 0,
       slots: known?.slots ?? new Map<number, Answer>(),
@@ -228,7 +228,7 @@ export class SessionTable {
   }
 
   #use(state: ShardState, session: Session, acknowledgedBelow: number): void {
-    session.usedIndex = state.index;
+    session.usedIndex = state.lineageIndex;
     session.usedAtMs = state.nowMs();
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
   }

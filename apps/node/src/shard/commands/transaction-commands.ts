@@ -31,6 +31,7 @@ const DECIDE = storeCommand<messages.Decide, messages.DecideResult>({
 
 const FINISH = storeCommand<messages.Finish, messages.FinishResult>({
   kind: 12,
+  ignoresGeneration: true,
   ...ALWAYS_ADMITTED,
   body: messages.FINISH,
   apply: finish,
@@ -39,6 +40,7 @@ const FINISH = storeCommand<messages.Finish, messages.FinishResult>({
 
 const RESOLVE = storeCommand({
   kind: 13,
+  ignoresGeneration: true,
   ...ALWAYS_ADMITTED,
   body: messages.RESOLVE,
   result: struct({ type: "resolve", verdicts: list(messages.VERDICT, 1) }),
@@ -62,6 +64,7 @@ const GATE = storeCommand({
 /** A write-once register for each shard's `lastCommit` in a backup. An empty list only reads it. */
 const BACKUP_CUT = storeCommand({
   kind: 15,
+  ignoresGeneration: true,
   ...ALWAYS_ADMITTED,
   body: struct({ type: "backup-cut", id: messages.ID, commits: list(varint, 1) }),
   result: struct({ type: "backup-cut", commits: list(varint, 1) }),

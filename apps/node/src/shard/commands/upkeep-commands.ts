@@ -19,6 +19,7 @@ const MAX_REVISION_FLOOR = 8e15;
 /** Advances the shard's clock, and ends the holds, keys and sessions that are due. */
 const EXPIRE = storeCommand({
   kind: 16,
+  ignoresGeneration: true,
   freesSpace: true,
   walksKeys: true,
   body: struct({ type: "expire" }),
@@ -34,18 +35,20 @@ const EXPIRE = storeCommand({
 
 const DROP_KEYSPACE = storeCommand({
   kind: 17,
+  ignoresGeneration: true,
   freesSpace: true,
   walksKeys: true,
   body: struct({ type: "drop-keyspace", keyspace: KEYSPACE }),
   result: struct({ type: "drop-keyspace", isMore: flag }),
   startsTimer: () => false,
-  apply({ db, state }, { type, keyspace }) {
+  apply({ state }, { type, keyspace }) {
     checkUserKeyspace(keyspace);
     let removed = 0;
     let bytes = 0;
-    for (const key of db.keysSync({ prefix: keyspacePrefix(keyspace) })) {
+    for (const key of state.allKeys({ prefix: keyspacePrefix(keyspace) })) {
       if (isStepFull(removed, bytes)) return { type, isMore: true };
-      state.remove(Buffer.from(key), "delete");
+      if (state.owns(key)) state.remove(Buffer.from(key), "delete");
+      else state.removeRecord(Buffer.from(key));
       removed += 1;
       bytes += key.length;
     }
@@ -82,6 +85,7 @@ const CLOSE_SESSION = storeCommand({
 /** Changes nothing. Each replica works out a digest of its state as of this command. */
 const CHECKSUM = storeCommand({
   kind: 20,
+  ignoresGeneration: true,
   freesSpace: false,
   body: struct({ type: "checksum" }),
   result: struct({ type: "checksum", revision: REVISION }),
@@ -137,7 +141,8 @@ function expireKeys(db: StoreReader, state: ShardState): boolean {
       return true;
     }
     // Removing the key takes it out of the index of expiries, too.
-    if (state.storedExpiry(storeKey) === expiresAtMs) state.remove(storeKey, "expire");
+    const isCurrent = state.owns(storeKey) && state.storedExpiry(storeKey) === expiresAtMs;
+    if (isCurrent) state.remove(storeKey, "expire");
     else state.removeExpiry(key);
     removed += 1;
     bytes += key.length;

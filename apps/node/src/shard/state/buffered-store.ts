@@ -23,6 +23,7 @@ import type {
   StoreView,
 } from "../store/shard-store.js";
 import { isRetryableWrite } from "../store/store-errors.js";
+import { type KeyFilter, ownedView } from "./key-filter.js";
 import { ShardUsage } from "./shard-usage.js";
 import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 
@@ -51,6 +52,8 @@ interface BufferedStoreDeps {
 
 export class BufferedStore implements StoreReader {
   readonly usage: ShardUsage = new ShardUsage(this);
+  /** Walks and usage leave out the keys that it refuses. Lookups of a key ignore it. */
+  filter: KeyFilter | undefined;
   readonly #db: BackingStore;
   readonly #deps: BufferedStoreDeps;
   /** The last change of each key, by the key's name. */
@@ -96,11 +99,12 @@ export class BufferedStore implements StoreReader {
   }
 
   /** The keys of a range in order, as of the first step. */
-  keysSync(range: KeyRange): Iterable<Uint8Array> {
+  keysSync(range: KeyRange, which: "own" | "all" = "own"): Iterable<Uint8Array> {
     return this.#walk(
       range,
       (view, part) => view.keysSync(part),
       (key) => key,
+      which,
     );
   }
 
@@ -110,6 +114,7 @@ export class BufferedStore implements StoreReader {
       range,
       (view, part) => view.entriesSync(part),
       (key, value) => ({ key, value }),
+      "own",
     );
   }
 
@@ -133,7 +138,7 @@ export class BufferedStore implements StoreReader {
     if (this.#writing !== undefined) throw new Error("assertion: the buffer is being written");
     // A view would keep a whole network frame, or a large read of the log, alive.
     const key = given.buffer.byteLength > Buffer.poolSize ? Buffer.from(given) : given;
-    this.usage.noteWrite(key, value);
+    if (this.filter?.(key) !== false) this.usage.noteWrite(key, value);
     const change: StoreChange =
       value === null ? { type: "delete", key } : { type: "put", key, value };
     this.#buffer.set(toMapKey(key), change);
@@ -273,25 +278,27 @@ export class BufferedStore implements StoreReader {
     range: KeyRange,
     scan: (view: StoreReader, part: KeyRange) => Iterable<Row>,
     toRow: (key: Uint8Array, value: Uint8Array) => Row,
+    which: "own" | "all",
   ): Generator<Row, void, undefined> {
     this.#throwIfFailed();
+    const owns = which === "own" ? this.filter : undefined;
     const names = this.#buffer.size === 0 ? [] : namesIn(range, this.#namesNear(range));
     if (this.#walkCost < MAX_WALK_COST && this.#writing === undefined) {
       this.#walkCost += this.#buffer.size + names.length * SEEK_COST;
       if (this.#walkCost >= MAX_WALK_COST) this.#scheduleWrite(true);
     }
-    if (names.length === 0) {
+    if (names.length === 0 && owns === undefined) {
       yield* scan(this.#db, range);
       return;
     }
     const changes = names.flatMap((name) => this.#buffer.get(name) ?? []);
     const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
-    const view = this.#db.snapshot();
+    const view = ownedView(this.#db.snapshot(), owns);
     try {
       let rest = range;
       for (const { key, value } of changes) {
         yield* scan(view, { ...rest, [end]: key });
-        if (value) yield toRow(key, value);
+        if (value && owns?.(key) !== false) yield toRow(key, value);
         rest = { ...range, [start]: key };
       }
       yield* scan(view, rest);

@@ -2,15 +2,17 @@
 
 import { type Entry, type Revision, toRevision } from "../../model/kv/requests.js";
 import { isDamage, namingKey } from "../replica-errors.js";
-import type { StoreReader } from "../store/shard-store.js";
+import type { KeyRange, StoreReader } from "../store/shard-store.js";
 import { isLoss } from "../store/store-errors.js";
 import type { BufferedStore } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
 import { HoldTable } from "./hold-table.js";
+import { filterOf } from "./key-filter.js";
+import { encodeLayout, type ReplicaLayout, readLayout } from "./layout-record.js";
 import { PreparedTable } from "./prepared-table.js";
 import { RemovalJournal } from "./removal-journal.js";
 import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
-import { dueOf, EXPIRY_PREFIX, expiryKey, type ShardHead } from "./system-keys.js";
+import { dueOf, EXPIRY_PREFIX, expiryKey, LAYOUT_KEY, type ShardHead } from "./system-keys.js";
 import { TransactionRecords } from "./transaction-records.js";
 
 const NOTHING = new Uint8Array(0);
@@ -24,6 +26,7 @@ export class ShardState {
   readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
   readonly #isAlone: () => boolean;
+  #layout: ReplicaLayout | undefined;
   #hasFailedRead = false;
   #index: number;
   #revisionOffset: number;
@@ -38,6 +41,8 @@ export class ShardState {
    */
   constructor(db: BufferedStore, history: ChangeHistory, head: ShardHead, isAlone: () => boolean) {
     this.#db = db;
+    this.#layout = readLayout(db);
+    db.filter = filterOf(this.#layout);
     this.holds = new HoldTable(db, this);
     this.removals = new RemovalJournal(db, this);
     this.prepared = new PreparedTable(db);
@@ -56,6 +61,34 @@ export class ShardState {
     return this.#index;
   }
 
+  /** As `index`, but it goes on counting in a child, whose log begins anew. */
+  get lineageIndex(): number {
+    return this.#index + (this.#layout?.inheritedEntries ?? 0);
+  }
+
+  /** Undefined for a shard that has never taken part in a split. */
+  get layout(): ReplicaLayout | undefined {
+    return this.#layout;
+  }
+
+  setLayout(layout: ReplicaLayout): void {
+    const hasNarrowed = layout.generation !== (this.#layout?.generation ?? 0);
+    this.#layout = layout;
+    this.putRecord(LAYOUT_KEY, encodeLayout(layout));
+    this.#db.filter = filterOf(layout);
+    if (hasNarrowed) this.#db.usage.recount();
+  }
+
+  /** False for a stored key that a split has given to another shard. */
+  owns(storeKey: Uint8Array): boolean {
+    return this.#db.filter?.(storeKey) !== false;
+  }
+
+  /** The keys of a range, including those that the shard no longer owns. */
+  allKeys(range: KeyRange): Iterable<Uint8Array> {
+    return this.#db.keysSync(range, "all");
+  }
+
   get revision(): Revision {
     return toRevision(this.#index + this.#revisionOffset);
   }
@@ -72,10 +105,11 @@ export class ShardState {
     return this.#nowMs;
   }
 
-  /** The number of records for expiries, holds, recent removals and transactions. */
+  /** The number of records for expiries, holds, recent removals, transactions and splits. */
   get ownRecords(): number {
     const { holds, removals, prepared, transactions } = this;
-    return this.#expiring + holds.size + removals.size + prepared.records + transactions.size;
+    const others = prepared.records + transactions.size + Number(this.#layout !== undefined);
+    return this.#expiring + holds.size + removals.size + others;
   }
 
   /** No unlocked key expires before this; Infinity when none does. */

@@ -50,6 +50,13 @@ export class ShardUsage {
     }
   }
 
+  /** Starts all counts again, because the shard's range has changed. */
+  recount(): void {
+    const keyspaces = new Set(this.#counts.keys());
+    this.#counts.clear();
+    this.track(keyspaces);
+  }
+
   of(keyspace: number): Readonly<Count> | undefined {
     const count = this.#counts.get(keyspace);
     if (count === undefined || !this.pending?.size) return count;

@@ -54,6 +54,12 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
       const view = db.snapshot();
       return () => repairCheckpoint(view, target, options).finally(() => view.release());
     },
+    async clone(target) {
+      await db.checkpoint(target);
+    },
+    async reclaim() {
+      await db.merge();
+    },
     async reencrypt() {
       const keyId = options.encryption?.keyId;
       const isDone = () => db.stats().files.every((file) => file.encryptionKeyId === keyId);

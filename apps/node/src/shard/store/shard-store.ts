@@ -43,6 +43,10 @@ export interface ShardStore extends StoreReader {
    * @returns a step that completes the copy, and may run concurrently with writes
    */
   checkpoint(path: string): Promise<() => Promise<void>>;
+  /** Copies the store and its index to `path`, durably, so that the copy opens quickly. */
+  clone(path: string): Promise<void>;
+  /** Frees the disk space of removed keys. */
+  reclaim(): Promise<void>;
   /** Rewrites files under the current encryption key. @returns false if a damaged file remains */
   reencrypt(): Promise<boolean>;
   stats(): StoreStats;

@@ -1,0 +1,50 @@
+/** Turns the clone of a sealed store into the first state of the child. */
+
+import { encodeLayout, readLayout, UNTRIMMED } from "../state/layout-record.js";
+import {
+  encodeHead,
+  HEAD_KEY,
+  LAYOUT_KEY,
+  readShardHead,
+  TRANSACTION_PREFIX,
+} from "../state/system-keys.js";
+import { TransactionRecords } from "../state/transaction-records.js";
+import type { ShardStore, StoreChange } from "../store/shard-store.js";
+
+/** A group's founding snapshot stands at this index. */
+const FOUNDING_INDEX = 1;
+
+/**
+ * Does nothing unless the store is sealed for `shard` as its child. Clones may have been taken at
+ * any index of the seal. They differ only in the head and the transaction records, which go here.
+ */
+export async function adoptClone(db: ShardStore, shard: number | undefined): Promise<void> {
+  const parent = readLayout(db);
+  const seal = parent?.seal;
+  if (parent === undefined || seal === undefined || seal.child !== shard) return;
+  const { revision, nowMs } = seal;
+  const changes: StoreChange[] = [];
+  const putRecord = (key: Uint8Array, value: Uint8Array): void => {
+    changes.push({ type: "put", key, value });
+  };
+  const removeRecord = (key: Uint8Array): void => {
+    changes.push({ type: "delete", key });
+  };
+  for (const key of db.keysSync({ prefix: TRANSACTION_PREFIX })) removeRecord(key);
+  new TransactionRecords(db, { putRecord, removeRecord }).noteCommit(revision);
+  const head = { index: FOUNDING_INDEX, revisionOffset: revision - FOUNDING_INDEX, nowMs };
+  putRecord(HEAD_KEY, encodeHead({ ...readShardHead(db), ...head }));
+  const layout = {
+    generation: 0,
+    start: seal.middle,
+    end: parent.end,
+    startRevision: revision,
+    inheritedEntries: parent.inheritedEntries + seal.index,
+    splitAtMs: nowMs,
+    children: [],
+    trim: UNTRIMMED,
+  };
+  putRecord(LAYOUT_KEY, encodeLayout(layout));
+  // No sync is needed: if a crash loses the batch, it also loses all later ones.
+  await db.batch(changes);
+}

@@ -1,0 +1,69 @@
+/**
+ * Serves a call only if its router knew the same range for the shard as this replica. A call waits
+ * while the shard is sealed, or while the replica has yet to apply a split that the router knows.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
+import { wrongShard } from "../replica-errors.js";
+import type { ShardMachine } from "../shard-machine.js";
+import type { Freshness } from "../shard-replica.js";
+
+/** A wait ends this early, so that the caller still learns that nothing was applied. */
+const EARLY_MS = 100;
+const MAX_EARLY_SHARE = 0.2;
+/** How soon a waiting call notices that the replica has closed or lost its leadership. */
+const POLL_MS = 250;
+
+export class GenerationCheck {
+  readonly #machine: ShardMachine;
+  readonly #clock: Timers;
+
+  constructor(machine: ShardMachine, clock: Timers) {
+    this.#machine = machine;
+    this.#clock = clock;
+  }
+
+  /** Call it after the read barrier. @returns undefined if the read need not wait */
+  beforeRead(freshness: Freshness, deadline: Deadline): Promise<void> | undefined {
+    const machine = this.#machine;
+    // The child may have taken writes already, so a sealed state is of unknown age.
+    const isAnyAge = freshness.type === "stale" && freshness.maxStalenessMs === 0;
+    const isReady = (): boolean =>
+      (isAnyAge || !machine.isSealed) && machine.generation >= (freshness.generation ?? 0);
+    return isReady() ? undefined : this.#wait(isReady, deadline);
+  }
+
+  /** Call it in the same turn as the read. @throws KvError `WRONG_SHARD`, `NOT_SERVING` */
+  assert(generation: number | undefined): void {
+    const machine = this.#machine;
+    if (machine.lacksClone) {
+      throw new KvError({ code: "NOT_SERVING", message: "the replica has no state yet" });
+    }
+    if (generation !== undefined && generation !== machine.generation) {
+      throw wrongShard(machine.generation);
+    }
+  }
+
+  /** Waits for the unseal while `mayWait` holds. @returns the limits that are left */
+  async beforeWrite(limits: RequestScope, mayWait: () => boolean): Promise<RequestScope> {
+    const deadline = new Deadline(this.#clock, limits);
+    await this.#wait(() => !this.#machine.isSealed || !mayWait(), deadline);
+    return { ...limits, timeoutMs: deadline.leftMs };
+  }
+
+  async #wait(isReady: () => boolean, deadline: Deadline): Promise<void> {
+    const machine = this.#machine;
+    const earlyMs = Math.min(EARLY_MS, deadline.leftMs * MAX_EARLY_SHARE);
+    while (!isReady()) {
+      if (machine.refusal !== undefined) throw machine.refusal;
+      const { timeoutMs, signal } = deadline.limits();
+      if (timeoutMs <= earlyMs || signal?.aborted === true) {
+        const message = "the shard's split did not finish before the deadline; see titan doctor";
+        throw new KvError({ code: "TIMED_OUT", message });
+      }
+      await machine.waitUntil(isReady, Math.min(POLL_MS, Math.ceil(timeoutMs - earlyMs)), signal);
+    }
+  }
+}

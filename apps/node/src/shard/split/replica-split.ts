@@ -1,0 +1,62 @@
+/** One replica's part in splits: it reports its clone, and frees the space of trimmed keys. */
+
+import type { RaftGroup } from "@titan/raft";
+import { KvError } from "../../model/kv/kv-error.js";
+import { type RequestScope, unlessCancelled } from "../../model/request-scope.js";
+import type { ShardMachine } from "../shard-machine.js";
+
+/** Until then, watches that lag can still read the other half's large values from the parent. */
+const TRIM_DELAY_MS = 10_000;
+/** A restart within this time of a split may have interrupted the reclaiming of space. */
+const RECLAIM_WITHIN_MS = 3_600_000;
+
+export class ReplicaSplit {
+  /** What this replica waits for as the leader of a split. */
+  problem: string | undefined;
+  readonly #machine: ShardMachine;
+  readonly #group: RaftGroup;
+
+  constructor(
+    machine: ShardMachine,
+    group: RaftGroup,
+    deps: { readonly onReclaimFailed?: (error: unknown) => void },
+  ) {
+    this.#machine = machine;
+    this.#group = group;
+    const { layout, nowMs } = machine;
+    const isRecent = layout !== undefined && nowMs - layout.splitAtMs < RECLAIM_WITHIN_MS;
+    let hasGarbage = isRecent;
+    const reclaimIfTrimmed = (): void => {
+      const now = machine.layout;
+      if (now === undefined || hasGarbage === (now.trim !== undefined)) return;
+      hasGarbage = !hasGarbage;
+      if (hasGarbage) return;
+      machine.reclaim().catch((error: unknown) => {
+        // The store's own merges take over.
+        if (machine.refusal === undefined) deps.onReclaimFailed?.(error);
+      });
+    };
+    reclaimIfTrimmed();
+    machine.onChange(reclaimIfTrimmed);
+  }
+
+  /** By the shard's clock; Infinity if there is nothing to trim now. */
+  get trimDueMs(): number {
+    const { layout } = this.#machine;
+    const isDue = layout?.trim !== undefined && layout.seal === undefined;
+    return isDue ? layout.splitAtMs + TRIM_DELAY_MS : Infinity;
+  }
+
+  /** Resolves when this node has a durable clone of the state that was sealed at `revision`. */
+  async cloned(revision: number, limits: RequestScope): Promise<void> {
+    const machine = this.#machine;
+    this.#group.expectCommits(limits.timeoutMs);
+    const isReached = (): boolean => machine.revision >= revision || machine.refusal !== undefined;
+    if (!isReached()) await machine.waitUntil(isReached, limits.timeoutMs, limits.signal);
+    if (machine.refusal !== undefined) throw machine.refusal;
+    if (machine.layout?.seal?.revision !== revision) {
+      throw new KvError({ code: "TOO_STALE", message: "the replica is not at the seal" });
+    }
+    await unlessCancelled(machine.clone(), limits, "not-applied");
+  }
+}
