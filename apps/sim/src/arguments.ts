@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { PLANTED_BUGS } from "./planted/bugs.js";
+import type { Size } from "./scale/scale-run.js";
 import { MODES } from "./scenario.js";
 import { WORKLOADS } from "./workloads/all.js";
 
@@ -12,6 +13,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --seeds A..B     run a range, or a list such as 3,17,100..200
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
+  pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions
@@ -38,6 +40,7 @@ const OPTIONS = {
   workloads: TEXT,
   plant: TEXT,
   jobs: TEXT,
+  scale: TEXT,
   quorum: SWITCH,
   transactions: SWITCH,
   planted: SWITCH,
@@ -59,8 +62,8 @@ export function parseArguments(args: string[]) {
   if (minutes !== undefined && !(Number(minutes) > 0)) {
     throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
-  if ((seeds ?? minutes) === undefined && !values.planted && !values.help) {
-    throw new Error("specify one of --seed, --seeds, --minutes or --planted");
+  if ((seeds ?? minutes ?? values.scale) === undefined && !values.planted && !values.help) {
+    throw new Error("specify one of --seed, --seeds, --minutes, --planted or --scale");
   }
   const bugNames = PLANTED_BUGS.map(({ name }) => name);
   const bug =
@@ -76,6 +79,15 @@ export function parseArguments(args: string[]) {
     faults: toList(values.faults)?.map((text) => toWhole("--faults", text, 1, 100)),
     workloads: toList(values.workloads)?.map((name) => oneOf(name, Object.keys(WORKLOADS))),
     bug,
+    sizes: values.scale?.split(",").map(toSize),
+  };
+}
+
+function toSize(text: string): Size {
+  const [nodes = "", ...shards] = text.split("x");
+  return {
+    nodes: toWhole("the number of nodes", nodes, 3, 200),
+    shards: toWhole("the number of shards after the x", shards.join("x"), 1, 1_024),
   };
 }
 

@@ -12,6 +12,7 @@ const ENTRY = join(SIM, "src", "product.ts");
 const INTERNALS = `
   export { partsOf } from "../node/src/wiring/running-node.js";
   export { ShardRequests } from "../node/src/routing/shard-requests.js";
+  export { PeerNetwork } from "../node/src/routing/peer/peer-network.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
   export { backup, readBackup } from "../../packages/client/src/backup/index.js";`;
 

@@ -4,6 +4,7 @@ import { bundleCheckout, bundleFirstRelease } from "./bundle.js";
 import { commandOf, describe, explain } from "./explain.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
 import { type Bundles, Runner } from "./runner.js";
+import { measureSizes } from "./scale/report.js";
 import type { Job, Report } from "./worker.js";
 
 const PROGRESS_MS = 20_000;
@@ -92,6 +93,7 @@ async function main(args: Arguments): Promise<boolean> {
     console.log(HELP);
     return true;
   }
+  if (args.sizes) return measureSizes(args, [await bundleCheckout(), ""]);
   const bug = args.planted ? undefined : args.bug;
   // No quorum scenario starts on the first release.
   const first = args.mode === "quorum" ? "" : bundleFirstRelease();

@@ -9,6 +9,7 @@ export type Bundles = readonly [checkout: string, first: string];
 
 /** Of real time. A seed takes about a second. */
 const GIVE_UP_MS = 300_000;
+const GIVE_UP_SCALE_MS = 3_600_000;
 /** Stores allocate large buffers, for which V8 would run a full collection every few seeds. */
 const V8_FLAGS = [
   "--external-memory-accounted-in-global-limit",
@@ -42,7 +43,7 @@ export class Runner {
     const child = this.#child;
     return new Promise((resolve) => {
       const kill = (): void => void child.kill("SIGKILL");
-      const timer = setTimeout(kill, GIVE_UP_MS);
+      const timer = setTimeout(kill, job.size ? GIVE_UP_SCALE_MS : GIVE_UP_MS);
       const finish = (report: Report): void => {
         clearTimeout(timer);
         process.off("exit", kill);

@@ -4,12 +4,15 @@ import { loadRelease, type Release } from "./cluster/release.js";
 import { renderNote } from "./history.js";
 import { isLeaderRun, runLeaders } from "./leader-run.js";
 import { runScenario } from "./run-seed.js";
+import { runScale, type Size } from "./scale/scale-run.js";
 import { type Selection, scenarioOf } from "./scenario.js";
 
 export interface Job extends Selection {
   readonly seed: number;
   /** Adds the history, and stack traces to errors. Both take time. */
   readonly isVerbose?: boolean;
+  /** Measures a cluster of this size, in place of the seed's scenario. */
+  readonly size?: Size;
 }
 
 export interface Report {
@@ -29,10 +32,10 @@ async function run(job: Job): Promise<Report> {
   if (scenario.isUpgrade) first ??= loadRelease(firstPath);
   Error.stackTraceLimit = job.isVerbose ? 12 : 0;
   const script = isLeaderRun(job.seed) && job.mode === undefined ? runLeaders : runScenario;
-  const { world, counts } = await script(scenario, {
-    checkout,
-    first: () => first as Release,
-  });
+  const releases = { checkout, first: () => first as Release };
+  const { world, counts } = await (job.size
+    ? runScale(job.seed, job.size, releases)
+    : script(scenario, releases));
   const { violation, trace, nowMs: simulatedMs, events } = world;
   const history = job.isVerbose ? world.history.map(renderNote) : [];
   return { violation, trace, simulatedMs, counts: { ...counts, events }, history };

@@ -18,6 +18,11 @@ export type Release = typeof Product & {
   readonly ShardRequests?: {
     readonly prototype: Record<string, (...args: unknown[]) => Promise<unknown>>;
   };
+  readonly PeerNetwork: {
+    readonly prototype: {
+      call(to: number, method: string, body: Uint8Array, limits: object): Promise<Uint8Array>;
+    };
+  };
   readonly backup: typeof backup;
   readonly readBackup: typeof readBackup;
   readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };

@@ -28,7 +28,6 @@ export interface Note {
 
 /** Node drains promises between immediates. Many in one turn save a system call for each. */
 const EVENTS_PER_TURN = 512;
-const MAX_EVENTS_PER_SECOND = 200_000;
 const FNV_PRIME = 0x0100_0193;
 
 let running: World | undefined;
@@ -50,6 +49,10 @@ export class World {
   /** The true time since the run began, which no machine can read. */
   nowMs = 0;
   events = 0;
+  /** More events in a simulated second count as a busy loop. */
+  maxEventsPerSecond = 200_000;
+  /** Called in the sender's process with all bytes that it sends. */
+  onBytes: ((bytes: Uint8Array) => void) | undefined;
   /** The owner of the current event; undefined for the script and the network. */
   process: Process | undefined;
   /** The first violation, which ends the run. */
@@ -69,6 +72,7 @@ export class World {
   }
 
   traceBytes(bytes: Uint8Array): void {
+    this.onBytes?.(bytes);
     let trace = this.#trace;
     for (let at = 0; at < bytes.length; at++) {
       trace = Math.imul(trace ^ (bytes[at] as number), FNV_PRIME);
@@ -120,7 +124,7 @@ export class World {
     if (due === undefined) return this.fail("progress", "the script waits, but nothing is due");
     this.nowMs = due.at;
     this.#trace = Math.imul(this.#trace ^ (due.at * 1_000), FNV_PRIME);
-    if (++this.events % MAX_EVENTS_PER_SECOND === 0) {
+    if (++this.events % this.maxEventsPerSecond === 0) {
       if (this.nowMs - this.#checkedMs < 1_000) this.fail("progress", "something spins");
       this.#checkedMs = this.nowMs;
     }

@@ -1,0 +1,135 @@
+/**
+ * Measures what a cluster of a given size spends on itself: idle, under a light load, when a machine
+ * fails and when it grows by a tenth. The figures are the run's counts.
+ */
+import type { ClusterPlan } from "../cluster/cluster-plan.js";
+import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
+import { SimClient } from "../cluster/sim-client.js";
+import { type Releases, SimCluster } from "../cluster/sim-cluster.js";
+import { shardsLed, unsettled } from "../placement-check.js";
+import { Traffic } from "./traffic.js";
+
+export interface Size {
+  readonly nodes: number;
+  readonly shards: number;
+}
+
+/** Long enough for groups to fall asleep, and for the quick rounds of a start to end. */
+const CALM_MS = 15_000;
+const IDLE_MS = 30_000;
+const LOAD_SECONDS = 4;
+const SETTLE_WITHIN_MS = 900_000;
+const FAIL_OVER_WITHIN_MS = 10_000;
+/** The balancer looks every three seconds, so a cluster that is settled for longer stays so. */
+const SETTLED_FOR_MS = 4_000;
+
+export async function runScale(seed: number, size: Size, releases: Releases): Promise<SimCluster> {
+  const cluster = new SimCluster(planOf(seed, size), releases);
+  const traffic = new Traffic(cluster);
+  cluster.world.maxEventsPerSecond *= size.nodes;
+  const run = async (): Promise<void> => {
+    cluster.found();
+    cluster.count("Founding, s", await settle(cluster));
+    cluster.count("Map, KiB", JSON.stringify(cluster.replicas.map).length / 1_024);
+    await cluster.world.sleep(CALM_MS);
+    for (const phase of [idle, write, failOver, grow]) {
+      traffic.reset();
+      await phase(cluster, traffic);
+    }
+  };
+  await cluster.world.run(() => traffic.during(run));
+  return cluster;
+}
+
+function planOf(seed: number, { nodes, shards }: Size): ClusterPlan {
+  return {
+    seed,
+    nodes,
+    founding: "peers",
+    startsEarly: false,
+    isUpgrade: false,
+    isLong: false,
+    latencyMs: 1,
+    settings: { shards, replicationFactor: 3, leaderPlacement: "even" },
+    cacheBytes: 0,
+    log: { segmentBytes: 2 ** 20, maxBatchBytes: 2 ** 19 },
+    store: {},
+    ticks: {},
+    compaction: {},
+    faults: [],
+    burstsMs: [],
+  };
+}
+
+/** @returns the seconds until the cluster was settled for good */
+async function settle(cluster: SimCluster): Promise<number> {
+  const { world, replicas } = cluster;
+  const beganMs = world.nowMs;
+  for (let sinceMs = beganMs, epoch = 0; ; await world.sleep(500)) {
+    const problem = replicas.map?.epoch === epoch ? unsettled(cluster) : "the map is changing";
+    epoch = replicas.map?.epoch ?? 0;
+    if (problem !== undefined) sinceMs = world.nowMs;
+    if (world.nowMs - sinceMs >= SETTLED_FOR_MS) return (sinceMs - beganMs) / 1_000;
+    if (world.nowMs - beganMs > SETTLE_WITHIN_MS) world.fail("heals", `${problem}`);
+  }
+}
+
+async function idle(cluster: SimCluster, traffic: Traffic): Promise<void> {
+  await cluster.world.sleep(IDLE_MS);
+  cluster.count("Idle: messages/s per node", traffic.mean("writes"));
+  cluster.count("Idle: of these, keep-alives", traffic.mean("keep-alives"));
+  cluster.count("Idle: reports/s per node", traffic.mean("reports"));
+  cluster.count("Idle: messages/s, busiest node", traffic.peak("writes"));
+  cluster.count("Idle: reports, KiB/s, busiest node", traffic.peak("report bytes") / 1_024);
+}
+
+/** Each node takes a put per second, which makes it watch the others' memory. */
+async function write(cluster: SimCluster, traffic: Traffic): Promise<void> {
+  const clients = cluster.nodes.map(({ id, address }) => {
+    const client = new SimClient(cluster, `at ${id}`, { endpoints: [address], discovery: false });
+    client.run(async () => {
+      for (let put = 0; put < LOAD_SECONDS; put++) {
+        await client.insist("put", (sdk) => sdk.put(client.unique(), "v"));
+        await client.sleep(1_000);
+      }
+      await client.close();
+    });
+    return client;
+  });
+  await cluster.until(() => !clients.some(({ isBusy }) => isBusy));
+  cluster.count("Writing: reports/s per node", traffic.mean("reports"));
+}
+
+/** A power cut closes no connection, so only keep-alives tell the sleeping groups of it. */
+async function failOver(cluster: SimCluster): Promise<void> {
+  const { world, nodes, replicas } = cluster;
+  await world.sleep(CALM_MS);
+  const [victim] = nodes
+    .filter(({ raft }) => raft?.group(META_GROUP)?.role !== "leader")
+    .sort((a, b) => shardsLed(b) - shardsLed(a));
+  const isLed = (shard: number): boolean =>
+    nodes.some(({ raft }) => raft?.group(FIRST_SHARD_GROUP + shard)?.role === "leader");
+  const led = [...(replicas.map?.shards.keys() ?? [])].filter(
+    (shard) => victim?.raft?.group(FIRST_SHARD_GROUP + shard)?.role === "leader",
+  );
+  await victim?.restart("power cut", async () => {
+    const cutMs = world.nowMs;
+    const hasRecovered = await cluster.until(() => led.every(isLed), FAIL_OVER_WITHIN_MS);
+    if (!hasRecovered) world.fail("leaders", `the shards of ${victim.id} have no leader`);
+    cluster.count("Power cut: idle shards have leaders, s", (world.nowMs - cutMs) / 1_000);
+  });
+  await settle(cluster);
+}
+
+async function grow(cluster: SimCluster, traffic: Traffic): Promise<void> {
+  const { replicas, scenario } = cluster;
+  const epoch = replicas.map?.epoch ?? 0;
+  const added = Array.from({ length: Math.ceil(scenario.nodes / 10) }, () => cluster.add("join"));
+  const seconds = await settle(cluster);
+  const moved = added.reduce((sum, { raft }) => sum + (raft?.groups().length ?? 1) - 1, 0);
+  cluster.count("A tenth more nodes: replicas moved", moved);
+  cluster.count("A tenth more nodes: balanced, s", seconds);
+  cluster.count("A tenth more nodes: map changes", (replicas.map?.epoch ?? 0) - epoch);
+  cluster.count("A tenth more nodes: reports, MiB", traffic.total("report bytes") / 2 ** 20);
+  cluster.count("A tenth more nodes: all traffic, MiB", traffic.total("bytes") / 2 ** 20);
+}
