@@ -1,4 +1,5 @@
 /** A node on its machine, under a supervisor that starts it again whenever it ends by itself. */
+import { setMaxListeners } from "node:events";
 import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
@@ -67,6 +68,7 @@ export class SimNode {
     this.startedMs = this.cluster.world.nowMs;
     NODES.set(process, this);
     this.#stopping = new AbortController();
+    setMaxListeners(0, this.#stopping.signal);
     this.cluster.time.noteStart(this.machine);
     this.cluster.world.note(this.id, `starts at ${this.host}`);
     process.post(() => this.#main(process));

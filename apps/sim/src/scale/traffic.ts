@@ -7,7 +7,7 @@ import type { SimNode } from "../cluster/sim-node.js";
 export type Measure = "writes" | "bytes" | "keep-alives" | "reports" | "report bytes";
 
 /** The kinds of transport records that only keep a connection alive. */
-const KEEP_ALIVE_KINDS = [1, 7];
+const KEEP_ALIVE_KINDS = [1, 8];
 const MAX_KEEP_ALIVE_BYTES = 12;
 
 export class Traffic {

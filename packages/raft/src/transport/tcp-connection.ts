@@ -3,6 +3,9 @@
  *
  * All records sent in one callback of the event loop leave in one write, and more gather while the
  * kernel is busy with an earlier one. The sender bounds them by `queuedBytes`.
+ *
+ * The end that dialled may propose a rest in place of a keep-alive. Once the other end has confirmed
+ * it, neither sends or expects keep-alives until the time is over or any other record passes.
  */
 
 import type { Socket } from "node:net";
@@ -31,12 +34,16 @@ export interface TcpConnectionEvents {
   /** Largest body of a kind; below 0 for kinds that are not expected. */
   maxBytes(kind: number): number;
   onRecord(kind: RecordKind, body: Uint8Array): void;
+  /** Only at the end that dialled: for how long the idle connection may rest now, or 0. */
+  restMs?(): number;
   /** Called once, never within a call of the connection. */
   onClosed(reason: string): void;
 }
 
 /** About the memory of a queued record beside its body, so that tiny ones are bounded too. */
 const WAITING_RECORD_BYTES = 64;
+const REST_BYTES = 4;
+const MAX_REST_MS = 60_000;
 
 export class TcpConnection {
   readonly peer: NodeId;
@@ -53,6 +60,10 @@ export class TcpConnection {
   /** Whether anything but a beat has been sent since the last call of `beat`. */
   #hasSent = false;
   #silentBeats = 0;
+  /** The beats that are left of a rest. */
+  #restBeats = 0;
+  /** Whether the last record sent proposes a rest. */
+  #hasProposedRest = false;
   #isPaused = false;
   /** Whether `onClosed` has been called. */
   #isClosed = false;
@@ -65,10 +76,14 @@ export class TcpConnection {
     this.#socket = agreed.socket;
     this.#events = events;
     const onRecord = (kind: RecordKind, body: Uint8Array): void => {
-      if (kind !== RECORD_KIND.beat) events.onRecord(kind, body);
+      this.#restBeats = 0;
+      if (kind === RECORD_KIND.rest) this.#onRest(body);
+      else if (kind !== RECORD_KIND.beat) events.onRecord(kind, body);
     };
-    const maxBytes = (kind: number): number =>
-      kind === RECORD_KIND.beat ? 0 : events.maxBytes(kind);
+    const maxBytes = (kind: number): number => {
+      if (kind === RECORD_KIND.rest) return REST_BYTES;
+      return kind === RECORD_KIND.beat ? 0 : events.maxBytes(kind);
+    };
     this.#reader = new RecordReader({ maxBytes, onRecord });
     this.#listen(agreed);
   }
@@ -81,7 +96,9 @@ export class TcpConnection {
   /** Sends a record soon; its body must not change until it has left. */
   send(kind: RecordKind, body: Uint8Array): void {
     if (this.isOver) return;
-    if (kind !== RECORD_KIND.beat) this.#hasSent = true;
+    if (kind !== RECORD_KIND.beat && kind !== RECORD_KIND.rest) this.#hasSent = true;
+    this.#restBeats = 0;
+    this.#hasProposedRest = kind === RECORD_KIND.rest;
     this.#waiting.push({ kind, body });
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
     if (this.#isFlushDue || this.#isWriting) return;
@@ -113,6 +130,11 @@ export class TcpConnection {
   /** Sends a keep-alive if needed, and ends a silent connection. Call it every `keepAliveMs`. */
   beat(): void {
     if (this.isOver) return;
+    const restMs = Math.min(this.#events.restMs?.() ?? Infinity, MAX_REST_MS);
+    if (this.#restBeats > 0 && restMs > 0) {
+      this.#restBeats -= 1;
+      return;
+    }
     if (!this.#isPaused) {
       this.#silentBeats += 1;
       if (this.#silentBeats > this.#context.limits.maxSilentKeepAlives) {
@@ -120,8 +142,16 @@ export class TcpConnection {
         return;
       }
     }
-    if (!this.#hasSent && this.queuedBytes === 0) this.send(RECORD_KIND.beat, NO_BYTES);
+    if (!this.#hasSent && this.queuedBytes === 0) {
+      if (this.#hasDialled && restMs > 0) this.send(RECORD_KIND.rest, encodeRest(restMs));
+      else this.send(RECORD_KIND.beat, NO_BYTES);
+    }
     this.#hasSent = false;
+  }
+
+  /** Ends a rest at once, which shows whether the other end is still there. */
+  wake(): void {
+    if (this.#restBeats > 0) this.send(RECORD_KIND.beat, NO_BYTES);
   }
 
   /** Ends the connection because of a fault, which is counted. */
@@ -138,6 +168,26 @@ export class TcpConnection {
     this.#reason ??= reason;
     this.#end();
     this.#socket.destroy();
+  }
+
+  get #hasDialled(): boolean {
+    return this.#events.restMs !== undefined;
+  }
+
+  #onRest(body: Uint8Array): void {
+    if (body.length !== REST_BYTES) {
+      this.fail("unexpected-record", "malformed record: a rest without its length");
+      return;
+    }
+    const restMs = Math.min(Buffer.from(body).readUInt32LE(), MAX_REST_MS);
+    const beats = restMs / this.#context.limits.keepAliveMs;
+    if (this.#hasDialled) {
+      if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
+    } else if (this.queuedBytes === 0) {
+      this.send(RECORD_KIND.rest, encodeRest(restMs));
+      // It lasts a little longer here, so that the next proposal comes before a keep-alive is due.
+      this.#restBeats = Math.ceil(beats) + 2;
+    }
   }
 
   #listen({ socket, rest }: AgreedSocket): void {
@@ -215,4 +265,10 @@ export class TcpConnection {
     this.#flushed = [];
     for (const resolve of flushed) resolve();
   }
+}
+
+function encodeRest(restMs: number): Uint8Array {
+  const body = Buffer.alloc(REST_BYTES);
+  body.writeUInt32LE(Math.ceil(restMs));
+  return body;
 }

@@ -64,6 +64,10 @@ export class TcpLink {
     this.#connection?.beat();
   }
 
+  wake(): void {
+    this.#connection?.wake();
+  }
+
   /** Closes the link for good, without an event. */
   close(): void {
     this.#closed.abort();
@@ -94,6 +98,7 @@ export class TcpLink {
       // Frames go one way only, since each end dials for its own.
       maxBytes: () => -1,
       onRecord: () => undefined,
+      restMs: () => this.#context.restMs(this.peer, "frames"),
       onClosed: (reason) => {
         if (this.#closed.signal.aborted) return;
         const { clock, limits } = this.#context;

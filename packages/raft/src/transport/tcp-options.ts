@@ -106,6 +106,13 @@ export interface TcpTransportOptions {
   /** So many `keepAliveMs` without a sign of life end a connection. @default 4 */
   readonly maxSilentKeepAlives?: number;
   /**
+   * Saves keep-alives in large clusters. Asked every `keepAliveMs` for each connection that this node
+   * has dialled: for how many milliseconds, up to 60,000, it may go without them while it is idle.
+   * The loss of the peer is noticed that much later, unless something is sent. Return 0 for a leader
+   * of this node's groups, and for a peer whose release lacks this option. @default always 0
+   */
+  readonly restMs?: ((peer: number, purpose: "frames" | "stream") => number) | undefined;
+  /**
    * The first delay before a peer is dialled again. It doubles with each failure, and is cut by up
    * to half at random, so that nodes do not dial in step. @default 50
    */
@@ -116,7 +123,7 @@ export interface TcpTransportOptions {
 }
 
 type ResolvedTcpOptions = Required<
-  Omit<TcpTransportOptions, "tls" | "security" | "listener" | "peers" | "observer">
+  Omit<TcpTransportOptions, "tls" | "security" | "listener" | "peers" | "observer" | "restMs">
 >;
 
 export const DEFAULTS: ResolvedTcpOptions = {
@@ -138,6 +145,7 @@ export const TCP_OPTIONS: Names<TcpTransportOptions> = {
   security: true,
   listener: true,
   ...DEFAULTS,
+  restMs: true,
   observer: true,
 };
 
@@ -164,6 +172,7 @@ export interface TcpContext {
   readonly security: TcpSecurity | undefined;
   readonly listener: TcpListener | undefined;
   readonly limits: ResolvedTcpOptions;
+  readonly restMs: NonNullable<TcpTransportOptions["restMs"]>;
   readonly faults: TcpFaults;
   readonly traffic: TcpTraffic;
 }
@@ -180,7 +189,8 @@ export interface TcpTraffic {
 export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOptions): TcpContext {
   checkDeps(deps);
   checkSettings("the transport", options, TCP_OPTIONS, { "{ tls: { * } }": TLS_OPTIONS });
-  const { peers = {}, tls, security, listener, observer = {}, ...given } = options;
+  const { peers = {}, tls, security, listener, observer = {}, restMs, ...given } = options;
+  if (restMs !== undefined) requireType("restMs", restMs, "function");
   requireObject("peers", peers, 'an object such as { 1: "127.0.0.1:7001" }');
   checkObserver("the transport's observer", observer, { onFault: true });
   if (tls !== undefined) checkTls(tls);
@@ -210,8 +220,22 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
     security,
     listener,
     limits,
+    restMs: restMs === undefined ? () => 0 : guardedRest(restMs),
     faults: new TcpFaults(observer),
     traffic: { framesSent: 0, framesReceived: 0, bytesSent: 0, bytesReceived: 0 },
+  };
+}
+
+/** A callback that fails or returns nonsense allows no rest. */
+function guardedRest(restMs: TcpContext["restMs"]): TcpContext["restMs"] {
+  return (peer, purpose) => {
+    try {
+      const ms = restMs(peer, purpose);
+      return ms > 0 ? ms : 0;
+    } catch (error) {
+      warnOfFailure("restMs", restMs, error);
+      return 0;
+    }
   };
 }
 

@@ -157,6 +157,9 @@ export class TcpPeer {
   }
 
   #acceptFrames(agreed: AgreedSocket): void {
+    // The peer may have rebooted, which a resting connection would notice only at its next use.
+    this.#link?.wake();
+    for (const stream of this.#outgoingStreams) stream.connection.wake();
     // A peer has only one such connection, so when it dials again the old one is dead.
     this.#incoming?.fail("displaced", "the peer reconnected");
     const { traffic, limits } = this.#context;

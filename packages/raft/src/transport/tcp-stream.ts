@@ -49,6 +49,7 @@ export class TcpOutgoingStream implements OutgoingStream {
     this.connection = new TcpConnection(context, agreed, {
       maxBytes: (kind) => (kind === RECORD_KIND.streamAnswer ? MAX_ANSWER_BYTES : -1),
       onRecord: (_kind, body) => this.#onAnswer(body),
+      restMs: () => context.restMs(agreed.peer, "stream"),
       onClosed: (reason) => this.#cut(reason),
     });
     this.connection.send(RECORD_KIND.streamHeader, header);

@@ -42,6 +42,10 @@ export class PeerLink {
     return this.#lastHeardMs;
   }
 
+  get hasCalls(): boolean {
+    return this.#calls.size > 0;
+  }
+
   markSilent(): void {
     this.#isSilent = true;
   }

@@ -123,6 +123,11 @@ export class PeerNetwork implements PeerCalls {
     return this.#links.get(peer)?.lastHeardMs ?? -Infinity;
   }
 
+  /** Whether a call of this node is waiting for the peer's answer. */
+  isAwaiting(peer: number): boolean {
+    return this.#links.get(peer)?.hasCalls === true;
+  }
+
   /** Makes a peer count as unreachable until it is next heard from. */
   markSilent(peer: number): void {
     this.#links.get(peer)?.markSilent();

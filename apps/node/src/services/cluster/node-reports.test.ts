@@ -40,6 +40,7 @@ test("a node that has slept does not take its peers' times to be ahead by that",
     self: 1,
     clock,
     clusterClock,
+    map: { current: { nodes: [] } },
     wallClocks: { take: () => undefined },
     calls: { serve: () => undefined, call: async () => answer() },
   } as unknown as NodeReportsDeps);

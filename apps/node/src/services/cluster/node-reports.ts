@@ -1,5 +1,11 @@
-/** Asks the other nodes how they are, answers them, and keeps the cluster's clock by it. */
+/**
+ * Asks the other nodes how they are, answers them, and keeps the cluster's clock by it.
+ *
+ * In a small cluster every node asks all others. In a large one it asks a few in turn, and a node
+ * that is short of memory or disk space tells all others instead.
+ */
 
+import { z } from "zod";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
@@ -13,6 +19,7 @@ import { writesNothing } from "../../shard/commands/command-codec.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import type { FailureDetector } from "./gossip/failure-detector.js";
+import { FAN_OUT, isLargeCluster } from "./large-cluster.js";
 import type { LeaderReporter } from "./leader-report.js";
 import {
   encodeReport,
@@ -62,6 +69,11 @@ const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
 const FIRST_ROUNDS = 5;
 const LONG_SILENCE_MS = 25_000;
 
+const pressureSchema = reportSchema.pick({ isMemoryFull: true, isDiskLow: true, writeRate: true });
+type Pressure = z.output<typeof pressureSchema>;
+/** In a large cluster, a request carries the pressure on the node that asks. */
+const requestSchema = z.object({ ...reportRequestSchema.shape, asker: pressureSchema.optional() });
+
 export class NodeReports {
   readonly #deps: NodeReportsDeps;
   #cancel: () => void = () => undefined;
@@ -71,18 +83,26 @@ export class NodeReports {
   /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
-  readonly #writeRates = new Map<number, number | undefined>();
+  readonly #writeRates = new Map<number, number>();
   /** As of each peer's last full report. */
   readonly #placements = new Map<number, LeaderPlacement>();
   readonly #keyIds = new Map<number, number | undefined>();
   /** Set while peers are about to be asked for their memory. */
   #cancelAsking: (() => void) | undefined;
+  /** Set while this node checks whether it must tell the others of its pressure. */
+  #cancelTelling: (() => void) | undefined;
+  #wasUnderPressure = false;
+  /** Where the next round of a large cluster begins among the peers. */
+  #turn = 0;
   readonly #stopping = sharedController();
 
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
     deps.calls.serve("nodeStatus", async (from, body) => {
-      const { kind } = decodeCall(reportRequestSchema, body, "malformed report request");
+      const { kind, asker } = decodeCall(requestSchema, body, "malformed report request");
+      if (asker !== undefined) this.#notePressure(from, asker);
+      // The balancer asks as soon as the map has changed.
+      this.#tellIfLarge();
       return encodeReport(this.#own(kind, from));
     });
   }
@@ -101,6 +121,7 @@ export class NodeReports {
     this.#stopping.abort();
     this.#cancel();
     this.#cancelAsking?.();
+    this.#cancelTelling?.();
   }
 
   /**
@@ -140,8 +161,48 @@ export class NodeReports {
     if (this.#stopping.signal.aborted) return;
     this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
       this.#cancelAsking = undefined;
-      for (const peer of this.#others()) void this.ask(peer, "clock");
+      const peers = this.#isLarge ? this.#peersUnderPressure() : this.#others();
+      for (const peer of peers) void this.ask(peer, "clock");
     });
+  }
+
+  #tellIfLarge(): void {
+    const isDue = this.#cancelTelling === undefined && !this.#stopping.signal.aborted;
+    if (isDue && this.#isLarge) this.#tellSoon();
+  }
+
+  /** Tells all peers once a second while this node is under pressure, and once more after it. */
+  #tellSoon(): void {
+    this.#cancelTelling = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#tellSoon();
+      const { isMemoryFull, isDiskLow, writeRate } = this.#pressure();
+      const isUnderPressure = isMemoryFull || isDiskLow === true || writeRate !== undefined;
+      const hasNews = this.#isLarge && (isUnderPressure || this.#wasUnderPressure);
+      this.#wasUnderPressure = isUnderPressure;
+      for (const peer of hasNews ? this.#others() : []) void this.ask(peer, "clock");
+    });
+  }
+
+  get #isLarge(): boolean {
+    return isLargeCluster(this.#deps.map.current);
+  }
+
+  #pressure() {
+    const { isMemoryFull, isDiskLow, writeRate } = this.#deps;
+    return { isMemoryFull: isMemoryFull(), isDiskLow: isDiskLow?.(), writeRate: writeRate?.() };
+  }
+
+  #notePressure(peer: number, { isMemoryFull, isDiskLow, writeRate }: Pressure): void {
+    if (isMemoryFull === true) this.#fullPeers.add(peer);
+    else this.#fullPeers.delete(peer);
+    if (isDiskLow === true) this.#lowDiskPeers.add(peer);
+    else this.#lowDiskPeers.delete(peer);
+    if (writeRate === undefined) this.#writeRates.delete(peer);
+    else this.#writeRates.set(peer, writeRate);
+  }
+
+  #peersUnderPressure(): readonly number[] {
+    return [...new Set([...this.#fullPeers, ...this.#lowDiskPeers, ...this.#writeRates.keys()])];
   }
 
   /** Reports of this node and of all that answer in time, by number. */
@@ -162,24 +223,19 @@ export class NodeReports {
     clusterClock.noticeSleep();
     const askedMs = clusterClock.steadyMs();
     try {
-      const answer = await calls.call(peer, "nodeStatus", encodeJson({ kind }), { timeoutMs });
+      const request = encodeJson({ kind, asker: this.#isLarge ? this.#pressure() : undefined });
+      const answer = await calls.call(peer, "nodeStatus", request, { timeoutMs });
       const report = decodeJson(reportSchema, answer);
       const { wallMs, time } = report;
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
-      if (report.isMemoryFull === true) this.#fullPeers.add(peer);
-      else this.#fullPeers.delete(peer);
-      if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
-      else this.#lowDiskPeers.delete(peer);
-      this.#writeRates.set(peer, report.writeRate);
+      this.#notePressure(peer, report);
       this.#keyIds.set(peer, report.keyId);
       if (kind === "all") this.#placements.set(peer, report.leaders?.placement ?? "even");
       if (report.hasAskerLeft) onLeft();
       return report;
     } catch {
-      this.#writeRates.delete(peer);
-      this.#fullPeers.delete(peer);
-      this.#lowDiskPeers.delete(peer);
+      this.#notePressure(peer, {});
       return undefined;
     }
   }
@@ -197,9 +253,7 @@ export class NodeReports {
       },
       epoch: map.current.epoch,
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
-      isMemoryFull: this.#deps.isMemoryFull(),
-      isDiskLow: this.#deps.isDiskLow?.(),
-      writeRate: this.#deps.writeRate?.(),
+      ...this.#pressure(),
       keyId: this.#deps.keys?.currentId,
       ...(kind === "all" ? this.#findings() : NOTHING),
       silent: kind === "all" ? this.#deps.detector.silences() : new Map(),
@@ -227,12 +281,23 @@ export class NodeReports {
     return presentNodes(map.current).flatMap(({ number }) => (number === self ? [] : number));
   }
 
+  /** A node that needs a majority for the time, or may be cut off, asks everyone. */
+  #peersOfRound(peers: readonly number[]): readonly number[] {
+    const { clusterClock, self } = this.#deps;
+    if (!this.#isLarge || clusterClock.isGuess || this.#silentRounds > 0) return peers;
+    const first = self + FAN_OUT * this.#turn++;
+    const inTurn = Array.from({ length: FAN_OUT }, (_, at) => peers[(first + at) % peers.length]);
+    return [...new Set([...(inTurn as number[]), ...this.#peersUnderPressure()])];
+  }
+
   async #round(): Promise<void> {
     const { map, self, clusterClock, wallClocks, clock, onSilence } = this.#deps;
     const wasAgreed = clusterClock.isAgreed;
     const peers = this.#others();
     wallClocks.keepOnly(new Set(peers));
-    const reports = await Promise.all(peers.map((peer) => this.ask(peer, "clock")));
+    this.#tellIfLarge();
+    const asked = this.#peersOfRound(peers);
+    const reports = await Promise.all(asked.map((peer) => this.ask(peer, "clock")));
     if (this.#stopping.signal.aborted) return;
     clusterClock.agree(new Set(peers));
     const isAlone = peers.length > 0 && reports.every((report) => report === undefined);

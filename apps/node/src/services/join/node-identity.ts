@@ -61,6 +61,9 @@ export class NodeDirectory {
   readonly #fileSystem: FileSystem;
   #format = OLDEST_FORMAT;
   #isClosed = false;
+  #latestMap: ClusterMap | undefined;
+  /** The write of the map that has not begun yet. */
+  #nextMapWrite: Promise<void> | undefined;
   /** Writes happen one after the other. */
   #writing: Promise<void> = Promise.resolve();
 
@@ -205,12 +208,17 @@ export class NodeDirectory {
   }
 
   writeMap(map: ClusterMap): Promise<void> {
-    return this.#inTurn(async () => {
+    // A rebalancing cluster can change its map faster than a disk syncs, so waiting calls share a write.
+    this.#latestMap = map;
+    this.#nextMapWrite ??= this.#inTurn(async () => {
+      const latest = this.#latestMap ?? map;
+      this.#nextMapWrite = undefined;
       // Release e77ed7d, which may still come back, refuses fields that it does not know.
-      if (map.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(map));
+      if (latest.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(latest));
       await this.#raiseLayout();
-      await this.#replace(MAP_FILE, withChecksum(encodeMap(map)));
+      await this.#replace(MAP_FILE, withChecksum(encodeMap(latest)));
     });
+    return this.#nextMapWrite;
   }
 
   /** @returns undefined when there is none that can be read: then the other nodes know the time */

@@ -1,0 +1,96 @@
+import { ManualClock } from "@titan/bitcask/testing";
+import { expect, test } from "vitest";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { FAN_OUT, restPolicy } from "./large-cluster.js";
+import { NodeReports, type NodeReportsDeps } from "./node-reports.js";
+
+const NODES = 30;
+const LEVEL = FEATURE_LEVELS.corrections;
+
+function mapOf(count: number, featureLevel: number): ClusterMap {
+  const nodes = Array.from({ length: count }, (_, at) => ({ number: at + 1, state: "active" }));
+  return { epoch: 1, featureLevel, nodes, shards: [{ replicas: [1, 2] }] } as unknown as ClusterMap;
+}
+
+/** Nodes 1 and 2 run, and node 3 answers for all the others. */
+function startReports(featureLevel: number) {
+  const clock = new ManualClock();
+  const map = { current: mapOf(NODES, featureLevel) };
+  const handlers = new Map<number, (from: number, body: Uint8Array) => Promise<Uint8Array>>();
+  const asked: number[] = [];
+  const second = { isFull: false };
+  const create = (self: number) =>
+    new NodeReports({
+      self,
+      clock,
+      map,
+      detector: { silences: () => new Map() },
+      isMemoryFull: () => self === 2 && second.isFull,
+      clusterClock: {
+        isAgreed: true,
+        nowMs: () => 0,
+        steadyMs: () => 0,
+        noticeSleep() {},
+        observe() {},
+        agree() {},
+      },
+      wallClocks: { take() {}, keepOnly() {} },
+      calls: {
+        serve: (_: string, handler: never) => handlers.set(self, handler),
+        call: (to: number, _: string, body: Uint8Array) => {
+          if (self === 1) asked.push(to);
+          return (handlers.get(to) ?? handlers.get(3))?.(self, body);
+        },
+      },
+    } as unknown as NodeReportsDeps);
+  const [first, other] = [create(1), create(2), create(3)];
+  first.start();
+  other.start();
+  const pass = async (seconds: number): Promise<number[]> => {
+    for (let count = 0; count < seconds; count++) {
+      clock.advance(1_000);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return asked.splice(0);
+  };
+  return { first, second, pass };
+}
+
+test("a node of a large cluster asks a few peers per round, and all in turn", async () => {
+  const { pass } = startReports(LEVEL);
+  await pass(6);
+  expect(await pass(10)).toHaveLength(FAN_OUT);
+  expect(new Set(await pass(40)).size).toBe(NODES - 1);
+});
+
+test("it asks all of them until every node has been upgraded", async () => {
+  const { first, pass } = startReports(LEVEL - 1);
+  await pass(6);
+  first.hasFullPeer(0);
+  expect(await pass(1)).toHaveLength(NODES - 1);
+});
+
+test("a node learns of a peer's full memory within a second, without polling", async () => {
+  const { first, second, pass } = startReports(LEVEL);
+  await pass(6);
+  expect(first.hasFullPeer(0)).toBe(false);
+  second.isFull = true;
+  expect((await pass(1)).filter((peer) => peer !== 2)).toEqual([]);
+  expect(first.hasFullPeer(0)).toBe(true);
+  second.isFull = false;
+  await pass(1);
+  expect(first.hasFullPeer(0)).toBe(false);
+});
+
+test("only connections that nothing waits on rest, and only in a large, upgraded cluster", () => {
+  const map = { current: mapOf(NODES, LEVEL) };
+  const restMs = restPolicy({ map, groups: () => [{ leader: 2 }], isAwaiting: (to) => to === 3 });
+  const rests = (purpose: "frames" | "stream") => [2, 3, 4].map((to) => restMs(to, purpose) > 0);
+  expect(rests("frames")).toEqual([false, true, true]);
+  expect(rests("stream")).toEqual([true, false, true]);
+  for (const other of [mapOf(FAN_OUT + 1, LEVEL), mapOf(NODES, LEVEL - 1)]) {
+    map.current = other;
+    expect(rests("frames")).toEqual([false, false, false]);
+  }
+});

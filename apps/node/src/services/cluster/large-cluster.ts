@@ -1,0 +1,42 @@
+/** Keeps a node's upkeep from growing with the number of its peers. */
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import type { MapView } from "../../model/map/map-source.js";
+
+/** The number of peers with which a node stays in constant contact. */
+export const FAN_OUT = 8;
+/** This holds a node's keep-alives on resting connections at about 16 per second. */
+const REST_MS_PER_PEER = 250;
+
+const peerCounts = new WeakMap<ClusterMap, number>();
+
+function peerCountOf(map: ClusterMap): number {
+  const count = peerCounts.get(map) ?? presentNodes(map).length - 1;
+  peerCounts.set(map, count);
+  return count;
+}
+
+/** Earlier releases rely on being asked by everyone, and on keep-alives every second. */
+export function isLargeCluster(map: ClusterMap): boolean {
+  return peerCountOf(map) > FAN_OUT && featureLevelOf(map) >= FEATURE_LEVELS.corrections;
+}
+
+interface RestDeps {
+  readonly map: Pick<MapView, "current">;
+  /** The Raft groups of this node. */
+  readonly groups: () => readonly { readonly leader: number | undefined }[];
+  readonly isAwaiting: (peer: number) => boolean;
+}
+
+/**
+ * The transport's `restMs`. A sleeping follower campaigns only when its connection to the leader is
+ * lost, and a call fails early only when its stream is, so those two never rest.
+ */
+export function restPolicy({ map, groups, isAwaiting }: RestDeps) {
+  return (peer: number, purpose: "frames" | "stream"): number => {
+    if (!isLargeCluster(map.current)) return 0;
+    const isWatched =
+      purpose === "stream" ? isAwaiting(peer) : groups().some(({ leader }) => leader === peer);
+    return isWatched ? 0 : REST_MS_PER_PEER * peerCountOf(map.current);
+  };
+}
