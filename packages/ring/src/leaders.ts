@@ -12,6 +12,7 @@ export function assignLeaders(
   placement: readonly (readonly string[])[],
   nodes: readonly ResolvedNode[],
   previous: Placement | undefined,
+  sizes: readonly number[],
 ): Placement {
   const weights = new Map(nodes.map(({ id, weight }) => [id, weight]));
   const led = new Map<string, number>(nodes.map(({ id }) => [id, 0]));
@@ -24,14 +25,16 @@ export function assignLeaders(
   const count = (id: string, change: number): void => {
     led.set(id, (led.get(id) ?? 0) + change);
   };
-  for (const leader of leaders) if (leader !== undefined) count(leader, 1);
+  const sizeOf = (shard: number): number => sizes[shard] as number;
+  for (const [shard, leader] of leaders.entries()) if (leader !== undefined) count(leader, sizeOf(shard));
   for (const [shard, replicas] of placement.entries()) {
     if (leaders[shard] !== undefined || replicas.length === 0) continue;
-    const leader = replicas.reduce((a, b) => (burden(b, 1) < burden(a, 1) ? b : a));
+    const size = sizeOf(shard);
+    const leader = replicas.reduce((a, b) => (burden(b, size) < burden(a, size) ? b : a));
     leaders[shard] = leader;
-    count(leader, 1);
+    count(leader, size);
   }
-  level(placement, leaders, { burden, count });
+  level(placement, leaders, { burden, count, sizeOf });
   return placement.map((replicas, shard) => {
     const leader = leaders[shard] as string;
     const before = previous?.[shard] ?? [];
@@ -51,19 +54,21 @@ function level(
   by: {
     readonly burden: (id: string, more: number) => number;
     readonly count: (id: string, change: number) => void;
+    readonly sizeOf: (shard: number) => number;
   },
 ): void {
-  const { burden, count } = by;
+  const { burden, count, sizeOf } = by;
   for (let hasMoved = true; hasMoved; ) {
     hasMoved = false;
     for (const [shard, replicas] of placement.entries()) {
       const leader = leaders[shard];
       if (leader === undefined) continue;
-      const next = replicas.reduce((a, b) => (burden(b, 1) < burden(a, 1) ? b : a));
+      const size = sizeOf(shard);
+      const next = replicas.reduce((a, b) => (burden(b, size) < burden(a, size) ? b : a));
       // The move must be strictly better, or two nodes would pass a shard back and forth.
-      if (next === leader || burden(next, 1) >= burden(leader, 0)) continue;
-      count(leader, -1);
-      count(next, 1);
+      if (next === leader || burden(next, size) >= burden(leader, 0)) continue;
+      count(leader, -size);
+      count(next, size);
       leaders[shard] = next;
       hasMoved = true;
     }

@@ -7,31 +7,36 @@ interface Load {
   readonly most: number;
   readonly least: number;
   readonly shards: Set<number>;
+  /** The sum of those shards' sizes. */
+  size: number;
 }
 
 export class Loads {
   readonly shards: number;
   readonly #wanted: number;
+  readonly #sizes: readonly number[];
   readonly #loads: ReadonlyMap<string, Load>;
   /** Replicas by shard. Invariant: different nodes, at most `wanted`, and zones used evenly. */
   readonly #replicas: ResolvedNode[][];
 
   constructor(
     nodes: readonly ResolvedNode[],
-    limits: { readonly shards: number; readonly wanted: number; readonly loadFactor: number },
+    limits: { readonly sizes: readonly number[]; readonly wanted: number; readonly loadFactor: number },
   ) {
-    const { shards, wanted, loadFactor } = limits;
-    this.shards = shards;
+    const { sizes, wanted, loadFactor } = limits;
+    const total = sizes.reduce((sum, size) => sum + size, 0);
+    this.shards = sizes.length;
+    this.#sizes = sizes;
     this.#wanted = wanted;
-    this.#replicas = Array.from({ length: shards }, () => []);
-    const shares = sharesOf(nodes, shards * wanted, shards);
+    this.#replicas = sizes.map(() => []);
+    const shares = sharesOf(nodes, total * wanted, total);
     this.#loads = new Map(
       nodes.map((node, at) => {
         const share = shares[at] as number;
         // A node cannot have a shard twice, whatever its weight.
-        const most = Math.min(shards, Math.ceil(share * loadFactor - ROUNDING));
+        const most = Math.min(total, Math.ceil(share * loadFactor - ROUNDING));
         const least = Math.floor(share / loadFactor + ROUNDING);
-        return [node.id, { node, most, least, shards: new Set() }];
+        return [node.id, { node, most, least, shards: new Set(), size: 0 }];
       }),
     );
   }
@@ -44,14 +49,14 @@ export class Loads {
     return this.#replicasOf(shard).length < this.#wanted;
   }
 
-  hasRoom(node: ResolvedNode): boolean {
-    const { shards, most } = this.#of(node);
-    return shards.size < most;
+  hasRoom(shard: number, node: ResolvedNode): boolean {
+    const { size, most } = this.#of(node);
+    return size + this.#sizeOf(shard) <= most;
   }
 
   isLow(node: ResolvedNode): boolean {
-    const { shards, least } = this.#of(node);
-    return shards.size < least;
+    const { size, least } = this.#of(node);
+    return size < least;
   }
 
   /** Whether `node` may take `shard`, in place of `without` if given, with zones still even. */
@@ -79,6 +84,7 @@ export class Loads {
   add(shard: number, node: ResolvedNode): void {
     this.#replicasOf(shard).push(node);
     this.#of(node).shards.add(shard);
+    this.#of(node).size += this.#sizeOf(shard);
   }
 
   /**
@@ -86,10 +92,13 @@ export class Loads {
    * @returns whether that could be done
    */
   makeRoom(shard: number, allowed: readonly ResolvedNode[]): boolean {
-    const withRoom = [...this.#loads.values()].filter((load) => load.shards.size < load.most);
+    const withRoom = [...this.#loads.values()].filter((load) => load.size < load.most);
     for (const full of allowed) {
       for (const other of this.#of(full).shards) {
-        const taker = withRoom.find(({ node }) => this.isAllowed(other, node, full));
+        if (this.#sizeOf(other) < this.#sizeOf(shard)) continue;
+        const taker = withRoom.find(
+          ({ node }) => this.hasRoom(other, node) && this.isAllowed(other, node, full),
+        );
         if (taker === undefined) continue;
         this.#move(other, full, taker.node);
         this.add(shard, full);
@@ -111,9 +120,9 @@ export class Loads {
     for (const most of ["least", "most"] as const) {
       for (const high of this.#loads.values()) {
         for (const shard of [...high.shards].toReversed()) {
-          if (high.shards.size <= high.most) break;
+          if (high.size <= high.most) break;
           const takers = [...this.#loads.values()].filter(
-            (load) => load.shards.size < load[most] && this.isAllowed(shard, load.node, high.node),
+            (load) => load.size < load[most] && this.#helps(shard, high, load) && this.isAllowed(shard, load.node, high.node),
           );
           if (takers.length === 0) continue;
           this.#move(shard, high.node, this.leastLoaded(takers.map(({ node }) => node)));
@@ -125,9 +134,9 @@ export class Loads {
   /** Moves shards to nodes below their minimum, from those with the most for their weight. */
   raiseLow(): void {
     for (const low of this.#loads.values()) {
-      while (low.shards.size < low.least) {
+      while (low.size < low.least) {
         const givers = [...this.#loads.values()]
-          .filter(({ node, shards, least }) => node !== low.node && shards.size > least)
+          .filter(({ node, size, least }) => node !== low.node && size > least)
           .toSorted(
             (a, b) =>
               this.#fullness(b.node) - this.#fullness(a.node) || compareIds(a.node.id, b.node.id),
@@ -143,6 +152,7 @@ export class Loads {
 
   #give(giver: Load, taker: Load): boolean {
     for (const shard of giver.shards) {
+      if (!this.#helps(shard, giver, taker)) continue;
       if (!this.isAllowed(shard, taker.node, giver.node)) continue;
       this.#move(shard, giver.node, taker.node);
       return true;
@@ -150,15 +160,27 @@ export class Loads {
     return false;
   }
 
+  /** Whether a move brings two nodes closer to their bounds. A large shard may overshoot them. */
+  #helps(shard: number, from: Load, to: Load): boolean {
+    const size = this.#sizeOf(shard);
+    return excess(from, -size) + excess(to, size) < excess(from, 0) + excess(to, 0);
+  }
+
+  #sizeOf(shard: number): number {
+    return this.#sizes[shard] as number;
+  }
+
   #move(shard: number, from: ResolvedNode, to: ResolvedNode): void {
     const replicas = this.#replicasOf(shard);
     replicas[replicas.indexOf(from)] = to;
     this.#of(from).shards.delete(shard);
+    this.#of(from).size -= this.#sizeOf(shard);
     this.#of(to).shards.add(shard);
+    this.#of(to).size += this.#sizeOf(shard);
   }
 
   #fullness(node: ResolvedNode): number {
-    return this.#of(node).shards.size / node.weight;
+    return this.#of(node).size / node.weight;
   }
 
   #of(node: ResolvedNode): Load {
@@ -172,6 +194,11 @@ export class Loads {
 
 /** Shares are quotients: 3 times a third must not round up to 2. */
 const ROUNDING = 1e-9;
+
+/** How far a node would be outside its bounds after a change of its size. */
+function excess({ size, least, most }: Load, change: number): number {
+  return Math.max(0, size + change - most, least - size - change);
+}
 
 /** A node's failure domain: its zone, or the node itself if it has none. */
 function zoneOf({ id, zone }: ResolvedNode): string {

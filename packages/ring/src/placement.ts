@@ -1,5 +1,5 @@
 /**
- * Places the replicas of a fixed set of shards on the nodes of a ring, so that
+ * Places the replicas of a set of shards on the nodes of a ring, so that
  *
  * 1. a shard's replicas are on different nodes, as many as there are, up to `replicas`;
  * 2. no zone has two replicas of a shard as long as there is a zone without one;
@@ -32,11 +32,16 @@ export interface PlacementOptions {
    * nodes come and go. @default 1.1
    */
   readonly loadFactor?: number | undefined;
+  /**
+   * The relative size of each shard, as integers from 1 to 1,024: for example 2 for a shard that has
+   * not been split yet, and 1 for the halves of one that has. @default all 1
+   */
+  readonly sizes?: readonly number[] | undefined;
   /** Where replicas are now. Nodes that the ring does not have are ignored. @default nowhere */
   readonly previous?: Placement | undefined;
 }
 
-const OPTIONS: readonly string[] = ["shards", "replicas", "loadFactor", "previous"];
+const OPTIONS: readonly string[] = ["shards", "replicas", "loadFactor", "sizes", "previous"];
 const DEFAULT_LOAD_FACTOR = 1.1;
 
 /**
@@ -57,13 +62,23 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   if (previous !== undefined && previous.length !== shards) {
     throw new RangeError(`the previous placement has ${previous.length} shards, not ${shards}`);
   }
+  const sizes = options.sizes ?? Array.from({ length: shards }, () => 1);
+  checkSizes(sizes, shards);
   const wanted = Math.min(replicas, ring.nodes.length);
-  const loads = new Loads(ring.nodes, { shards, wanted, loadFactor });
+  const loads = new Loads(ring.nodes, { sizes, wanted, loadFactor });
   if (previous !== undefined) keep(previous, ring, loads);
   fill(ring, loads, previous !== undefined);
   loads.lowerHigh();
   loads.raiseLow();
-  return assignLeaders(loads.placement(), ring.nodes, previous);
+  return assignLeaders(loads.placement(), ring.nodes, previous, sizes);
+}
+
+function checkSizes(sizes: readonly number[], shards: number): void {
+  if (!Array.isArray(sizes)) throw wrongType("sizes", "an array of integers", sizes);
+  if (sizes.length !== shards) {
+    throw new RangeError(`sizes has ${sizes.length} entries, but there are ${shards} shards`);
+  }
+  for (const [shard, size] of sizes.entries()) checkCount(`sizes[${shard}]`, size, 1024);
 }
 
 /** Keeps the previous replicas that are still allowed. */
@@ -92,7 +107,7 @@ function fill(ring: Ring, loads: Loads, lowFirst: boolean): void {
     while (loads.needsMore(shard)) {
       const allowed = order.filter((node) => loads.isAllowed(shard, node));
       const low = lowFirst ? allowed.find((node) => loads.isLow(node)) : undefined;
-      const free = low ?? allowed.find((node) => loads.hasRoom(node));
+      const free = low ?? allowed.find((node) => loads.hasRoom(shard, node));
       if (free !== undefined) loads.add(shard, free);
       else if (!loads.makeRoom(shard, allowed)) loads.add(shard, loads.leastLoaded(allowed));
     }

@@ -184,7 +184,9 @@ export function shardOfGroup(group: number): number {
 
 /** The node of that number, whatever its state. */
 export function nodeOf(map: ClusterMap, number: number): MapNode | undefined {
-  return map.nodes.find((node) => node.number === number);
+  // Nodes are numbered from 1 and never removed, so the search is rarely needed.
+  const likely = map.nodes[number - 1];
+  return likely?.number === number ? likely : map.nodes.find((node) => node.number === number);
 }
 
 /** The node that bears that id now. */
@@ -232,6 +234,7 @@ function assertNodes({ nodes, nextNodeNumber }: ClusterMap): void {
 
 function assertShards(map: ClusterMap): void {
   const { shards } = map;
+  const present = new Set(presentNodes(map).map(({ number }) => number));
   demand(shards[0]?.start === "0".repeat(16), "the first shard begins at token 0");
   demand(areDistinct(shards.map(({ start }) => start)), "shards begin at different tokens");
   demand(shards.filter(({ split }) => split).length <= 1, "one shard splits at a time");
@@ -256,8 +259,7 @@ function assertShards(map: ClusterMap): void {
     const holders = holdersOf(shard);
     demand(areDistinct(holders), `replicas of shard ${at} are on different nodes`);
     for (const holder of holders) {
-      const state = nodeOf(map, holder)?.state;
-      demand(state === "active" || state === "draining", `node ${holder} of shard ${at} exists`);
+      demand(present.has(holder), `node ${holder} of shard ${at} exists`);
     }
     demand(
       move?.remove === undefined || replicas.includes(move.remove),

@@ -3,8 +3,9 @@ import { placeShards, Ring, TokenRanges } from "@titan/ring";
 import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
 import type { NodeFacts } from "./map-command.js";
+import { formatToken, layoutOf } from "./shard-layout.js";
 
-/** What is fixed when a cluster is founded. */
+/** What a cluster is founded with. */
 export interface ClusterShape {
   readonly shards: number;
   readonly replicationFactor: number;
@@ -30,7 +31,7 @@ export function genesisMap(
   const placement = placeReplicas(nodes, shape);
   const shards = TokenRanges.even(shape.shards).starts.map((token, shard): MapShard => {
     const replicas = placement[shard] ?? [];
-    const start = token.toString(16).padStart(16, "0");
+    const start = formatToken(token);
     return { shard, start, replicas, founders: replicas, move: undefined };
   });
   return {
@@ -64,6 +65,7 @@ export function placeReplicas(
   const idOf = new Map(nodes.map(({ number, id }) => [number, id]));
   const numberOf = new Map(nodes.map(({ number, id }) => [id, number]));
   const before = previous?.map(({ replicas }) => replicas.flatMap((node) => idOf.get(node) ?? []));
-  const wanted = { shards, replicas: replicationFactor, ...(before && { previous: before }) };
+  const sizes = previous && layoutOf({ shards: previous }).sizes;
+  const wanted = { shards, replicas: replicationFactor, previous: before, sizes };
   return placeShards(ring, wanted).map((ids) => ids.flatMap((id) => numberOf.get(id) ?? []));
 }

@@ -4,6 +4,8 @@ import type { ClusterMap, MapShard } from "./cluster-map.js";
 
 type Shards = Pick<ClusterMap, "shards">;
 
+const MAX_SIZE = 1024;
+
 /** The tokens from `start` up to, but without, `end`, which is at most 2^64. */
 export interface TokenRange {
   readonly start: bigint;
@@ -43,6 +45,16 @@ export class ShardLayout {
 
   get count(): number {
     return this.order.length;
+  }
+
+  /** The width of each shard's range, by number, in multiples of the narrowest, up to 1,024. */
+  get sizes(): readonly number[] {
+    const widths = this.#parents.map((_, shard) => {
+      const { start, end } = this.rangeOf(shard);
+      return Number(end - start);
+    });
+    const unit = Math.max(Math.min(...widths), Math.max(...widths) / MAX_SIZE);
+    return widths.map((width) => Math.max(1, Math.round(width / unit)));
   }
 
   shardOf(key: string | Uint8Array): number {

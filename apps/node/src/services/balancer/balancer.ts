@@ -7,8 +7,10 @@
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../../model/waiting.js";
 import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { GrowthPolicy } from "./growth-policy.js";
 import { LeaderPolicy } from "./leader-policy.js";
 import { movesUnderWay, planNext } from "./plan.js";
+import { SplitProgress } from "./split-progress.js";
 import { StalledMoves } from "./stalled-moves.js";
 
 export interface BalancerPort extends Timers {
@@ -52,7 +54,7 @@ export interface BalancerStatus {
   readonly steps: number;
   /** Why the last step failed; undefined when it did not. */
   readonly failure: string | undefined;
-  /** What each stalled move is waiting for. */
+  /** What each stalled move or split is waiting for. */
   readonly stalls: readonly string[];
 }
 
@@ -62,6 +64,8 @@ export class Balancer {
   /** When a shard's leader was last told to hand over. Invariant: at most one entry per shard. */
   readonly #transfers = new Map<number, number>();
   readonly #stalledMoves = new StalledMoves();
+  #splits = new SplitProgress();
+  #growth = new GrowthPolicy();
   #stalls: readonly string[] = [];
   #plan: Plan | undefined;
   #leaders: LeaderPolicy | undefined;
@@ -124,6 +128,8 @@ export class Balancer {
       this.#failure = undefined;
       this.#transfers.clear();
       this.#stalledMoves.clear();
+      this.#splits = new SplitProgress();
+      this.#growth = new GrowthPolicy();
       this.#stalls = [];
       this.#leaders = undefined;
       return idleMs;
@@ -131,8 +137,11 @@ export class Balancer {
     const facts = await this.#port.look();
     if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
     const stalls = this.#stalledMoves.judge(facts, this.#port.monotonicMs());
-    const judged = { ...facts, ...stalls, settling: this.#settling() };
-    this.#stalls = this.#describeStalls(judged);
+    const splits = this.#splits.judge(facts, this.#port.monotonicMs());
+    const stalled = new Set([...(stalls.stalled ?? []), ...splits.stalled.keys()]);
+    const { splitBackoff } = splits;
+    const judged = { ...facts, ...stalls, stalled, splitBackoff, settling: this.#settling() };
+    this.#stalls = [...this.#describeStalls(judged), ...splits.stalled.values()];
     const plan = this.#decide(judged);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
@@ -153,6 +162,7 @@ export class Balancer {
       this.#port.onStep?.(step, error);
       return failureMs;
     }
+    if (step.type === "begin-split") this.#splits.begun(step.shard, facts.map.shards.length);
     this.#failure = undefined;
     this.#earlySteps = 0;
     this.#steps += 1;
@@ -163,6 +173,8 @@ export class Balancer {
   /** Leaders come first, since a saturated node cannot wait for replicas to be copied. */
   #decide(facts: ClusterFacts): Plan {
     const nowMs = this.#port.monotonicMs();
+    const growth = this.#growth.next(facts, nowMs);
+    if (growth !== undefined) return { type: "step", step: growth };
     const followsLoad = facts.placement === "load" && !facts.map.isBalancerPaused;
     this.#leaders = followsLoad ? (this.#leaders ?? new LeaderPolicy(facts, nowMs)) : undefined;
     if (this.#defersLeaders) {

@@ -81,6 +81,7 @@ export class ClusterPort implements BalancerPort {
       quorumTransfers,
       placement: reports.leaderPlacement,
       leaderReports: new Map([...byNode].map(([node, { leaders }]) => [node, leaders])),
+      reports: byNode,
       commonLevel: commonLevel(map.current, byNode),
       metaVoters: this.#deps.meta.voters,
     };
@@ -107,6 +108,8 @@ export class ClusterPort implements BalancerPort {
         await meta.change({ type: "set-replica-order", shard, replicas, ifEpoch }, LIMITS);
         return;
       }
+      case "begin-split":
+      case "grow-shards":
       case "raise-feature-level":
         await meta.change({ ...step, ifEpoch }, LIMITS);
         return;

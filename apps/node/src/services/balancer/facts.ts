@@ -5,10 +5,12 @@ import type { LeaderPlacement } from "../../model/map/leader-order.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { LeaderReport } from "../cluster/leader-report.js";
 import type { TransferFacts } from "./quorum-gates.js";
+import type { SplitReport } from "./split-obstacles.js";
 
 /** A shard's group, as its leader sees it. `votersOutgoing` is empty unless it is joint. */
 export interface ShardFacts
-  extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag"> {
+  extends Pick<ShardStatus, "voters" | "votersOutgoing" | "learners" | "lag">,
+    Pick<ShardStatus, "generation" | "isSealed" | "isTrimming" | "splitProblem"> {
   readonly leader: number;
 }
 
@@ -33,9 +35,13 @@ export interface ClusterFacts extends TransferFacts {
   readonly placement?: LeaderPlacement;
   /** By node. Older releases send none. */
   readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
+  /** By node, for deciding on splits. @default none, so that nothing is split */
+  readonly reports?: ReadonlyMap<number, SplitReport>;
+  /** Set while the next split is put off, because the last one was cancelled. */
+  readonly splitBackoff?: string | undefined;
   /** The shards whose leader was changed so recently that they are left alone. */
   readonly settling: ReadonlySet<number>;
-  /** The shards whose moves no longer hold up others. @default none */
+  /** The shards whose moves or splits no longer hold up others. @default none */
   readonly stalled?: ReadonlySet<number>;
   /** Those of them that take no step for now, with the failure of their last one. */
   readonly postponed?: ReadonlyMap<number, string>;
@@ -59,6 +65,8 @@ export type Step =
     }
   | { readonly type: "finish-move"; readonly shard: number; readonly replicas: readonly number[] }
   | { readonly type: "prefer"; readonly shard: number; readonly replicas: readonly number[] }
+  | { readonly type: "begin-split"; readonly shard: number }
+  | { readonly type: "grow-shards"; readonly target: number; readonly reason: string }
   | { readonly type: "drain"; readonly node: number }
   | { readonly type: "mark-left"; readonly node: number }
   /** Every node knows this level. */

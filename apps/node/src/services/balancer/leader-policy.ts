@@ -18,7 +18,7 @@ import {
 } from "./leader-transfers.js";
 
 const MINUTE_MS = 60_000;
-const SATURATED = 0.85;
+export const SATURATED = 0.85;
 const MIN_SAMPLE_INTERVAL_MS = 2_500;
 /** Samples per decision. Averages leave out the first, during which the load may have changed. */
 const SAMPLES = 4;

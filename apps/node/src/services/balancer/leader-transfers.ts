@@ -20,6 +20,7 @@ export interface Load {
 export function canTakeOver(facts: ClusterFacts, shard: number, to: number): boolean {
   const group = facts.shards.get(shard);
   if (group === undefined || group.leader === to || facts.settling.has(shard)) return false;
+  if (facts.map.shards[shard]?.split !== undefined || group.isSealed === true) return false;
   if (group.votersOutgoing.length > 0 || !group.voters.includes(to)) return false;
   return mayLead(facts, to) && (group.lag.get(to) ?? Infinity) <= TRANSFER_LAG;
 }

@@ -1,8 +1,8 @@
 /**
  * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
- * level; finish the moves under way; replace nodes that are gone for too long; move replicas (off
- * leaving nodes, then to shards that lack some, then to even the load); let empty leaving nodes go;
- * even out the leaders, unless `LeaderPolicy` places them.
+ * level; finish the moves under way; replace nodes that are gone for too long; wait for a split;
+ * move replicas off leaving nodes, then to shards that lack some; split a shard; move replicas to
+ * even the load; let empty leaving nodes go; even out the leaders, unless `LeaderPolicy` places them.
  */
 
 import { planReplicaMoves } from "@titan/ring";
@@ -19,13 +19,16 @@ import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
 import { canTakeOver } from "./leader-transfers.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
 import { pendingHandover } from "./quorum-gates.js";
+import { isChanging, nextSplit, splitUnderWay } from "./split-plan.js";
 
 const EVEN: Plan = { type: "even" };
 
 /** After this many stalled moves to one node, the cause is the node, and it gets no more. */
 const MOST_STALLED = 3;
+/** The urgency of a move that only evens the load. */
+const EVENING = 3;
 
-/** One shard is moved at a time, apart from those whose moves have stalled. */
+/** One shard is moved or split at a time, apart from those whose moves or splits have stalled. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const { map, commonLevel } = facts;
   if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
@@ -39,17 +42,27 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   if (next !== undefined) return next.plan;
   const gone = nodeToReplace(facts, options);
   if (gone !== undefined) return step({ type: "drain", node: gone.number });
+  const splitting = splitUnderWay(facts);
+  if (splitting?.isStalled === false) return splitting.plan;
   const target = targetReplicas(map);
   if (target === undefined) return { type: "wait", reason: "no node is active" };
   const moves = movesTo(target, facts);
-  const possible = moves.filter((move) => isPossible(move, facts));
+  // A shard that has just been split still has the other half's keys, which need not be copied.
+  const isEarly = (move: Move): boolean => isChanging(facts, move.shard, isRepair(move, map));
+  const possible = moves.filter((move) => !isEarly(move) && isPossible(move, facts));
+  const split = splitting?.plan ?? nextSplit(facts, options);
+  if (split?.type === "step" && !possible.some((move) => isRepair(move, map))) {
+    return nodeThatMayGo(facts) ?? split;
+  }
   return (
     mostUrgent(possible, map) ??
     nodeThatMayGo(facts) ??
     nextPreference(map, target) ??
     nextTransfer(facts) ??
     underWay[0]?.plan ??
-    heldUp(moves) ??
+    split ??
+    heldUp(moves.filter((move) => !isEarly(move))) ??
+    waitForTrim(moves) ??
     waitForVote(facts) ??
     waitForHandover(facts) ??
     EVEN
@@ -143,10 +156,19 @@ function heldUp([move]: readonly Move[]): Plan | undefined {
   return { type: "wait", reason: `shard ${move.shard}: too few replicas are responding` };
 }
 
+function waitForTrim([move]: readonly Move[]): Plan | undefined {
+  return move && { type: "wait", reason: `shard ${move.shard}: its split is being completed` };
+}
+
+/** Whether a move does more than even the load. */
+function isRepair(move: Move, map: ClusterMap): boolean {
+  return urgency(move, map) < EVENING;
+}
+
 /** A lower number is more urgent. */
 function urgency({ add, remove }: Move, map: ClusterMap): number {
   if (remove !== undefined && stateOf(map, remove) !== "active") return add === undefined ? 1 : 0;
-  return remove === undefined ? 2 : 3;
+  return remove === undefined ? 2 : EVENING;
 }
 
 function awaitedHandover(facts: ClusterFacts, node: number): string | undefined {

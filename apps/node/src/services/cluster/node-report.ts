@@ -25,6 +25,13 @@ const quorumSchema = z.object({
   comparisonOverdueMs: count,
   collectionStalledMs: count,
 });
+/** What a node has left for the clones that splits make. */
+const roomSchema = z.object({
+  /** Free disk space above `--min-free-bytes`; absent until it has been measured. */
+  diskBytes: z.number().optional(),
+  /** Absent with `--index disk`. */
+  keyMemory: z.object({ usedBytes: z.number(), maxBytes: z.number() }).optional(),
+});
 /** A field that may be absent is one that older releases do not send. */
 export const reportSchema = z.object({
   version: z.string(),
@@ -61,6 +68,7 @@ export const reportSchema = z.object({
   /** The fields of `QuorumStatus` in cluster.proto. */
   quorum: quorumSchema.optional(),
   transactions: transactionReportSchema.optional(),
+  room: roomSchema.optional(),
   leaders: leaderReportSchema.optional(),
   /** The nodes that do not answer it, with the milliseconds since it noticed. */
   silent: countsByNode.prefault([]),

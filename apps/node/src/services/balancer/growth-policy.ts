@@ -1,0 +1,85 @@
+/**
+ * Decides when a cluster with automatic splits needs more shards. Each growth ends with ranges of
+ * equal width, so it usually doubles the count.
+ *
+ * No split divides the keys of one hash tag. So size is judged by the median shard, which a few
+ * large tags do not change, and load adds shards only while nodes outnumber them.
+ */
+
+import { type ClusterMap, MAX_SHARDS } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import type { ClusterFacts, Step } from "./facts.js";
+import { SATURATED } from "./leader-policy.js";
+import { leaderCounts } from "./leader-transfers.js";
+import { isChanging } from "./split-plan.js";
+
+const MAX_SHARD_BYTES = 1024 ** 3;
+/** An index in memory is loaded whenever a shard is opened or split. */
+const MAX_SHARD_KEYS = 1_000_000;
+/** With fewer replicas per node, their shares of the data cannot be evened. */
+const MIN_REPLICAS_PER_NODE = 4;
+const SATURATED_MS = 5 * 60_000;
+/** A saturated period survives dips of this length, as when leaders move. */
+const DIP_MS = 15_000;
+
+export class GrowthPolicy {
+  /** Not replicated: a new balancer starts to measure again. */
+  #saturation: { readonly sinceMs: number; readonly lastMs: number } | undefined;
+
+  /** Takes note of the load. The caller performs the step, if there is one. */
+  next(facts: ClusterFacts, nowMs: number): Step | undefined {
+    const { map } = facts;
+    if (map.isAutoSplit !== true || map.isBalancerPaused || map.growth !== undefined) {
+      this.#saturation = undefined;
+      return undefined;
+    }
+    const isSaturated = this.#saturatedMs(facts, nowMs) >= SATURATED_MS;
+    // The figures of a shard that has just been split include its other half.
+    const isKnown = ({ shard }: { shard: number }) =>
+      facts.shards.has(shard) && !isChanging(facts, shard);
+    if (map.shards.length >= MAX_SHARDS || !map.shards.every(isKnown)) return undefined;
+    const reason = reasonToGrow(facts, isSaturated);
+    return reason === undefined
+      ? undefined
+      : { type: "grow-shards", target: nextEvenCount(map), reason };
+  }
+
+  #saturatedMs(facts: ClusterFacts, nowMs: number): number {
+    const isSaturated = [...leaderCounts(facts).keys()].some((node) => {
+      const { utilization = 0, rates = [] } = facts.leaderReports?.get(node) ?? {};
+      return utilization >= SATURATED && rates.length > 0;
+    });
+    if (nowMs - (this.#saturation?.lastMs ?? nowMs) > DIP_MS) this.#saturation = undefined;
+    if (!isSaturated) return 0;
+    this.#saturation = { sinceMs: this.#saturation?.sinceMs ?? nowMs, lastMs: nowMs };
+    return nowMs - this.#saturation.sinceMs;
+  }
+}
+
+function reasonToGrow(facts: ClusterFacts, isSaturated: boolean): string | undefined {
+  const { map, reachable, reports } = facts;
+  const count = map.shards.length;
+  const all = [...(reports ?? [])];
+  const led = all.flatMap(([node, { shards }]) =>
+    shards.filter(({ shard }) => facts.shards.get(shard)?.leader === node),
+  );
+  const mostExceed = (figure: "keys" | "liveBytes", limit: number): boolean =>
+    2 * led.filter((status) => status[figure] > limit).length > count;
+  if (mostExceed("liveBytes", MAX_SHARD_BYTES)) return "size";
+  const hasMemoryIndex = all.some(([, { room }]) => room?.keyMemory !== undefined);
+  if (hasMemoryIndex && mostExceed("keys", MAX_SHARD_KEYS)) return "keys";
+  // A node that replaces a dead one does not make the cluster larger.
+  const nodes = map.nodes.filter(
+    ({ state, number }) => state === "active" && reachable.has(number),
+  ).length;
+  const factor = map.replicationFactor;
+  if (nodes > factor && count * factor < MIN_REPLICAS_PER_NODE * nodes) return "nodes";
+  return isSaturated && nodes > count ? "load" : undefined;
+}
+
+/** The next number of shards at which all ranges are equally wide. */
+function nextEvenCount(map: ClusterMap): number {
+  let count = layoutOf(map).foundingCount;
+  while (count <= map.shards.length) count *= 2;
+  return Math.min(MAX_SHARDS, count);
+}

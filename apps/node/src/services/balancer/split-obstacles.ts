@@ -1,0 +1,99 @@
+/** What keeps a shard from being split, for the balancer and for refusing a request. */
+
+import { type ClusterMap, type MapShard, nodeOf } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import { MiB } from "../../model/settings/value-types.js";
+import type { NodeReport } from "../cluster/node-report.js";
+
+export type SplitReport = Pick<
+  NodeReport,
+  | ("version" | "featureLevel" | "troubles" | "divergent" | "shards")
+  | ("room" | "isDiskLow" | "isMemoryFull" | "writeRate")
+>;
+type Reports = ReadonlyMap<number, SplitReport>;
+
+export interface Obstacle {
+  /** What a request for more shards is refused with. */
+  readonly code: "CLUSTER_STATE" | "DISK_FULL" | "INDEX_FULL";
+  readonly message: string;
+}
+
+/** The shards in the order in which they are split: the widest first, and then by number. */
+export function splitOrder(map: ClusterMap): readonly MapShard[] {
+  const { sizes } = layoutOf(map);
+  return map.shards.toSorted((a, b) => (sizes[b.shard] ?? 0) - (sizes[a.shard] ?? 0));
+}
+
+/** A node of another release may be about to restart, or to be rolled back. */
+export function upgradeObstacle(map: ClusterMap, reports: Reports): Obstacle | undefined {
+  if (featureLevelOf(map) < FEATURE_LEVELS.corrections) {
+    return state(`splits need feature level ${FEATURE_LEVELS.corrections}: upgrade every node`);
+  }
+  const releases = new Set(
+    [...reports.values()].map(({ version, featureLevel }) => `${version} (level ${featureLevel})`),
+  );
+  if (releases.size <= 1) return undefined;
+  return state(`nodes run ${[...releases].sort().join(" and ")}: finish the upgrade first`);
+}
+
+/** Only what is unlikely to pass by itself within seconds. */
+export function shardObstacle(
+  map: ClusterMap,
+  reports: Reports,
+  { shard, replicas }: MapShard,
+): Obstacle | undefined {
+  const divergent = [...reports.values()].flatMap((report) => report.divergent);
+  for (const node of replicas) {
+    const name = `node ${nodeOf(map, node)?.id ?? node}`;
+    const report = reports.get(node);
+    if (report === undefined) {
+      return state(`${name}, which has a replica of shard ${shard}, is not responding`);
+    }
+    const trouble = report.troubles.find((text) => text.startsWith(`shard ${shard} `));
+    if (trouble !== undefined) return state(`${name} reports that ${trouble}`);
+    if (divergent.some((one) => one.shard === shard && one.node === node)) {
+      return state(`the replica of shard ${shard} on ${name} differs from the others`);
+    }
+    const lack = lackOfRoom(name, report, shard);
+    if (lack !== undefined) return lack;
+  }
+  return undefined;
+}
+
+/**
+ * The clone shares its files with the parent until both halves have rewritten their keys, which
+ * takes the shard's live bytes once more. It has a whole index of its own until it is trimmed.
+ */
+function lackOfRoom(name: string, report: SplitReport, shard: number): Obstacle | undefined {
+  const { liveBytes = 0, keys = 0 } = report.shards.find((one) => one.shard === shard) ?? {};
+  const { diskBytes = Infinity, keyMemory } = report.room ?? {};
+  if (report.isDiskLow === true || diskBytes < liveBytes) {
+    const free = report.isDiskLow === true ? 0 : diskBytes;
+    const message = `${name} needs ${needed(liveBytes)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(free)}: free some, or add nodes`;
+    return { code: "DISK_FULL", message };
+  }
+  if (keyMemory !== undefined) {
+    const allKeys = report.shards.reduce((sum, one) => sum + one.keys, 0);
+    const cloneBytes = (keyMemory.usedBytes * keys) / Math.max(1, allKeys);
+    const freeBytes = keyMemory.maxBytes - keyMemory.usedBytes;
+    if (report.isMemoryFull === true || cloneBytes > freeBytes) {
+      const message = `${name} needs ${needed(cloneBytes)} of key memory to split shard ${shard}, and has ${left(freeBytes)}: raise --max-key-memory, or use --index disk`;
+      return { code: "INDEX_FULL", message };
+    }
+  }
+  if (report.writeRate === undefined) return undefined;
+  return state(`${name} is too near its memory limit to split shard ${shard}: raise --max-memory`);
+}
+
+function needed(bytes: number): string {
+  return `${Math.max(1, Math.ceil(bytes / MiB))} MiB`;
+}
+
+function left(bytes: number): string {
+  return `${Math.max(0, Math.floor(bytes / MiB))} MiB`;
+}
+
+function state(message: string): Obstacle {
+  return { code: "CLUSTER_STATE", message };
+}

@@ -1,0 +1,62 @@
+/** Notices splits that take long, and spaces out the attempts after one was cancelled. */
+
+import { splittingShard } from "../../model/map/splits.js";
+import type { ClusterFacts } from "./facts.js";
+import { describeSplit } from "./split-plan.js";
+
+/** After this time a split is reported, and no longer holds up the moves of other shards. */
+const STALLED_MS = 30_000;
+/** Each attempt pauses the shard, so the delay doubles with every cancelled one. */
+const RETRY_MS = { first: 2_000, most: 300_000 };
+
+interface Judgement {
+  /** What each stalled split is waiting for, by shard. */
+  readonly stalled: ReadonlyMap<number, string>;
+  readonly splitBackoff: string | undefined;
+}
+
+export class SplitProgress {
+  /** When each shard that is being split or is still sealed was first seen so. */
+  #since = new Map<number, { readonly epoch: number | undefined; readonly atMs: number }>();
+  /** The last split that this balancer began, until it has ended. */
+  #attempt: { readonly shard: number; readonly count: number } | undefined;
+  #problem: string | undefined;
+  #backoff: { readonly reason: string; readonly atMs: number; readonly forMs: number } | undefined;
+
+  /** @param count the number of shards before the split */
+  begun(shard: number, count: number): void {
+    this.#attempt = { shard, count };
+    this.#problem = undefined;
+  }
+
+  /** Takes the facts of each look. */
+  judge(facts: Omit<ClusterFacts, "settling">, nowMs: number): Judgement {
+    const before = this.#since;
+    const stalled = new Map<number, string>();
+    this.#since = new Map();
+    for (const { shard, split } of facts.map.shards) {
+      if (split === undefined && facts.shards.get(shard)?.isSealed !== true) continue;
+      const known = before.get(shard);
+      const atMs = known !== undefined && known.epoch === split?.epoch ? known.atMs : nowMs;
+      this.#since.set(shard, { epoch: split?.epoch, atMs });
+      if (nowMs - atMs >= STALLED_MS) stalled.set(shard, describeSplit(facts, shard));
+    }
+    this.#noteOutcome(facts, nowMs);
+    const backoff = this.#backoff;
+    const isWaiting = backoff !== undefined && nowMs < backoff.atMs + backoff.forMs;
+    return { stalled, splitBackoff: isWaiting ? backoff.reason : undefined };
+  }
+
+  #noteOutcome({ map, shards }: Omit<ClusterFacts, "settling">, nowMs: number): void {
+    if (map.growth === undefined) this.#backoff = undefined;
+    if (this.#attempt === undefined) return;
+    const { shard, count } = this.#attempt;
+    this.#problem = shards.get(shard)?.splitProblem ?? this.#problem;
+    if (splittingShard(map) !== undefined) return;
+    this.#attempt = undefined;
+    const forMs = Math.min(RETRY_MS.most, 2 * (this.#backoff?.forMs ?? RETRY_MS.first / 2));
+    const why = this.#problem === undefined ? "" : ` (${this.#problem})`;
+    const reason = `the split of shard ${shard} was cancelled${why}, and will be tried again`;
+    this.#backoff = map.shards.length > count ? undefined : { reason, atMs: nowMs, forMs };
+  }
+}
