@@ -124,6 +124,8 @@ export const CASES: {
     { request: { name: "" }, allowed: ADMINS },
   ],
   setReplicationFactor: [{ request: { replicationFactor: 9 }, allowed: ADMINS }],
+  growShards: [{ request: { count: 2000 }, allowed: ADMINS }],
+  setAutoSplit: ADMIN,
   leave: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],
   setBalancer: ADMIN,
   transferLeader: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],

@@ -1,4 +1,4 @@
-/** Changes the replication factor of a cluster and the settings of its keyspaces. */
+/** Changes the replication factor and shard count of a cluster, and the settings of its keyspaces. */
 
 import { checkOptions } from "@titan/platform";
 import type { Caller } from "../call/caller.js";
@@ -8,7 +8,7 @@ import { checkCount } from "../quorum/options.js";
 import type { CallOptions } from "../requests.js";
 
 /**
- * Both calls may be repeated. They reject with `CLIENT_FAILED_PRECONDITION` if the change is unsafe
+ * All calls may be repeated. They reject with `CLIENT_FAILED_PRECONDITION` if the change is unsafe
  * or a node runs an older release, and with `CLIENT_UNIMPLEMENTED` if the node that is asked does.
  */
 export interface AlterAdmin {
@@ -19,6 +19,16 @@ export interface AlterAdmin {
    * recorded that; `status()` shows how many replicas the shards have so far.
    */
   replicationFactor(factor: number, options?: AlterOptions): Promise<void>;
+  /**
+   * Splits shards until there are `count`, at most 1,024. It resolves once the cluster has recorded
+   * that; `status()` shows the progress. It rejects if the cluster has more shards already, or if a
+   * replica is unhealthy or lacks disk space or memory.
+   */
+  growShards(count: number, options?: CallOptions): Promise<void>;
+  /** Turns splits by size, node count and load on or off. */
+  autoSplit(enabled: boolean, options?: CallOptions): Promise<void>;
+  /** Ends any growth, and turns automatic splits off. A split that has begun is completed. */
+  stopSplits(options?: CallOptions): Promise<void>;
 }
 
 /** A setting that is left out stays as it is. */
@@ -41,8 +51,14 @@ export interface AlterOptions extends CallOptions {
 
 const CHANGES = { defaultTtlMs: true, r: true, w: true } as const;
 const MAX_FACTOR = 9;
+const MAX_SHARDS = 1024;
 
 export function createAlterAdmin(caller: Caller): AlterAdmin {
+  const setAutoSplit = async (enabled: boolean, stopGrowth: boolean, options?: CallOptions) => {
+    await caller
+      .call("setAutoSplit", { enabled, stopGrowth }, options)
+      .catch(explain("splitting shards"));
+  };
   return {
     async keyspace(name, changes, options) {
       if (typeof name !== "string" || name === "") {
@@ -74,6 +90,16 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
         )
         .catch(explain("changing the replication factor"));
     },
+    async growShards(count, options) {
+      if (count === undefined) throw new TypeError("a number of shards is required");
+      const request = { count: checkOptional(count, "the number of shards", MAX_SHARDS) };
+      await caller.call("growShards", request, options).catch(explain("splitting shards"));
+    },
+    async autoSplit(enabled, options) {
+      if (typeof enabled !== "boolean") throw new TypeError("alter.autoSplit() needs true or false");
+      await setAutoSplit(enabled, false, options);
+    },
+    stopSplits: (options) => setAutoSplit(false, true, options),
   };
 }
 

@@ -119,6 +119,13 @@ export interface ClusterStatus {
   };
   /** `"load"` or `"even"`; see `--leader-placement`. Older servers omit it, and place evenly. */
   readonly leaderPlacement?: string;
+  /** Whether shards are split automatically. Older servers, which cannot split, omit it. */
+  readonly autoSplit?: boolean;
+  /**
+   * Present while shards are being split. The `reason` is `"requested"`, or the trigger of an
+   * automatic growth: `"size"`, `"keys"`, `"nodes"` or `"load"`.
+   */
+  readonly growth?: { readonly target: number; readonly reason: string };
   /** How far the cluster's time is ahead of the answering node's clock. */
   readonly clockCorrectionMs: number;
   /** All nodes that have not left, in the order of joining. */
@@ -229,6 +236,10 @@ export interface ShardStatus {
   }[];
   /** The replica that is being moved; `undefined` if there is none. */
   readonly move: { readonly from: string | undefined; readonly to: string | undefined } | undefined;
+  /** The split that made this shard, with a `reason` as in {@link ClusterStatus.growth}. */
+  readonly origin?: { readonly parent: number; readonly reason: string };
+  /** `"splitting"`, then `"trimming"` while each half removes the other's keys. */
+  readonly splitPhase?: string;
 }
 
 export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
@@ -274,6 +285,8 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     metaLeader: optionalNameOf(message.metaLeader),
     balancer: { paused: message.balancerPaused, activity: message.balancer },
     ...(message.leaderPlacement !== undefined && { leaderPlacement: message.leaderPlacement }),
+    ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
+    ...(message.growth && { growth: { ...message.growth } }),
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),
     shards: message.shards.map((shard) => shardOf(shard, nameOf, optionalNameOf)),
@@ -300,13 +313,15 @@ function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): C
 }
 
 function shardOf(
-  { replicas, leader, movingTo, movingFrom, ...counts }: ShardMessage,
+  { replicas, leader, movingTo, movingFrom, origin, splitPhase, ...counts }: ShardMessage,
   nameOf: (number: number) => string,
   optionalNameOf: (number: number) => string | undefined,
 ): ShardStatus {
   const isMoving = movingTo !== 0 || movingFrom !== 0;
   return {
     ...counts,
+    ...(origin && { origin: { ...origin } }),
+    ...(splitPhase !== undefined && { splitPhase }),
     leader: optionalNameOf(leader),
     replicas: replicas.map(({ nodeNumber, ...seen }) => ({ nodeId: nameOf(nodeNumber), ...seen })),
     move: isMoving ? { from: optionalNameOf(movingFrom), to: optionalNameOf(movingTo) } : undefined,

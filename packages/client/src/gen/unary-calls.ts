@@ -16,6 +16,8 @@ export interface UnaryCalls {
   importAccess: [proto.ImportAccessRequest, proto.ImportAccessResponse];
   alterKeyspace: [proto.AlterKeyspaceRequest, proto.AlterKeyspaceResponse];
   setReplicationFactor: [proto.SetReplicationFactorRequest, proto.SetReplicationFactorResponse];
+  growShards: [proto.GrowShardsRequest, proto.GrowShardsResponse];
+  setAutoSplit: [proto.SetAutoSplitRequest, proto.SetAutoSplitResponse];
   getStatus: [proto.GetStatusRequest, proto.GetStatusResponse];
   listKeyspaces: [proto.ListKeyspacesRequest, proto.ListKeyspacesResponse];
   createKeyspace: [proto.CreateKeyspaceRequest, proto.CreateKeyspaceResponse];

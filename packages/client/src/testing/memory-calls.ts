@@ -33,6 +33,7 @@ export type Handlers = {
 };
 type Operation = NonNullable<WriteOperation["operation"]>;
 
+const NO_SPLITS = "the in-memory server does not split shards: use TestCluster of @titan/node";
 const SESSION_ID_BYTES = 16;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
 const MIN_SESSION_IDLE_MS = 1_000;
@@ -122,6 +123,15 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     if (factor === 1) return {};
     const message = `a replication factor of ${factor} needs ${factor} active nodes, and the cluster has 1: add nodes first`;
     throw new Refusal("CLUSTER_STATE", message);
+  },
+  growShards({ store: { shards } }, { count }) {
+    if (count === shards.length) return {};
+    if (count > shards.length) throw new Refusal("CLUSTER_STATE", NO_SPLITS);
+    throw invalidField("count", `the cluster has ${shards.length} shards, and shards cannot be merged`);
+  },
+  setAutoSplit(_state, { enabled }) {
+    if (enabled) throw new Refusal("CLUSTER_STATE", NO_SPLITS);
+    return {};
   },
   dropKeyspace({ store, keyspaces }, { name }) {
     store.drop(keyspaces.drop(name).number);

@@ -5,11 +5,17 @@ import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
 import type { NodeFacts } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
 
-/** What a cluster is founded with. */
+export const DEFAULT_SHARDS = 16;
+
 export interface ClusterShape {
   readonly shards: number;
   readonly replicationFactor: number;
   readonly virtualNodes: number;
+}
+
+/** With `auto`, a cluster begins with one shard and splits it as needed. */
+export interface FoundingShape extends Omit<ClusterShape, "shards"> {
+  readonly shards: number | "auto";
 }
 
 /** A node as it describes itself, before it has a number in a map. */
@@ -21,9 +27,10 @@ export interface Self extends NodeFacts {
 /** Founders are numbered in the order of their ids. */
 export function genesisMap(
   clusterId: string,
-  shape: ClusterShape,
+  founding: FoundingShape,
   founders: readonly Self[],
 ): ClusterMap {
+  const shape = { ...founding, shards: founding.shards === "auto" ? 1 : founding.shards };
   const nodes = founders
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
@@ -46,6 +53,7 @@ export function genesisMap(
     nextNodeNumber: nodes.length + 1,
     nextKeyspaceNumber: DEFAULT_KEYSPACE_NUMBER + 1,
     isBalancerPaused: false,
+    ...(founding.shards === "auto" && { isAutoSplit: true }),
   };
 }
 

@@ -28,20 +28,17 @@ export function growShards(
   map: ClusterMap,
   { target, reason }: PartOf<MapCommand, "grow-shards">,
 ): MapChange {
-  checkTarget(map, target);
+  const problem = targetProblem(map, target);
+  if (problem !== undefined) throw refuse("FIELD_INVALID", problem, { field: "count" });
   const growth = target > map.shards.length ? { target, reason } : undefined;
   return isDeepStrictEqual(growth, map.growth) ? done(map) : withGrowth(changed(map, {}), growth);
 }
 
-export function checkTarget({ shards }: ClusterMap, target: number): void {
-  if (target < shards.length) {
-    const message = `count: the cluster has ${shards.length} shards, and shards cannot be merged: for ${target}, restore a backup into a new cluster`;
-    throw refuse("FIELD_INVALID", message, { field: "count" });
-  }
-  if (target > MAX_SHARDS) {
-    const message = `count: a cluster has at most ${MAX_SHARDS} shards, not ${target}`;
-    throw refuse("FIELD_INVALID", message, { field: "count" });
-  }
+/** Why a cluster cannot grow to that number of shards, if it cannot. */
+export function targetProblem({ shards }: ClusterMap, target: number): string | undefined {
+  if (target > MAX_SHARDS) return `count: a cluster has at most ${MAX_SHARDS} shards, not ${target}`;
+  if (target >= shards.length) return undefined;
+  return `count: the cluster has ${shards.length} shards, and shards cannot be merged: to have fewer, restore a backup into a new cluster`;
 }
 
 export function setAutoSplit(

@@ -5,6 +5,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
+import { MAX_SHARDS } from "../map/cluster-map.js";
+import { DEFAULT_SHARDS } from "../map/genesis.js";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
 import { API_SETTINGS } from "./api-settings.js";
@@ -29,6 +31,7 @@ import {
   type SettingHelp,
   setting,
   wholeNumber,
+  wholeNumberOrAuto,
   yesOrNo,
   zoneName,
 } from "./value-types.js";
@@ -101,9 +104,9 @@ const CLUSTER_SETTINGS = {
     "This node's share of the data, relative to the other nodes.",
   ),
   shards: setting(
-    wholeNumber(1, 1024).default(16),
+    wholeNumberOrAuto(1, MAX_SHARDS).default(DEFAULT_SHARDS),
     "COUNT",
-    "Number of shards in a new cluster. It cannot be changed later.",
+    "Number of shards in a new cluster, or auto (recommended), which starts with one and splits shards as data, nodes and load grow. titan shards grow raises the number later.",
   ),
   replicationFactor: setting(
     wholeNumber(1, 9).default(3),

@@ -139,6 +139,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   dropKeyspace: keyspaceAdmin(({ name }) => name),
   alterKeyspace: keyspaceAdmin(({ name }) => name),
   setReplicationFactor: ADMIN,
+  growShards: ADMIN,
+  setAutoSplit: ADMIN,
   leave: ADMIN,
   setBalancer: ADMIN,
   transferLeader: ADMIN,

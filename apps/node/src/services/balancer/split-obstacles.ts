@@ -13,7 +13,7 @@ export type SplitReport = Pick<
 >;
 type Reports = ReadonlyMap<number, SplitReport>;
 
-export interface Obstacle {
+interface Obstacle {
   /** What a request for more shards is refused with. */
   readonly code: "CLUSTER_STATE" | "DISK_FULL" | "INDEX_FULL";
   readonly message: string;
@@ -23,6 +23,15 @@ export interface Obstacle {
 export function splitOrder(map: ClusterMap): readonly MapShard[] {
   const { sizes } = layoutOf(map);
   return map.shards.toSorted((a, b) => (sizes[b.shard] ?? 0) - (sizes[a.shard] ?? 0));
+}
+
+/** The first obstacle to one of the splits that lead to `target` shards. */
+export function growthObstacle(reports: Reports, map: ClusterMap, target: number): Obstacle | undefined {
+  let obstacle = upgradeObstacle(map, reports);
+  for (const place of splitOrder(map).slice(0, Math.max(0, target - map.shards.length))) {
+    obstacle ??= shardObstacle(map, reports, place);
+  }
+  return obstacle;
 }
 
 /** A node of another release may be about to restart, or to be rolled back. */

@@ -212,5 +212,6 @@ export function answerHello(
     clusterId: map?.clusterId ?? "",
     map: map !== undefined && isKnown === true ? encodeMap(map) : new Uint8Array(0),
     self: toClusterNode(self),
+    featureLevel: FEATURE_LEVEL,
   };
 }

@@ -10,8 +10,8 @@ import { type Clock, type Random, randomHex } from "@titan/platform";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
-import { type ClusterShape, genesisMap, type Self } from "../../model/map/genesis.js";
+import { FEATURE_LEVEL, FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { DEFAULT_SHARDS, type FoundingShape, genesisMap, type Self } from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
@@ -26,7 +26,7 @@ import {
 
 export interface MembershipDeps {
   readonly self: Self;
-  readonly shape: ClusterShape;
+  readonly shape: FoundingShape;
   readonly dialer: ClusterDialer;
   readonly clock: Clock;
   readonly random: Random;
@@ -114,7 +114,16 @@ export async function isUnexpected(
 export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
   const founders = others.map(({ peer, answer }) => toFounder(peer, answer));
   const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
-  return genesisMap(clusterId, deps.shape, [deps.self, ...founders]);
+  const older = others.find(({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.corrections);
+  let { shape } = deps;
+  if (shape.shards === "auto" && older !== undefined) {
+    shape = { ...shape, shards: DEFAULT_SHARDS };
+    deps.logger.warn(
+      { node: older.peer.id },
+      `a founder's release cannot split shards, so the cluster gets ${DEFAULT_SHARDS}: run \`titan shards auto\` after upgrading it`,
+    );
+  }
+  return genesisMap(clusterId, shape, [deps.self, ...founders]);
 }
 
 export function describeMissing({ peer, answer, problem }: Greeting): object {

@@ -1,4 +1,4 @@
-/** AlterService: changes the replication factor and the settings of keyspaces. */
+/** AlterService: changes the replication factor, the number of shards and the settings of keyspaces. */
 
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
@@ -8,6 +8,7 @@ import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { changeEverywhere } from "../admin/cluster-admin.js";
+import { growShards } from "../admin/grow-shards.js";
 import { requireFeatureLevel } from "../admin/raise-feature-level.js";
 import type { Calls, ServiceHandlers } from "./calls.js";
 
@@ -44,6 +45,13 @@ export function createAlterService(
       const command = { type: "set-replication-factor", factor, isForced: force } as const;
       return change("changing the replication factor needs", command);
     }),
+    growShards: calls.write(async ({ count }) => {
+      await growShards(cluster(), count);
+      return {};
+    }),
+    setAutoSplit: calls.write(({ enabled: isOn, stopGrowth: stopsGrowth }) =>
+      change("splitting shards needs", { type: "set-auto-split", isOn, stopsGrowth }),
+    ),
   };
 }
 

@@ -116,6 +116,8 @@ export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> 
     replicationFactor,
     balancerPaused: isBalancerPaused,
     leaderPlacement: cluster.reports.leaderPlacement,
+    autoSplit: map.isAutoSplit === true,
+    growth: map.growth && { target: map.growth.target, reason: map.growth.reason },
     nodeNumber: cluster.self,
     metaLeader: cluster.meta.leader ?? 0,
     clockCorrectionMs: Math.round(cluster.clusterClock.correctionMs),
@@ -204,7 +206,14 @@ function toShard(place: MapShard, reports: ReadonlyMap<number, NodeReport>): Wir
     ),
     movingTo: place.move?.add ?? 0,
     movingFrom: place.move?.remove ?? 0,
+    origin: place.origin && { parent: place.origin.parent, reason: place.origin.reason },
+    splitPhase: splitPhaseOf(place, best),
   };
+}
+
+function splitPhaseOf({ split }: MapShard, status: ShardStatus | undefined): string | undefined {
+  if (split !== undefined || status?.isSealed === true) return "splitting";
+  return status?.isTrimming === true ? "trimming" : undefined;
 }
 
 /** The status of the latest leader, or else of the replica that is furthest. */

@@ -1,6 +1,7 @@
 /** Warnings about settings that other settings, or the existing cluster, make ineffective. */
 
 import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import { isWildcard } from "../../model/settings/host-port.js";
 import { memoryWarnings } from "../../model/settings/memory-settings.js";
 import {
@@ -70,14 +71,32 @@ export function settingsFixedByCluster(
   isGiven: (name: SettingName) => boolean,
   map: ClusterMap,
 ): string[] {
-  const actual = { ...map, shards: map.shards.length };
+  const problems = {
+    shards: shardsProblem(settings.shards, map),
+    replicationFactor:
+      settings.replicationFactor !== map.replicationFactor &&
+      `this cluster has ${map.replicationFactor}; change that with \`titan replication ${settings.replicationFactor}\``,
+    virtualNodes:
+      settings.virtualNodes !== map.virtualNodes &&
+      `this cluster was created with ${map.virtualNodes}`,
+  };
   return (["shards", "replicationFactor", "virtualNodes"] as const)
-    .filter((name) => isGiven(name) && settings[name] !== actual[name])
+    .filter((name) => isGiven(name) && problems[name] !== false)
     .map(
       (name) =>
-        `${flagOf(name)} ${settings[name]} has no effect: it applies only to a new cluster, and ` +
-        (name === "replicationFactor"
-          ? `this cluster has ${actual[name]}; change that with \`titan replication ${settings[name]}\``
-          : `this cluster was created with ${actual[name]}`),
+        `${flagOf(name)} ${settings[name]} has no effect: it applies only to a new cluster, and ${problems[name]}`,
     );
+}
+
+/** A cluster that has grown keeps running with the flag that it was founded with. */
+function shardsProblem(given: Settings["shards"], map: ClusterMap): string | false {
+  if (given === "auto") {
+    const advice = "this cluster does not split automatically; turn that on with `titan shards auto`";
+    return map.isAutoSplit !== true && advice;
+  }
+  const { count, foundingCount } = layoutOf(map);
+  if (given === foundingCount || given === count) return false;
+  const advice = given > count ? `; raise that with \`titan shards grow ${given}\`` : "";
+  const now = count === foundingCount ? "" : ` and has ${count} now`;
+  return `this cluster was created with ${foundingCount}${now}${advice}`;
 }

@@ -44,6 +44,28 @@ export interface SetReplicationFactorRequest {
 export interface SetReplicationFactorResponse {
 }
 
+/** Raises the number of shards, or replaces the target of a growth that is in progress. */
+export interface GrowShardsRequest {
+  /** From the current number of shards to 1,024. */
+  count: number;
+}
+
+/** The target is in the cluster map. ClusterService.GetStatus shows the progress. */
+export interface GrowShardsResponse {
+}
+
+/** A split that has begun is completed in any case. */
+export interface SetAutoSplitRequest {
+  /** Whether shards are split by size, node count and load. False also ends such a growth. */
+  enabled: boolean;
+  /** Also ends a growth that GrowShards began. */
+  stopGrowth: boolean;
+}
+
+/** The setting is in the cluster map. */
+export interface SetAutoSplitResponse {
+}
+
 export interface AlterServiceImplementation<CallContextExt = {}> {
   /** Changes a keyspace's default time to live, or its R and W. */
   alterKeyspace(
@@ -55,6 +77,20 @@ export interface AlterServiceImplementation<CallContextExt = {}> {
     request: SetReplicationFactorRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<SetReplicationFactorResponse>>;
+  /**
+   * Records a higher number of shards. The balancer then splits one shard at a time. Fails with
+   * DISK_FULL, INDEX_FULL or CLUSTER_STATE if a replica of a shard that would be split lacks room or
+   * is unhealthy.
+   */
+  growShards(
+    request: GrowShardsRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<GrowShardsResponse>>;
+  /** Turns automatic splits on or off. */
+  setAutoSplit(
+    request: SetAutoSplitRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<SetAutoSplitResponse>>;
 }
 
 export interface AlterServiceClient<CallOptionsExt = {}> {
@@ -68,6 +104,20 @@ export interface AlterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<SetReplicationFactorRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<SetReplicationFactorResponse>;
+  /**
+   * Records a higher number of shards. The balancer then splits one shard at a time. Fails with
+   * DISK_FULL, INDEX_FULL or CLUSTER_STATE if a replica of a shard that would be split lacks room or
+   * is unhealthy.
+   */
+  growShards(
+    request: DeepPartial<GrowShardsRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<GrowShardsResponse>;
+  /** Turns automatic splits on or off. */
+  setAutoSplit(
+    request: DeepPartial<SetAutoSplitRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<SetAutoSplitResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

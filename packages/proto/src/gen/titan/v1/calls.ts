@@ -33,6 +33,8 @@ export type Methods = {
   readonly importAccess: codec.AccessServiceDefinition["methods"]["importAccess"];
   readonly alterKeyspace: codec.AlterServiceDefinition["methods"]["alterKeyspace"];
   readonly setReplicationFactor: codec.AlterServiceDefinition["methods"]["setReplicationFactor"];
+  readonly growShards: codec.AlterServiceDefinition["methods"]["growShards"];
+  readonly setAutoSplit: codec.AlterServiceDefinition["methods"]["setAutoSplit"];
   readonly getStatus: codec.ClusterServiceDefinition["methods"]["getStatus"];
   readonly listKeyspaces: codec.ClusterServiceDefinition["methods"]["listKeyspaces"];
   readonly createKeyspace: codec.ClusterServiceDefinition["methods"]["createKeyspace"];
@@ -221,6 +223,26 @@ export const CALLS = {
     rangeOf: undefined,
   },
   setReplicationFactor: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  growShards: {
+    service: "alter",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  setAutoSplit: {
     service: "alter",
     kind: "repeatable",
     isUnary: true,

@@ -217,7 +217,31 @@ export interface ClusterStatus {
   /** Replicas that were found to differ from the majority of their shard, and not replaced since. */
   divergent: DivergentReplica[];
   /** How leaders are placed: "load" or "even". Unset by older servers, which place them evenly. */
-  leaderPlacement?: string | undefined;
+  leaderPlacement?:
+    | string
+    | undefined;
+  /** Whether shards are split automatically. Unset by older servers, which cannot split. */
+  autoSplit?:
+    | boolean
+    | undefined;
+  /** Set while shards are being split. */
+  growth?: ShardGrowth | undefined;
+}
+
+/** A rise of the number of shards that is in progress. */
+export interface ShardGrowth {
+  /** The number of shards at its end. */
+  target: number;
+  /** "requested", or the trigger of an automatic growth: "size", "keys", "nodes" or "load". */
+  reason: string;
+}
+
+/** The split that made a shard. */
+export interface ShardOrigin {
+  /** The shard that gave it the upper half of its range. */
+  parent: number;
+  /** As in ShardGrowth. */
+  reason: string;
 }
 
 /** A replica that differs from the majority of its shard. */
@@ -352,6 +376,12 @@ export interface ShardStatus {
   movingTo: number;
   /** The node that loses one. 0: none does. */
   movingFrom: number;
+  /** Unset for the shards that the cluster was created with. */
+  origin?:
+    | ShardOrigin
+    | undefined;
+  /** "splitting", then "trimming" while each half removes the other's keys. Otherwise unset. */
+  splitPhase?: string | undefined;
 }
 
 /** A replica of a shard, as its leader sees it. */
@@ -515,7 +545,11 @@ export interface HelloResponse {
   /** The cluster map as nodes keep it, for an calling node that created the cluster and does not know it yet. */
   map: Uint8Array;
   /** The responding node's entry for the map. */
-  self: ClusterNode | undefined;
+  self:
+    | ClusterNode
+    | undefined;
+  /** Highest feature level that its release knows. Unset below level 7. */
+  featureLevel?: number | undefined;
 }
 
 /** A node that wants to belong to the cluster. */

@@ -1172,6 +1172,132 @@ export const SetReplicationFactorResponse = /* @__PURE__ */ messageType<alter.Se
   readSetReplicationFactorResponse,
 );
 
+function writeGrowShardsRequest($w: WireWriter, $m: alter.DeepPartial<alter.GrowShardsRequest>): void {
+  if ($m.count != null && !($m.count === 0)) $w.uint32(8, $m.count);
+}
+
+function readGrowShardsRequest($r: WireReader, $end: number): alter.GrowShardsRequest {
+  let count: alter.GrowShardsRequest["count"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        count = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { count };
+}
+
+function completeGrowShardsRequest($m: alter.DeepPartial<alter.GrowShardsRequest>): alter.GrowShardsRequest {
+  return {
+    count: $m.count ?? 0,
+  };
+}
+
+export type GrowShardsRequest = alter.GrowShardsRequest;
+export const GrowShardsRequest = /* @__PURE__ */ messageType<alter.GrowShardsRequest, alter.DeepPartial<alter.GrowShardsRequest>>(
+  completeGrowShardsRequest,
+  writeGrowShardsRequest,
+  readGrowShardsRequest,
+);
+
+function writeGrowShardsResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.GrowShardsResponse>): void {
+}
+
+function readGrowShardsResponse($r: WireReader, $end: number): alter.GrowShardsResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGrowShardsResponse(_$m: alter.DeepPartial<alter.GrowShardsResponse>): alter.GrowShardsResponse {
+  return {
+  };
+}
+
+export type GrowShardsResponse = alter.GrowShardsResponse;
+export const GrowShardsResponse = /* @__PURE__ */ messageType<alter.GrowShardsResponse, alter.DeepPartial<alter.GrowShardsResponse>>(
+  completeGrowShardsResponse,
+  writeGrowShardsResponse,
+  readGrowShardsResponse,
+);
+
+function writeSetAutoSplitRequest($w: WireWriter, $m: alter.DeepPartial<alter.SetAutoSplitRequest>): void {
+  if ($m.enabled != null && !($m.enabled === false)) $w.bool(8, $m.enabled);
+  if ($m.stopGrowth != null && !($m.stopGrowth === false)) $w.bool(16, $m.stopGrowth);
+}
+
+function readSetAutoSplitRequest($r: WireReader, $end: number): alter.SetAutoSplitRequest {
+  let enabled: alter.SetAutoSplitRequest["enabled"] = false;
+  let stopGrowth: alter.SetAutoSplitRequest["stopGrowth"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        enabled = $r.bool();
+        break;
+      case 16:
+        stopGrowth = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { enabled, stopGrowth };
+}
+
+function completeSetAutoSplitRequest($m: alter.DeepPartial<alter.SetAutoSplitRequest>): alter.SetAutoSplitRequest {
+  return {
+    enabled: $m.enabled ?? false,
+    stopGrowth: $m.stopGrowth ?? false,
+  };
+}
+
+export type SetAutoSplitRequest = alter.SetAutoSplitRequest;
+export const SetAutoSplitRequest = /* @__PURE__ */ messageType<alter.SetAutoSplitRequest, alter.DeepPartial<alter.SetAutoSplitRequest>>(
+  completeSetAutoSplitRequest,
+  writeSetAutoSplitRequest,
+  readSetAutoSplitRequest,
+);
+
+function writeSetAutoSplitResponse(_$w: WireWriter, _$m: alter.DeepPartial<alter.SetAutoSplitResponse>): void {
+}
+
+function readSetAutoSplitResponse($r: WireReader, $end: number): alter.SetAutoSplitResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetAutoSplitResponse(_$m: alter.DeepPartial<alter.SetAutoSplitResponse>): alter.SetAutoSplitResponse {
+  return {
+  };
+}
+
+export type SetAutoSplitResponse = alter.SetAutoSplitResponse;
+export const SetAutoSplitResponse = /* @__PURE__ */ messageType<alter.SetAutoSplitResponse, alter.DeepPartial<alter.SetAutoSplitResponse>>(
+  completeSetAutoSplitResponse,
+  writeSetAutoSplitResponse,
+  readSetAutoSplitResponse,
+);
+
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
 }
 
@@ -1764,6 +1890,8 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
     for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
   }
   if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
+  if ($m.autoSplit != null) { $w.bool(128, $m.autoSplit); }
+  if ($m.growth != null) { $w.open(138); writeShardGrowth($w, $m.growth); $w.close(); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -1779,6 +1907,8 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let balancer: cluster.ClusterStatus["balancer"] = "";
   let divergent: cluster.ClusterStatus["divergent"] = [];
   let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
+  let autoSplit: cluster.ClusterStatus["autoSplit"] = undefined;
+  let growth: cluster.ClusterStatus["growth"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1818,12 +1948,18 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 122:
         leaderPlacement = $r.stringVerify();
         break;
+      case 128:
+        autoSplit = $r.bool();
+        break;
+      case 138:
+        growth = readShardGrowth($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1840,6 +1976,8 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     balancer: $m.balancer ?? "",
     divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
     leaderPlacement: $m.leaderPlacement ?? undefined,
+    autoSplit: $m.autoSplit ?? undefined,
+    growth: $m.growth == null ? undefined : completeShardGrowth($m.growth),
   };
 }
 
@@ -1848,6 +1986,84 @@ export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, 
   completeClusterStatus,
   writeClusterStatus,
   readClusterStatus,
+);
+
+function writeShardGrowth($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardGrowth>): void {
+  if ($m.target != null && !($m.target === 0)) $w.uint32(8, $m.target);
+  if ($m.reason != null && !($m.reason === "")) $w.string(18, $m.reason);
+}
+
+function readShardGrowth($r: WireReader, $end: number): cluster.ShardGrowth {
+  let target: cluster.ShardGrowth["target"] = 0;
+  let reason: cluster.ShardGrowth["reason"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        target = $r.uint32();
+        break;
+      case 18:
+        reason = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { target, reason };
+}
+
+function completeShardGrowth($m: cluster.DeepPartial<cluster.ShardGrowth>): cluster.ShardGrowth {
+  return {
+    target: $m.target ?? 0,
+    reason: $m.reason ?? "",
+  };
+}
+
+export type ShardGrowth = cluster.ShardGrowth;
+export const ShardGrowth = /* @__PURE__ */ messageType<cluster.ShardGrowth, cluster.DeepPartial<cluster.ShardGrowth>>(
+  completeShardGrowth,
+  writeShardGrowth,
+  readShardGrowth,
+);
+
+function writeShardOrigin($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardOrigin>): void {
+  if ($m.parent != null && !($m.parent === 0)) $w.uint32(8, $m.parent);
+  if ($m.reason != null && !($m.reason === "")) $w.string(18, $m.reason);
+}
+
+function readShardOrigin($r: WireReader, $end: number): cluster.ShardOrigin {
+  let parent: cluster.ShardOrigin["parent"] = 0;
+  let reason: cluster.ShardOrigin["reason"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        parent = $r.uint32();
+        break;
+      case 18:
+        reason = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { parent, reason };
+}
+
+function completeShardOrigin($m: cluster.DeepPartial<cluster.ShardOrigin>): cluster.ShardOrigin {
+  return {
+    parent: $m.parent ?? 0,
+    reason: $m.reason ?? "",
+  };
+}
+
+export type ShardOrigin = cluster.ShardOrigin;
+export const ShardOrigin = /* @__PURE__ */ messageType<cluster.ShardOrigin, cluster.DeepPartial<cluster.ShardOrigin>>(
+  completeShardOrigin,
+  writeShardOrigin,
+  readShardOrigin,
 );
 
 function writeDivergentReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.DivergentReplica>): void {
@@ -2259,6 +2475,8 @@ function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardS
   }
   if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
   if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
+  if ($m.origin != null) { $w.open(82); writeShardOrigin($w, $m.origin); $w.close(); }
+  if ($m.splitPhase != null) { $w.string(90, $m.splitPhase); }
 }
 
 function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
@@ -2271,6 +2489,8 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
   let replicas: cluster.ShardStatus["replicas"] = [];
   let movingTo: cluster.ShardStatus["movingTo"] = 0;
   let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
+  let origin: cluster.ShardStatus["origin"] = undefined;
+  let splitPhase: cluster.ShardStatus["splitPhase"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2301,12 +2521,18 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
       case 72:
         movingFrom = $r.uint32();
         break;
+      case 82:
+        origin = readShardOrigin($r, $r.nestedEnd());
+        break;
+      case 90:
+        splitPhase = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom };
+  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom, origin, splitPhase };
 }
 
 function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): cluster.ShardStatus {
@@ -2320,6 +2546,8 @@ function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): clus
     replicas: $m.replicas?.map(completeReplicaStatus) ?? [],
     movingTo: $m.movingTo ?? 0,
     movingFrom: $m.movingFrom ?? 0,
+    origin: $m.origin == null ? undefined : completeShardOrigin($m.origin),
+    splitPhase: $m.splitPhase ?? undefined,
   };
 }
 
@@ -2976,6 +3204,7 @@ function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Hell
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
   if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
   if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
+  if ($m.featureLevel != null) { $w.uint32(56, $m.featureLevel); }
 }
 
 function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
@@ -2985,6 +3214,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
   let clusterId: cluster.HelloResponse["clusterId"] = "";
   let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
   let self: cluster.HelloResponse["self"] = undefined;
+  let featureLevel: cluster.HelloResponse["featureLevel"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3006,12 +3236,15 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
       case 50:
         self = readClusterNode($r, $r.nestedEnd());
         break;
+      case 56:
+        featureLevel = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self };
+  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel };
 }
 
 function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
@@ -3022,6 +3255,7 @@ function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): 
     clusterId: $m.clusterId ?? "",
     map: $m.map ?? EMPTY_BYTES,
     self: $m.self == null ? undefined : completeClusterNode($m.self),
+    featureLevel: $m.featureLevel ?? undefined,
   };
 }
 
@@ -8336,6 +8570,22 @@ export const AlterServiceDefinition = {
       requestType: /* @__PURE__ */ onTheWire(SetReplicationFactorRequest),
       requestStream: false,
       responseType: /* @__PURE__ */ onTheWire(SetReplicationFactorResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    growShards: {
+      name: "GrowShards",
+      requestType: /* @__PURE__ */ onTheWire(GrowShardsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GrowShardsResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    setAutoSplit: {
+      name: "SetAutoSplit",
+      requestType: /* @__PURE__ */ onTheWire(SetAutoSplitRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetAutoSplitResponse),
       responseStream: false,
       options: { idempotencyLevel: "IDEMPOTENT" },
     },

@@ -1,0 +1,28 @@
+/** Accepts a request for more shards only if the splits could begin. */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import { REQUESTED, targetProblem } from "../../model/map/splits.js";
+import { growthObstacle } from "../balancer/split-obstacles.js";
+import type { ClusterParts } from "./cluster.js";
+import { ADMIN_CHANGE, changeEverywhere } from "./cluster-admin.js";
+import { requireFeatureLevel } from "./raise-feature-level.js";
+
+/** @throws KvError `FIELD_INVALID`, `CLUSTER_STATE`, `DISK_FULL`, `INDEX_FULL`, and as `MetaGroup.change` */
+export async function growShards(cluster: ClusterParts, target: number): Promise<void> {
+  const { map, meta, reports } = cluster;
+  await meta.refresh(ADMIN_CHANGE);
+  const message = targetProblem(map.current, target);
+  if (message !== undefined) {
+    throw new KvError({ code: "FIELD_INVALID", message, metadata: { field: "count" } });
+  }
+  await requireFeatureLevel(cluster, FEATURE_LEVELS.corrections, "splitting shards needs");
+  // A repeated call, or one that lowers the target, asks for nothing new.
+  if (target > (map.current.growth?.target ?? map.current.shards.length)) {
+    const look = async () => growthObstacle(await reports.all(), map.current, target);
+    // One late report is no reason to refuse.
+    const obstacle = (await look()) && (await look());
+    if (obstacle !== undefined) throw new KvError({ ...obstacle, outcome: "not-applied" });
+  }
+  await changeEverywhere(cluster, { type: "grow-shards", target, reason: REQUESTED });
+}
