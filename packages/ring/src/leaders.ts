@@ -26,7 +26,8 @@ export function assignLeaders(
     led.set(id, (led.get(id) ?? 0) + change);
   };
   const sizeOf = (shard: number): number => sizes[shard] as number;
-  for (const [shard, leader] of leaders.entries()) if (leader !== undefined) count(leader, sizeOf(shard));
+  for (const [shard, leader] of leaders.entries())
+    if (leader !== undefined) count(leader, sizeOf(shard));
   for (const [shard, replicas] of placement.entries()) {
     if (leaders[shard] !== undefined || replicas.length === 0) continue;
     const size = sizeOf(shard);

@@ -21,7 +21,11 @@ export class Loads {
 
   constructor(
     nodes: readonly ResolvedNode[],
-    limits: { readonly sizes: readonly number[]; readonly wanted: number; readonly loadFactor: number },
+    limits: {
+      readonly sizes: readonly number[];
+      readonly wanted: number;
+      readonly loadFactor: number;
+    },
   ) {
     const { sizes, wanted, loadFactor } = limits;
     const total = sizes.reduce((sum, size) => sum + size, 0);
@@ -122,7 +126,10 @@ export class Loads {
         for (const shard of [...high.shards].toReversed()) {
           if (high.size <= high.most) break;
           const takers = [...this.#loads.values()].filter(
-            (load) => load.size < load[most] && this.#helps(shard, high, load) && this.isAllowed(shard, load.node, high.node),
+            (load) =>
+              load.size < load[most] &&
+              this.#helps(shard, high, load) &&
+              this.isAllowed(shard, load.node, high.node),
           );
           if (takers.length === 0) continue;
           this.#move(shard, high.node, this.leastLoaded(takers.map(({ node }) => node)));

@@ -37,7 +37,7 @@ import { KeyMemory } from "../services/cluster/key-memory.js";
 import { LeaderReporter } from "../services/cluster/leader-report.js";
 import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
 import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
-import { troublesOf } from "../services/cluster/node-report.js";
+import { roomOf, troublesOf } from "../services/cluster/node-report.js";
 import { NodeReports } from "../services/cluster/node-reports.js";
 import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
@@ -108,6 +108,9 @@ const MINORITY_APPEND_DELAY_MS = 20;
 /** The parts that are made after others which already refer to them. */
 type Late = {
   -readonly [Name in "host" | "meta" | "balancer" | "auditor" | "repair"]?: Cluster[Name];
+} & {
+  /** The host's latest measurement. */
+  freeBytes?: number;
 };
 
 type Shared = Pick<
@@ -141,7 +144,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   late.repair = repair;
   setup.servePeers(foundation);
   // The host starts last, as calls come in from then on.
-  const host = await startHost(setup, foundation);
+  const host = await startHost(setup, foundation, late);
   late.host = host;
   try {
     return await startWork(setup, { ...foundation, repair }, host, late);
@@ -250,6 +253,11 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
       ...findingsOf(late, map, replicas, keyMemory),
       quorum: late.repair && quorumReportOf(quorum, late.repair),
       transactions: transactions.report(),
+      room: roomOf(
+        late.freeBytes,
+        settings,
+        data.shard.store?.index === "disk" ? undefined : keyMemory,
+      ),
     }),
     onLeft,
     onSilence: () => finder.look(),
@@ -323,6 +331,7 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
 async function startHost(
   { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
   { calls: { transport }, replicas }: Foundation,
+  late: Late,
 ): Promise<RaftHost> {
   const { directory } = data;
   const { fileSystem } = data.ports;
@@ -343,7 +352,7 @@ async function startHost(
         log,
         transport,
         ports: nodeHostPorts(),
-        freeBytes: () => fileSystem.freeBytes(directory.path),
+        freeBytes: async () => (late.freeBytes = await fileSystem.freeBytes(directory.path)),
         snapshots: { fileSystem, directory: directory.snapshotPath },
       },
       {

@@ -96,7 +96,8 @@ export function createAlterAdmin(caller: Caller): AlterAdmin {
       await caller.call("growShards", request, options).catch(explain("splitting shards"));
     },
     async autoSplit(enabled, options) {
-      if (typeof enabled !== "boolean") throw new TypeError("alter.autoSplit() needs true or false");
+      if (typeof enabled !== "boolean")
+        throw new TypeError("alter.autoSplit() needs true or false");
       await setAutoSplit(enabled, false, options);
     },
     stopSplits: (options) => setAutoSplit(false, true, options),

@@ -127,7 +127,10 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   growShards({ store: { shards } }, { count }) {
     if (count === shards.length) return {};
     if (count > shards.length) throw new Refusal("CLUSTER_STATE", NO_SPLITS);
-    throw invalidField("count", `the cluster has ${shards.length} shards, and shards cannot be merged`);
+    throw invalidField(
+      "count",
+      `the cluster has ${shards.length} shards, and shards cannot be merged`,
+    );
   },
   setAutoSplit(_state, { enabled }) {
     if (enabled) throw new Refusal("CLUSTER_STATE", NO_SPLITS);

@@ -36,7 +36,8 @@ export function growShards(
 
 /** Why a cluster cannot grow to that number of shards, if it cannot. */
 export function targetProblem({ shards }: ClusterMap, target: number): string | undefined {
-  if (target > MAX_SHARDS) return `count: a cluster has at most ${MAX_SHARDS} shards, not ${target}`;
+  if (target > MAX_SHARDS)
+    return `count: a cluster has at most ${MAX_SHARDS} shards, not ${target}`;
   if (target >= shards.length) return undefined;
   return `count: the cluster has ${shards.length} shards, and shards cannot be merged: to have fewer, restore a backup into a new cluster`;
 }

@@ -5,10 +5,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import { MAX_SHARDS } from "../map/cluster-map.js";
-import { DEFAULT_SHARDS } from "../map/genesis.js";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
+import { MAX_SHARDS } from "../map/cluster-map.js";
+import { DEFAULT_SHARDS } from "../map/genesis.js";
 import { API_SETTINGS } from "./api-settings.js";
 import { CONSOLE_SETTINGS } from "./console-settings.js";
 import { nextPort, overlap } from "./host-port.js";

@@ -71,11 +71,13 @@ export function wholeNumber(min: number, max: number) {
 
 export function wholeNumberOrAuto(min: number, max: number) {
   const expected = `expected a whole number from ${min} to ${max}, or auto`;
-  return z.union([z.number(), z.string()], expected).transform((given, context): number | "auto" => {
-    const value = given === "auto" ? given : wholeNumber(min, max).safeParse(given).data;
-    if (value === undefined) context.addIssue({ code: "custom", message: expected });
-    return value ?? z.NEVER;
-  });
+  return z
+    .union([z.number(), z.string()], expected)
+    .transform((given, context): number | "auto" => {
+      const value = given === "auto" ? given : wholeNumber(min, max).safeParse(given).data;
+      if (value === undefined) context.addIssue({ code: "custom", message: expected });
+      return value ?? z.NEVER;
+    });
 }
 
 /** Bytes in `[min, max]`, as a number or with a unit: `"64KiB"`, or `"64Ki"` as in Kubernetes. */

@@ -8,7 +8,7 @@ import type { ClusterParts } from "./cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "./cluster-admin.js";
 import { requireFeatureLevel } from "./raise-feature-level.js";
 
-/** @throws KvError `FIELD_INVALID`, `CLUSTER_STATE`, `DISK_FULL`, `INDEX_FULL`, and as `MetaGroup.change` */
+/** @throws KvError `FIELD_INVALID`, `CLUSTER_STATE`, and as `MetaGroup.change` */
 export async function growShards(cluster: ClusterParts, target: number): Promise<void> {
   const { map, meta, reports } = cluster;
   await meta.refresh(ADMIN_CHANGE);
@@ -22,7 +22,7 @@ export async function growShards(cluster: ClusterParts, target: number): Promise
     const look = async () => growthObstacle(await reports.all(), map.current, target);
     // One late report is no reason to refuse.
     const obstacle = (await look()) && (await look());
-    if (obstacle !== undefined) throw new KvError({ ...obstacle, outcome: "not-applied" });
+    if (obstacle !== undefined) throw new KvError({ code: "CLUSTER_STATE", message: obstacle });
   }
   await changeEverywhere(cluster, { type: "grow-shards", target, reason: REQUESTED });
 }

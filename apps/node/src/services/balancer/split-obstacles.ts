@@ -13,12 +13,6 @@ export type SplitReport = Pick<
 >;
 type Reports = ReadonlyMap<number, SplitReport>;
 
-interface Obstacle {
-  /** What a request for more shards is refused with. */
-  readonly code: "CLUSTER_STATE" | "DISK_FULL" | "INDEX_FULL";
-  readonly message: string;
-}
-
 /** The shards in the order in which they are split: the widest first, and then by number. */
 export function splitOrder(map: ClusterMap): readonly MapShard[] {
   const { sizes } = layoutOf(map);
@@ -26,7 +20,11 @@ export function splitOrder(map: ClusterMap): readonly MapShard[] {
 }
 
 /** The first obstacle to one of the splits that lead to `target` shards. */
-export function growthObstacle(reports: Reports, map: ClusterMap, target: number): Obstacle | undefined {
+export function growthObstacle(
+  reports: Reports,
+  map: ClusterMap,
+  target: number,
+): string | undefined {
   let obstacle = upgradeObstacle(map, reports);
   for (const place of splitOrder(map).slice(0, Math.max(0, target - map.shards.length))) {
     obstacle ??= shardObstacle(map, reports, place);
@@ -35,15 +33,15 @@ export function growthObstacle(reports: Reports, map: ClusterMap, target: number
 }
 
 /** A node of another release may be about to restart, or to be rolled back. */
-export function upgradeObstacle(map: ClusterMap, reports: Reports): Obstacle | undefined {
+export function upgradeObstacle(map: ClusterMap, reports: Reports): string | undefined {
   if (featureLevelOf(map) < FEATURE_LEVELS.corrections) {
-    return state(`splits need feature level ${FEATURE_LEVELS.corrections}: upgrade every node`);
+    return `splits need feature level ${FEATURE_LEVELS.corrections}: upgrade every node`;
   }
   const releases = new Set(
     [...reports.values()].map(({ version, featureLevel }) => `${version} (level ${featureLevel})`),
   );
   if (releases.size <= 1) return undefined;
-  return state(`nodes run ${[...releases].sort().join(" and ")}: finish the upgrade first`);
+  return `nodes run ${[...releases].sort().join(" and ")}: finish the upgrade first`;
 }
 
 /** Only what is unlikely to pass by itself within seconds. */
@@ -51,18 +49,18 @@ export function shardObstacle(
   map: ClusterMap,
   reports: Reports,
   { shard, replicas }: MapShard,
-): Obstacle | undefined {
+): string | undefined {
   const divergent = [...reports.values()].flatMap((report) => report.divergent);
   for (const node of replicas) {
     const name = `node ${nodeOf(map, node)?.id ?? node}`;
     const report = reports.get(node);
     if (report === undefined) {
-      return state(`${name}, which has a replica of shard ${shard}, is not responding`);
+      return `${name}, which has a replica of shard ${shard}, is not responding`;
     }
     const trouble = report.troubles.find((text) => text.startsWith(`shard ${shard} `));
-    if (trouble !== undefined) return state(`${name} reports that ${trouble}`);
+    if (trouble !== undefined) return `${name} reports that ${trouble}`;
     if (divergent.some((one) => one.shard === shard && one.node === node)) {
-      return state(`the replica of shard ${shard} on ${name} differs from the others`);
+      return `the replica of shard ${shard} on ${name} differs from the others`;
     }
     const lack = lackOfRoom(name, report, shard);
     if (lack !== undefined) return lack;
@@ -74,25 +72,23 @@ export function shardObstacle(
  * The clone shares its files with the parent until both halves have rewritten their keys, which
  * takes the shard's live bytes once more. It has a whole index of its own until it is trimmed.
  */
-function lackOfRoom(name: string, report: SplitReport, shard: number): Obstacle | undefined {
+function lackOfRoom(name: string, report: SplitReport, shard: number): string | undefined {
   const { liveBytes = 0, keys = 0 } = report.shards.find((one) => one.shard === shard) ?? {};
   const { diskBytes = Infinity, keyMemory } = report.room ?? {};
   if (report.isDiskLow === true || diskBytes < liveBytes) {
     const free = report.isDiskLow === true ? 0 : diskBytes;
-    const message = `${name} needs ${needed(liveBytes)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(free)}: free some, or add nodes`;
-    return { code: "DISK_FULL", message };
+    return `${name} needs ${needed(liveBytes)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(free)}: free some, or add nodes`;
   }
   if (keyMemory !== undefined) {
     const allKeys = report.shards.reduce((sum, one) => sum + one.keys, 0);
     const cloneBytes = (keyMemory.usedBytes * keys) / Math.max(1, allKeys);
     const freeBytes = keyMemory.maxBytes - keyMemory.usedBytes;
     if (report.isMemoryFull === true || cloneBytes > freeBytes) {
-      const message = `${name} needs ${needed(cloneBytes)} of key memory to split shard ${shard}, and has ${left(freeBytes)}: raise --max-key-memory, or use --index disk`;
-      return { code: "INDEX_FULL", message };
+      return `${name} needs ${needed(cloneBytes)} of key memory to split shard ${shard}, and has ${left(freeBytes)}: raise --max-key-memory, or use --index disk`;
     }
   }
   if (report.writeRate === undefined) return undefined;
-  return state(`${name} is too near its memory limit to split shard ${shard}: raise --max-memory`);
+  return `${name} is too near its memory limit to split shard ${shard}: raise --max-memory`;
 }
 
 function needed(bytes: number): string {
@@ -101,8 +97,4 @@ function needed(bytes: number): string {
 
 function left(bytes: number): string {
   return `${Math.max(0, Math.floor(bytes / MiB))} MiB`;
-}
-
-function state(message: string): Obstacle {
-  return { code: "CLUSTER_STATE", message };
 }

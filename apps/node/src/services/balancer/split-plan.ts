@@ -33,7 +33,7 @@ export function describeSplit({ shards }: Facts, shard: number): string {
 export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | undefined {
   const { map, reports = new Map(), splitBackoff } = facts;
   if (map.growth === undefined) return undefined;
-  const blocked = upgradeObstacle(map, reports)?.message ?? splitBackoff;
+  const blocked = upgradeObstacle(map, reports) ?? splitBackoff;
   if (blocked !== undefined) return wait(BLOCKED + blocked);
   const { sizes } = layoutOf(map);
   const widest = Math.max(...sizes);
@@ -45,7 +45,7 @@ export function nextSplit(facts: ClusterFacts, options: PlanOptions): Plan | und
       delay ??= `shard ${place.shard} is removing the keys of its other half`;
       continue;
     }
-    const lasting = shardObstacle(map, reports, place)?.message;
+    const lasting = shardObstacle(map, reports, place);
     const passing = lasting ?? delayOf(place, facts, options);
     if (passing === undefined) return step({ type: "begin-split", shard: place.shard });
     if (lasting === undefined) delay ??= `shard ${place.shard} is split next: ${passing}`;

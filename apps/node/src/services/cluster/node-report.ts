@@ -84,6 +84,22 @@ export function encodeReport(report: NodeReport): Uint8Array {
   return encodeJson({ ...report, silent: [...report.silent], shards });
 }
 
+/** @param keyMemory undefined with a disk index */
+export function roomOf(
+  freeBytes: number | undefined,
+  { minFreeBytes }: { readonly minFreeBytes: number },
+  keyMemory: Pick<KeyMemory, "usedBytes" | "maxBytes"> | undefined,
+): NodeReport["room"] {
+  return {
+    // JSON has no Infinity, which a file system without a limit reports.
+    diskBytes:
+      freeBytes === undefined
+        ? undefined
+        : Math.min(freeBytes, Number.MAX_SAFE_INTEGER) - minFreeBytes,
+    keyMemory: keyMemory && { usedBytes: keyMemory.usedBytes, maxBytes: keyMemory.maxBytes },
+  };
+}
+
 /** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
 export function troublesOf(
   host: HostStatus | undefined,

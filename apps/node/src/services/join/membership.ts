@@ -11,7 +11,12 @@ import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVEL, FEATURE_LEVELS } from "../../model/map/feature-level.js";
-import { DEFAULT_SHARDS, type FoundingShape, genesisMap, type Self } from "../../model/map/genesis.js";
+import {
+  DEFAULT_SHARDS,
+  type FoundingShape,
+  genesisMap,
+  type Self,
+} from "../../model/map/genesis.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
@@ -114,7 +119,9 @@ export async function isUnexpected(
 export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
   const founders = others.map(({ peer, answer }) => toFounder(peer, answer));
   const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
-  const older = others.find(({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.corrections);
+  const older = others.find(
+    ({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.corrections,
+  );
   let { shape } = deps;
   if (shape.shards === "auto" && older !== undefined) {
     shape = { ...shape, shards: DEFAULT_SHARDS };

@@ -91,7 +91,8 @@ export function settingsFixedByCluster(
 /** A cluster that has grown keeps running with the flag that it was founded with. */
 function shardsProblem(given: Settings["shards"], map: ClusterMap): string | false {
   if (given === "auto") {
-    const advice = "this cluster does not split automatically; turn that on with `titan shards auto`";
+    const advice =
+      "this cluster does not split automatically; turn that on with `titan shards auto`";
     return map.isAutoSplit !== true && advice;
   }
   const { count, foundingCount } = layoutOf(map);

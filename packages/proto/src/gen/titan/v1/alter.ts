@@ -79,8 +79,7 @@ export interface AlterServiceImplementation<CallContextExt = {}> {
   ): Promise<DeepPartial<SetReplicationFactorResponse>>;
   /**
    * Records a higher number of shards. The balancer then splits one shard at a time. Fails with
-   * DISK_FULL, INDEX_FULL or CLUSTER_STATE if a replica of a shard that would be split lacks room or
-   * is unhealthy.
+   * CLUSTER_STATE if a replica that would be split is unhealthy, or lacks disk space or memory.
    */
   growShards(
     request: GrowShardsRequest,
@@ -106,8 +105,7 @@ export interface AlterServiceClient<CallOptionsExt = {}> {
   ): Promise<SetReplicationFactorResponse>;
   /**
    * Records a higher number of shards. The balancer then splits one shard at a time. Fails with
-   * DISK_FULL, INDEX_FULL or CLUSTER_STATE if a replica of a shard that would be split lacks room or
-   * is unhealthy.
+   * CLUSTER_STATE if a replica that would be split is unhealthy, or lacks disk space or memory.
    */
   growShards(
     request: DeepPartial<GrowShardsRequest>,
