@@ -363,6 +363,40 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: titan_shard_splitting{job="titan-healthy", instance="n1", shard="0"}
+        values: 0 0 0 0 1 0+0x85
+      - series: titan_shard_splitting{job="titan", instance="n1", shard="0"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanSplitStuck
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, shard: "0" }
+            exp_annotations:
+              summary: The split of shard 0 is stuck.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titansplitstuck
+
+  - interval: 1m
+    input_series:
+      - series: titan_cluster_shards_target{job="titan-healthy", instance="n1"}
+        values: 256+0x90
+      - series: titan_cluster_shards{job="titan-healthy", instance="n1"}
+        values: 16+1x90
+      - series: titan_cluster_shards_target{job="titan", instance="n1"}
+        values: 32+0x90
+      - series: titan_cluster_shards{job="titan", instance="n1"}
+        values: 16+0x90
+    alert_rule_test:
+      - alertname: TitanShardGrowthBlocked
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: The cluster needs more shards, but none is being split.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanshardgrowthblocked
+
+  - interval: 1m
+    input_series:
       - series: titan_peer_clock_offset_seconds{job="titan-healthy", instance="n1", peer="n2"}
         values: 0.1+0x90
       - series: titan_peer_clock_offset_seconds{job="titan", instance="n1", peer="n2"}

@@ -40,6 +40,14 @@ groups:
           summary: "Shard {{ $labels.shard }} has no leader."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannoleader
 
+      - alert: TitanSplitStuck
+        expr: max by (cluster, namespace, job, shard) (titan_shard_splitting) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The split of shard {{ $labels.shard }} is stuck."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titansplitstuck
+
       - alert: TitanNoMetaLeader
         expr: max by (cluster, namespace, job) (titan_meta_has_leader) == 0
         for: 1m
@@ -227,6 +235,16 @@ groups:
         annotations:
           summary: "The balancer on {{ $labels.instance }} makes no progress."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbalancerfailing
+
+      - alert: TitanShardGrowthBlocked
+        expr: >-
+          max by (cluster, namespace, job) (titan_cluster_shards_target - titan_cluster_shards) > 0
+          and max by (cluster, namespace, job) (changes(titan_cluster_shards[30m])) == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster needs more shards, but none is being split."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanshardgrowthblocked
 
       - alert: TitanHintsNearlyFull
         expr: titan_quorum_hint_bytes / titan_quorum_hint_limit_bytes > 0.8

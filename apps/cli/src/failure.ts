@@ -52,6 +52,7 @@ const CHECK_BY_COMMAND: Readonly<Record<string, string>> = {
   leave: "members",
   transfer: "shards",
   balancer: "status",
+  shards: "status",
   user: "user list",
   role: "role list",
   token: "token list",

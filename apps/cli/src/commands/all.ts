@@ -25,6 +25,7 @@ import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
+import { registerShards } from "./shards.js";
 import { registerReplication } from "./replication.js";
 import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
@@ -53,6 +54,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerLogLevel,
   registerBench,
   registerCluster,
+  registerShards,
   registerReplication,
   registerScaleDown,
   registerLocate,

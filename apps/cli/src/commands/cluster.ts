@@ -1,8 +1,8 @@
 /** Commands that show and change which nodes a cluster has, and which of them hold its shards. */
 
-import type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "@titan/client";
+import type { ClusterNodeStatus, ClusterStatus } from "@titan/client";
 import { UsageError } from "../errors.js";
-import { counted, formatCount, formatDuration, formatSize, table } from "../output/format.js";
+import { counted, formatDuration, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 
@@ -14,10 +14,6 @@ export function registerCluster(program: CliCommand): void {
         "suspect or dead, and when it was last seen. Needs no leader or majority.",
     )
     .run(members);
-  program
-    .define("shards", "", "list the shards with their leaders and replicas")
-    .description("Lists the shards with their leaders, replicas and replication lag.")
-    .run(shards);
   program
     .define("join", "<node> [options]", "print the command that adds a node")
     .description(
@@ -107,29 +103,6 @@ function healthCells(
   const verdict = health === "alive" ? health : colors.red(health);
   if (agoMs === undefined) return [verdict, "unknown"];
   return [verdict, agoMs < 2_000 ? "just now" : `${formatDuration(agoMs)} ago`];
-}
-
-async function shards(context: CommandContext): Ending {
-  const { print } = context;
-  const { shards } = await clusterOf(context);
-  const head = ["SHARD", "LEADER", "REPLICAS", "KEYS", "DATA", "REVISION", "MOVE"];
-  const rows = shards.map(({ shard, leader, replicas, keys, liveBytes, commitIndex, move }) => [
-    `${shard}`,
-    leader ?? print.colors.red("none"),
-    replicas.map((replica) => replicaText(replica, print.colors)).join(" "),
-    formatCount(keys),
-    formatSize(liveBytes),
-    `${commitIndex}`,
-    move === undefined ? "" : `${move.from ?? ""} → ${move.to ?? ""}`.trim(),
-  ]);
-  await print.answer({ shards }, (colors) => table(head, rows, colors));
-}
-
-function replicaText(replica: ShardStatus["replicas"][number], { red }: Colors): string {
-  const { nodeId, voter, lag, reachable } = replica;
-  if (!reachable) return red(`${nodeId} (not reachable)`);
-  const notes = [...(voter ? [] : ["catching up"]), ...(lag > 0 ? [`${lag} behind`] : [])];
-  return notes.length === 0 ? nodeId : `${nodeId} (${notes.join(", ")})`;
 }
 
 async function join(

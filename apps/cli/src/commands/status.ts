@@ -19,6 +19,7 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS } from "../quantities.js";
 import { sleep } from "../system/clock.js";
 import { pendingShards, progressText } from "./replication.js";
+import { splitNotes } from "./shards.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;
 
@@ -272,11 +273,12 @@ function nodesText({ nodes }: ClusterStatus): string {
   ].join("; ");
 }
 
-function shardsText({ shards, replicationFactor }: ClusterStatus): string {
+function shardsText(cluster: ClusterStatus): string {
+  const { shards, replicationFactor } = cluster;
   const orphans = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard);
   const moving = shards.filter(({ move }) => move !== undefined).length;
   const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
   if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
   if (moving > 0) parts.push(`${counted(moving, "replica")} moving`);
-  return parts.join("; ");
+  return [...parts, ...splitNotes(cluster)].join("; ");
 }

@@ -1,4 +1,4 @@
-/** Checks that the balancer runs and that leaders are placed as configured. */
+/** Checks that the balancer runs, that splits make progress, and that leaders are placed as configured. */
 import type { ClusterStatus } from "../admin/cluster-status.js";
 import {
   listed,
@@ -6,6 +6,7 @@ import {
   OUTAGE,
   ok,
   PAUSED_BALANCER,
+  problem,
   rootOf,
   warning,
 } from "./finding.js";
@@ -16,8 +17,31 @@ import {
 const UNEVEN_SHARE = 0.5;
 /** The CPU use at which the balancer tries to spread leaders. */
 const SATURATED_PERCENT = 85;
+const STUCK_SPLIT = /stalled: (shard \d+ is being split[^;]*)/;
 
 export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
+  return [...checkSplits(cluster), ...checkMoves(cluster)];
+}
+
+function checkSplits(cluster: ClusterStatus): readonly Observation[] {
+  const { balancer, growth, shards } = cluster;
+  const cause = outageOf(cluster);
+  const stuck = STUCK_SPLIT.exec(balancer.activity)?.[1];
+  if (stuck !== undefined) {
+    const meaning = `A split is stuck, and its keys may be unavailable: ${stuck}.`;
+    const advice =
+      "Start the shard's nodes, or free space on their disks. The split then ends by itself.";
+    return [problem("balancer", meaning, advice, { cause })];
+  }
+  if (growth === undefined) return [];
+  const progress = `The cluster is growing from ${shards.length} to ${growth.target} shards (reason: ${growth.reason})`;
+  const obstacle = /cannot split: ([^;]*)/.exec(balancer.activity)?.[1];
+  if (obstacle === undefined) return [ok("balancer", `${progress}.`)];
+  const advice = "The growth resumes by itself once that is resolved. `titan shards stop` ends it.";
+  return [warning("balancer", `${progress}, but cannot go on: ${obstacle}.`, advice, { cause })];
+}
+
+function checkMoves(cluster: ClusterStatus): readonly Observation[] {
   const { paused, activity } = cluster.balancer;
   if (paused) {
     const meaning =
@@ -25,7 +49,7 @@ export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
     const advice = "When maintenance is complete, run `titan balancer resume`.";
     return [warning("balancer", meaning, advice, rootOf(PAUSED_BALANCER))];
   }
-  if (activity.includes("stalled: ")) {
+  if (activity.replace(STUCK_SPLIT, "").includes("stalled: ")) {
     const meaning = `A replica move is taking long: ${activity}.`;
     const advice =
       "Large shards need time. Otherwise, check the disks and logs of the nodes that `titan shards` shows for the move.";

@@ -11,6 +11,7 @@ import { Card, type Column, PageHeader, Table } from "../../ui/layout.js";
 import { Badge, Loading, Meter } from "../../ui/status.js";
 import { Moves } from "./moves.js";
 import { lacksReplicas, ShardMap } from "./shard-map.js";
+import { reasonOf, Splits } from "./splits.js";
 
 const ORDERS = {
   Number: ({ shard }: Shard): number => shard,
@@ -42,6 +43,7 @@ export function ShardsPage(): VNode {
         <>
           <ShardMap cluster={cluster} />
           <Moves cluster={cluster} />
+          {cluster.autoSplit !== undefined && <Splits cluster={cluster} />}
           <Card title="All shards" note={sorter}>
             <Table
               label="Shards"
@@ -61,7 +63,7 @@ function columnsOf(cluster: Cluster): Column<Shard>[] {
   const meter = (rate?: number) =>
     rate === undefined ? undefined : <Meter fraction={rate / maxRate}>{formatCount(rate)}</Meter>;
   return [
-    { title: "Shard", cell: ({ shard }) => <strong>{shard}</strong> },
+    { title: "Shard", cell: ({ shard, origin }) => <strong title={origin && `Split from ${origin.parent}. ${reasonOf(origin)}.`}>{shard}</strong> },
     { title: "Status", cell: (shard) => statusOf(shard, cluster) },
     { title: "Leader", cell: ({ leader }) => leader },
     { title: "Log entries/s", cell: ({ shard }) => meter(shardRates.value.get(shard)) },
@@ -94,6 +96,8 @@ function statusOf(shard: Shard, { divergent, replicationFactor }: Cluster): VNod
     return <Badge tone="problem">Divergent</Badge>;
   if (lacksReplicas(shard, replicationFactor))
     return <Badge tone="warning">Under-replicated</Badge>;
+  if (shard.splitPhase === "splitting") return <Badge tone="info">Splitting</Badge>;
+  if (shard.splitPhase === "trimming") return <Badge tone="info">Trimming</Badge>;
   return shard.move ? <Badge tone="info">Moving</Badge> : <Badge tone="ok">Healthy</Badge>;
 }
 

@@ -18,6 +18,7 @@ import { formatToken, layoutOf } from "./shard-layout.js";
 
 /** The reason of a growth that an operator asked for. */
 export const REQUESTED = "requested";
+export const SPLIT_REASONS = [REQUESTED, "size", "keys", "nodes", "load"] as const;
 
 /** The shard that is being split, if any. */
 export function splittingShard({ shards }: Pick<ClusterMap, "shards">): MapShard | undefined {

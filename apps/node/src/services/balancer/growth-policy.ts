@@ -8,6 +8,7 @@
 
 import { type ClusterMap, MAX_SHARDS } from "../../model/map/cluster-map.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
+import type { SPLIT_REASONS } from "../../model/map/splits.js";
 import type { ClusterFacts, Step } from "./facts.js";
 import { SATURATED } from "./leader-policy.js";
 import { leaderCounts } from "./leader-transfers.js";
@@ -56,7 +57,7 @@ export class GrowthPolicy {
   }
 }
 
-function reasonToGrow(facts: ClusterFacts, isSaturated: boolean): string | undefined {
+function reasonToGrow(facts: ClusterFacts, isSaturated: boolean): (typeof SPLIT_REASONS)[number] | undefined {
   const { map, reachable, reports } = facts;
   const count = map.shards.length;
   const all = [...(reports ?? [])];

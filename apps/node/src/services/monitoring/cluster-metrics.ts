@@ -2,6 +2,7 @@
 
 import type { Registry } from "prom-client";
 import { featureLevelOf } from "../../model/map/feature-level.js";
+import { SPLIT_REASONS } from "../../model/map/splits.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { StoreStats } from "../../shard/store/shard-store.js";
 import type { Cluster } from "../admin/cluster.js";
@@ -16,6 +17,7 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
   const stores = new Sampler<Stores>(registry);
   const quotas = new Sampler<readonly QuotaUse[]>(registry);
   declareMembers(whole);
+  declareSplits(whole);
   declareDetector(whole);
   declareWork(whole);
   declareShards(shards);
@@ -71,6 +73,35 @@ function declareMembers(add: Sampler<Cluster>): void {
     ["served", calls.stats.callsServed],
     ["refused", calls.stats.callsRefused],
   ]);
+}
+
+function declareSplits(add: Sampler<Cluster>): void {
+  add.one(
+    "titan_cluster_shards_target",
+    "The number of shards that the cluster is growing to, or else has.",
+    ({ map: { current } }) => current.growth?.target ?? current.shards.length,
+  );
+  add.one(
+    "titan_cluster_auto_split",
+    "1 if shards are split automatically.",
+    ({ map }) => map.current.isAutoSplit === true,
+  );
+  add.by("reason", "titan_cluster_splits", "Splits in the cluster's life.", ({ map }) =>
+    SPLIT_REASONS.map((reason) => [
+      reason,
+      map.current.shards.filter(({ origin }) => origin?.reason === reason).length,
+    ]),
+  );
+  add.by(
+    "shard",
+    "titan_shard_splitting",
+    "1 while the shard is being split, until this replica serves again.",
+    ({ map, replicas }) =>
+      replicas.replicas().map((replica) => [
+        replica.shard,
+        map.current.shards[replica.shard]?.split !== undefined || replica.status().isSealed === true,
+      ]),
+  );
 }
 
 function declareDetector(add: Sampler<Cluster>): void {
@@ -164,6 +195,11 @@ function declareShards(add: Sampler<readonly ShardStatus[]>): void {
   );
   each("titan_shard_lag_entries", "On the leader, how far the slowest voter is behind.", (shard) =>
     shard.role === "leader" ? Math.max(0, ...shard.voters.map((id) => shard.lag.get(id) ?? 0)) : 0,
+  );
+  each(
+    "titan_shard_trimming",
+    "1 while this replica has keys that a split gave to another shard.",
+    ({ isTrimming }) => isTrimming === true,
   );
   each("titan_shard_keys", "Keys in this replica.", ({ keys }) => keys);
 }
