@@ -25,10 +25,10 @@ import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
-import { registerShards } from "./shards.js";
 import { registerReplication } from "./replication.js";
 import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
+import { registerShards } from "./shards.js";
 import { registerStatus } from "./status.js";
 
 export const COMMANDS: readonly ((program: CliCommand) => void)[] = [

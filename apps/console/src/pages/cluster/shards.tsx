@@ -63,7 +63,14 @@ function columnsOf(cluster: Cluster): Column<Shard>[] {
   const meter = (rate?: number) =>
     rate === undefined ? undefined : <Meter fraction={rate / maxRate}>{formatCount(rate)}</Meter>;
   return [
-    { title: "Shard", cell: ({ shard, origin }) => <strong title={origin && `Split from ${origin.parent}. ${reasonOf(origin)}.`}>{shard}</strong> },
+    {
+      title: "Shard",
+      cell: ({ shard, origin }) => (
+        <strong title={origin && `Split from ${origin.parent}. ${reasonOf(origin)}.`}>
+          {shard}
+        </strong>
+      ),
+    },
     { title: "Status", cell: (shard) => statusOf(shard, cluster) },
     { title: "Leader", cell: ({ leader }) => leader },
     { title: "Log entries/s", cell: ({ shard }) => meter(shardRates.value.get(shard)) },

@@ -35,7 +35,7 @@ export class GrowthPolicy {
       return undefined;
     }
     const isSaturated = this.#saturatedMs(facts, nowMs) >= SATURATED_MS;
-    // The figures of a shard that has just been split include its other half.
+    // The figures of a shard that has just been split are estimates.
     const isKnown = ({ shard }: { shard: number }) =>
       facts.shards.has(shard) && !isChanging(facts, shard);
     if (map.shards.length >= MAX_SHARDS || !map.shards.every(isKnown)) return undefined;
@@ -57,7 +57,10 @@ export class GrowthPolicy {
   }
 }
 
-function reasonToGrow(facts: ClusterFacts, isSaturated: boolean): (typeof SPLIT_REASONS)[number] | undefined {
+function reasonToGrow(
+  facts: ClusterFacts,
+  isSaturated: boolean,
+): (typeof SPLIT_REASONS)[number] | undefined {
   const { map, reachable, reports } = facts;
   const count = map.shards.length;
   const all = [...(reports ?? [])];

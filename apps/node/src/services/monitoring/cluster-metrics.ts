@@ -97,10 +97,13 @@ function declareSplits(add: Sampler<Cluster>): void {
     "titan_shard_splitting",
     "1 while the shard is being split, until this replica serves again.",
     ({ map, replicas }) =>
-      replicas.replicas().map((replica) => [
-        replica.shard,
-        map.current.shards[replica.shard]?.split !== undefined || replica.status().isSealed === true,
-      ]),
+      replicas
+        .replicas()
+        .map((replica) => [
+          replica.shard,
+          map.current.shards[replica.shard]?.split !== undefined ||
+            replica.status().isSealed === true,
+        ]),
   );
 }
 

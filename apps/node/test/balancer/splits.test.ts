@@ -1,0 +1,232 @@
+import { describe, expect, test } from "vitest";
+import { decodeMap, encodeMap } from "../../src/model/map/map-schema.js";
+import { layoutAt, layoutOf } from "../../src/model/map/shard-layout.js";
+import { growthObstacle, type SplitReport } from "../../src/services/balancer/split-obstacles.js";
+import { SplitProgress } from "../../src/services/balancer/split-progress.js";
+import { SplittingCluster } from "./support/splitting-cluster.js";
+
+const GIB = 1024 ** 3;
+const stepOf = (step: object) => ({ type: "step", step });
+const waitFor = (reason: RegExp) => ({ type: "wait", reason: expect.stringMatching(reason) });
+
+describe("the map", () => {
+  test("gives children the next numbers, and keeps their ancestry", () => {
+    const cluster = new SplittingCluster(3, 2);
+    cluster.grow(5);
+    cluster.settle();
+    const layout = layoutOf(decodeMap(encodeMap(cluster.map)));
+    expect(layout.order).toEqual([0, 4, 2, 1, 3]);
+    expect(layout.sizes).toEqual([1, 2, 2, 2, 1]);
+    expect(layout.rangeOf(3)).toEqual({ start: 3n << 62n, end: 1n << 64n });
+    expect([0, 1, 2].map((shard) => layout.generationOf(shard))).toEqual([4, 3, 0]);
+    expect([layout.descendantsOf(0), layout.descendantsOf(0, 2)]).toEqual([[2, 4], [4]]);
+    expect([layout.foundingCount, layout.foundingAncestorOf(3)]).toEqual([2, 1]);
+    expect(layoutAt(cluster.map, 3).order).toEqual([0, 2, 1]);
+    expect(cluster.map.growth).toBeUndefined();
+  });
+
+  test("refuses a smaller count, one above the limit, and overlapping changes", () => {
+    const cluster = new SplittingCluster(3, 4);
+    expect(() => cluster.grow(3)).toThrow(/has 4 shards, and shards cannot be merged/);
+    expect(() => cluster.grow(1025)).toThrow(/at most 1024/);
+    cluster.apply({ type: "begin-split", shard: 0 });
+    expect(() => cluster.apply({ type: "begin-split", shard: 1 })).toThrow(/0 is being split/);
+    const move = { add: undefined, remove: 1 };
+    expect(() => cluster.apply({ type: "begin-move", shard: 0, move })).toThrow(/being split/);
+  });
+
+  test("does not let a cancelled attempt finish or cancel the next one", () => {
+    const cluster = new SplittingCluster(3, 1);
+    cluster.apply({ type: "begin-split", shard: 0 });
+    const first = { shard: 0, epoch: cluster.map.epoch };
+    cluster.apply({ type: "cancel-split", ...first });
+    cluster.apply({ type: "begin-split", shard: 0 });
+    const late = {
+      type: "finish-split",
+      ...first,
+      index: 99,
+      revision: 99,
+      founders: [1],
+    } as const;
+    expect(() => cluster.apply(late)).toThrow(/no such split/);
+    cluster.apply({ type: "cancel-split", ...first });
+    cluster.finishSplit();
+    expect(() => cluster.apply(late)).toThrow(/no such split/);
+    expect(cluster.map.shards).toHaveLength(2);
+  });
+
+  test("keeps a requested growth when automatic splits are turned off, unless told to stop", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.apply({ type: "grow-shards", target: 2, reason: "size" });
+    cluster.apply({ type: "set-auto-split", isOn: false });
+    expect(cluster.map.growth).toBeUndefined();
+    cluster.grow(4);
+    cluster.apply({ type: "set-auto-split", isOn: false });
+    expect(cluster.map.growth?.target).toBe(4);
+    cluster.apply({ type: "set-auto-split", isOn: false, stopsGrowth: true });
+    expect(cluster.map.growth).toBeUndefined();
+  });
+});
+
+describe("the balancer", () => {
+  test.each([
+    [6, 1, 16],
+    [5, 3, 7],
+    [7, 5, 23],
+  ])("on %i nodes, grows from %i to %i shards and comes to rest", (nodes, from, to) => {
+    const cluster = new SplittingCluster(nodes, from);
+    cluster.grow(to);
+    expect(cluster.settle()).toEqual({ type: "even" });
+    const { sizes } = layoutOf(cluster.map);
+    expect(sizes).toHaveLength(to);
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(2);
+    const held = cluster.map.nodes.map(({ number }) =>
+      cluster.map.shards.reduce(
+        (sum, one) => sum + (one.replicas.includes(number) ? (sizes[one.shard] ?? 0) : 0),
+        0,
+      ),
+    );
+    const share = held.reduce((a, b) => a + b) / nodes;
+    expect(Math.max(...held)).toBeLessThanOrEqual(Math.ceil(1.1 * share) + 1);
+  });
+
+  test("begins no split while paused, or of a shard that is trimming or not yet unsealed", () => {
+    const cluster = new SplittingCluster(3, 1);
+    cluster.grow(4);
+    cluster.apply({ type: "pause-balancer", isPaused: true });
+    expect(cluster.plan()).toEqual(waitFor(/paused/));
+    cluster.apply({ type: "pause-balancer", isPaused: false });
+    cluster.apply({ type: "begin-split", shard: 0 });
+    cluster.finishSplit();
+    for (const parent of [{ isTrimming: true }, { isSealed: true }, { generation: 0 }]) {
+      cluster.statusOf = (shard) => (shard === 0 ? parent : {});
+      expect(cluster.plan()).toEqual(stepOf({ type: "begin-split", shard: 1 }));
+    }
+    cluster.statusOf = () => ({ isTrimming: true });
+    expect(cluster.settle()).toEqual(waitFor(/removing the keys/));
+  });
+
+  test("lets a node leave in mid-split: first the split, then its replicas, then more splits", () => {
+    const cluster = new SplittingCluster(3, 2);
+    cluster.grow(4);
+    cluster.apply({ type: "begin-split", shard: 0 });
+    cluster.addNode();
+    cluster.down.add(3);
+    cluster.apply({ type: "set-node-state", node: 3, state: "draining" });
+    expect(cluster.plan()).toEqual(waitFor(/shard 0 is being split/));
+    const repair = { type: "begin-move", add: 4, remove: 3 };
+    expect(cluster.plan({ stalled: new Set([0]) })).toEqual(stepOf({ ...repair, shard: 1 }));
+    cluster.finishSplit();
+    cluster.statusOf = () => ({ isTrimming: true });
+    expect(cluster.plan()).toEqual(stepOf({ ...repair, shard: 0 }));
+    cluster.statusOf = () => ({});
+    expect(cluster.settle()).toEqual({ type: "even" });
+    expect([cluster.map.shards.length, cluster.map.nodes[2]?.state]).toEqual([4, "left"]);
+  });
+
+  test.each<[Partial<SplitReport> | "down", RegExp]>([
+    ["down", /node n2, which has a replica of shard 0, is not responding/],
+    [{ version: "2" }, /finish the upgrade first/],
+    [{ troubles: ["shard 0 is damaged on this node: x"] }, /n2 reports that shard 0 is damaged/],
+    [{ divergent: [{ shard: 0, node: 2 }] }, /on node n2 differs/],
+    [{ room: { diskBytes: GIB / 2 } }, /needs 1024 MiB of disk space.* has 512 MiB/],
+    [{ room: { keyMemory: { usedBytes: GIB, maxBytes: 1.5 * GIB } } }, /1024 MiB of key memory/],
+    [{ writeRate: 1 }, /near its memory limit/],
+  ])("refuses, and waits, with %j", (report, message) => {
+    const cluster = new SplittingCluster(3, 1);
+    cluster.statusOf = () => ({ keys: 10, liveBytes: GIB });
+    expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toBeUndefined();
+    if (report === "down") cluster.down.add(2);
+    else cluster.reports.set(2, report);
+    expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toMatch(message);
+    cluster.grow(2);
+    expect(cluster.plan({ placement: "load" })).toEqual(
+      waitFor(new RegExp(`^cannot split: .*${message.source}`)),
+    );
+  });
+
+  test("reports a split that takes long, and waits longer after each cancelled one", () => {
+    const cluster = new SplittingCluster(3, 1);
+    const progress = new SplitProgress();
+    cluster.grow(2);
+    cluster.statusOf = () => ({ splitProblem: "no clone" });
+    let nowMs = 0;
+    const after = (ms: number) => progress.judge(cluster.facts(), (nowMs += ms));
+    for (const delayMs of [2_000, 4_000]) {
+      cluster.apply({ type: "begin-split", shard: 0 });
+      progress.begun(0, 1);
+      expect(after(0).stalled.size).toBe(0);
+      expect(after(30_000).stalled.get(0)).toBe("shard 0 is being split: no clone");
+      cluster.apply({ type: "cancel-split", shard: 0, epoch: cluster.map.epoch });
+      expect(after(0).stalled.size).toBe(0);
+      expect(after(delayMs - 1).splitBackoff).toMatch(/cancelled \(no clone\)/);
+      expect(after(1).splitBackoff).toBeUndefined();
+    }
+  });
+});
+
+describe("automatic splits", () => {
+  const reasonsOf = ({ map }: SplittingCluster) =>
+    map.shards.flatMap(({ origin }) => origin?.reason ?? []);
+  const shareOf = ({ map }: SplittingCluster, shard: number): number => {
+    const { start, end } = layoutOf(map).rangeOf(shard);
+    return Number(end - start) / 2 ** 64;
+  };
+
+  test("follow the size, but only once they are turned on", () => {
+    const cluster = new SplittingCluster(3, 3);
+    cluster.statusOf = (shard) => ({ liveBytes: 10 * GIB * shareOf(cluster, shard) });
+    cluster.settle();
+    expect(cluster.map.shards).toHaveLength(3);
+    cluster.apply({ type: "set-auto-split", isOn: true });
+    cluster.settle();
+    expect(reasonsOf(cluster)).toEqual(Array.from({ length: 9 }, () => "size"));
+  });
+
+  test("follow the key count only with an index in memory", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.statusOf = (shard) => ({ keys: 1.5e6 * shareOf(cluster, shard) });
+    cluster.settle();
+    expect(reasonsOf(cluster)).toEqual([]);
+    cluster.reports.set(2, { room: { keyMemory: { usedBytes: 1, maxBytes: GIB } } });
+    cluster.settle();
+    expect(reasonsOf(cluster)).toEqual(["keys"]);
+  });
+
+  test("end after one split if all data has one hash tag", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.statusOf = (shard) => ({
+      liveBytes: layoutOf(cluster.map).shardOf("{tag}") === shard ? 500 * GIB : 0,
+    });
+    expect(cluster.settle()).toEqual({ type: "even" });
+    expect(cluster.map.shards).toHaveLength(2);
+  });
+
+  test("follow the nodes beyond the replication factor, but not a replacement", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.down.add(3);
+    cluster.addNode();
+    expect(cluster.plan()).not.toMatchObject({ step: { type: "grow-shards" } });
+    cluster.down.clear();
+    cluster.settle();
+    expect(reasonsOf(cluster)).toEqual(Array.from({ length: 7 }, () => "nodes"));
+  });
+
+  test("follow five minutes of saturation, until there is a shard for each node", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    const run = (seconds: number, utilization: number): number => {
+      cluster.utilization = utilization;
+      for (
+        const endMs = cluster.nowMs + 1000 * seconds;
+        cluster.nowMs < endMs;
+        cluster.nowMs += 10_000
+      )
+        cluster.settle();
+      return cluster.map.shards.length;
+    };
+    expect([run(290, 1), run(30, 0.5), run(290, 1), run(30, 1), run(3600, 1)]).toEqual([
+      1, 1, 1, 2, 4,
+    ]);
+    expect(reasonsOf(cluster)).toEqual(["load", "load", "load"]);
+  });
+});
