@@ -24,6 +24,9 @@ catalogs:
     '@keyv/test-suite':
       specifier: 2.1.2
       version: 2.1.2
+    '@noble/hashes':
+      specifier: ^2.5.1
+      version: 2.5.1
     '@opentelemetry/api':
       specifier: ^1.9.0
       version: 1.10.0
@@ -265,12 +268,12 @@ importers:
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client
-      '@titan/node':
-        specifier: workspace:^
-        version: link:../node
       '@titan/kv-common':
         specifier: workspace:^
         version: link:../../packages/kv-common
+      '@titan/node':
+        specifier: workspace:^
+        version: link:../node
       '@titan/platform':
         specifier: workspace:^
         version: link:../../packages/platform
@@ -588,6 +591,9 @@ importers:
         specifier: 'catalog:'
         version: 0.2.12
     devDependencies:
+      '@noble/hashes':
+        specifier: 'catalog:'
+        version: 2.5.1
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.10.0
@@ -1273,6 +1279,10 @@ packages:
     peerDependencies:
       '@emnapi/core': ^1.7.1 || 2.0.0-beta.2 || 2.0.0-beta.3
       '@emnapi/runtime': ^1.7.1 || 2.0.0-beta.2 || 2.0.0-beta.3
+
+  '@noble/hashes@2.5.1':
+    resolution: {integrity: sha512-mhnBGOEFngMqupzVZ3fN0kiDrb5SMM9mXnG3FE4FlUSR+wRlaUr1P5GGvTc7aaiZfW5ZtDwPMILuy7IyNpIE4g==}
+    engines: {node: '>= 20.19.0'}
 
   '@nodelib/fs.scandir@2.1.5':
     resolution: {integrity: sha512-vq24Bq3ym5HEQm2NKCr3yXDwjc7vTsEThRDnkp2DK9p1uqLR+DHurm/NOTo0KG7HYHU7eppKZj3MyqYuMBf62g==}
@@ -5139,6 +5149,8 @@ snapshots:
       '@emnapi/runtime': 1.11.2
       '@tybys/wasm-util': 0.10.5
     optional: true
+
+  '@noble/hashes@2.5.1': {}
 
   '@nodelib/fs.scandir@2.1.5':
     dependencies:

@@ -5,6 +5,7 @@ packages:
 
 # One version of each dependency for the whole house; packages refer to it as "catalog:".
 catalog:
+  "@asteasolutions/zod-to-openapi": ^9.1.0
   "@bufbuild/buf": 1.75.0
   "@bufbuild/protobuf": ^2.17.0
   "@fontsource-variable/inter": ^5.2.0
@@ -12,6 +13,7 @@ catalog:
   "@grpc/grpc-js": 1.14.7
   "@grpc/proto-loader": ^0.8.1
   "@keyv/test-suite": 2.1.2
+  "@noble/hashes": ^2.5.1
   "@opentelemetry/api": ^1.9.0
   "@opentelemetry/exporter-trace-otlp-grpc": ^0.223.3
   "@opentelemetry/exporter-trace-otlp-http": ^0.223.3
@@ -37,6 +39,9 @@ catalog:
   nice-grpc-server-health: ^2.0.20
   # For release e77ed7d, which the upgrade tests run.
   nice-grpc-server-reflection: ^3.0.3
+  nice-grpc-web: ^3.3.11
+  openapi-fetch: ^0.17.0
+  openapi-typescript: ^7.13.0
   picocolors: ^1.1.1
   pino: ^10.4.0
   playwright-core: ^1.66.1
@@ -45,6 +50,7 @@ catalog:
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
   reflect-metadata: ^0.2.2
+  rou3: ^1.0.0
   tape: ^5.10.2
   ts-proto: 2.18.0
   tsup: 8.5.1
@@ -53,6 +59,7 @@ catalog:
   uplot: ^1.6.32
   valibot: ^1.6.0
   vitest: 4.1.12
+  workerd: 1.20261211.1
   xxhash-wasm: ^1.1.0
   zod: ^4.6.7
 
@@ -72,5 +79,6 @@ ignoredBuiltDependencies:
   - "@bufbuild/buf"
   - esbuild
   - protobufjs
+  - workerd
 engineStrict: true
 autoInstallPeers: true

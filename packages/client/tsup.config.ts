@@ -1,6 +1,7 @@
-import { defineConfig } from "tsup";
+import { defineConfig, type Options } from "tsup";
+import { portableBundle } from "./scripts/portable-bundle.js";
 
-export default defineConfig({
+const forNode: Options = {
   entry: [
     "src/index.ts",
     "src/backup/index.ts",
@@ -11,7 +12,8 @@ export default defineConfig({
     "src/testing/index.ts",
   ],
   format: ["esm", "cjs"],
-  clean: true,
+  clean: ["!fetch/**"],
+  removeNodeProtocol: false,
   publicDir: "static",
   esbuildPlugins: [
     {
@@ -24,4 +26,15 @@ export default defineConfig({
       },
     },
   ],
-});
+};
+
+const forFetch: Options = {
+  entry: ["src/fetch/index.ts"],
+  outDir: "dist/fetch",
+  format: ["esm", "cjs"],
+  platform: "neutral",
+  clean: true,
+  esbuildPlugins: [portableBundle],
+};
+
+export default defineConfig([forNode, forFetch]);

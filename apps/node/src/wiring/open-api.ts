@@ -3,7 +3,9 @@
 import type { Logger } from "../model/logger.js";
 import type { MemoryBudget } from "../model/memory-budget.js";
 import { hostOf } from "../model/settings/host-port.js";
+import { maxMessageBytes } from "../model/settings/settings.js";
 import type { HealthState } from "../services/grpc/health-service.js";
+import { GrpcWeb } from "../services/grpc-web/grpc-web.js";
 import { ApiPort, type ApiProtocol } from "../services/http/api-port.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import type { CallPath } from "./node-extension.js";
@@ -21,7 +23,7 @@ interface ApiParts {
 export async function openApi(address: string, path: CallPath, parts: ApiParts): Promise<ApiPort> {
   const { settings, handlers, calls, ports } = path;
   // The first one that accepts a request serves it.
-  const protocols: ApiProtocol[] = [];
+  const protocols: ApiProtocol[] = [new GrpcWeb(maxMessageBytes(settings))];
   const port = new ApiPort(protocols, {
     ...parts,
     settings,

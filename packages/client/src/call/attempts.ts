@@ -179,7 +179,8 @@ export class Attempts {
     if (route === undefined) return false;
     const silentMs = clock.monotonicMs() - this.#sentAtMs;
     if (!this.isOnUnfitNode) {
-      if (route.link.heardAtMs > this.#sentAtMs) return false;
+      // Behind a load balancer, other calls may have been answered by other nodes.
+      if (!route.link.isBalanced && route.link.heardAtMs > this.#sentAtMs) return false;
       if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
       if (route.connection.isAnswering?.() === true) return false;
     }

@@ -1,0 +1,271 @@
+/**
+ * The connection of the fetch client: each call is one gRPC-Web request to the same URL. It holds
+ * no socket, so it is always up.
+ */
+
+import { reasonOf, unlessAborted } from "@titan/platform";
+import {
+  CALLS,
+  type MessageType,
+  type Methods,
+  type ScanRequest,
+  type ScanResponse,
+  SERVICES,
+  type WatchRequest,
+  type WatchResponse,
+} from "@titan/proto";
+import { traceparentOf } from "../call/interceptors.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import { type Clock, type Connection, RpcFailure } from "../ports.js";
+import { nothing, throwIfAborted, wholeMs } from "../retry/call-scope.js";
+import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { probeRequest } from "../routing/cluster-identity.js";
+import { BearerToken } from "./bearer-token.js";
+import {
+  bareFailure,
+  checkStatus,
+  innerFailure,
+  networkFailure,
+  proxyFailure,
+} from "./failures.js";
+import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
+import { messagesOf, toFrame } from "./frames.js";
+import { SharedWatches } from "./shared-watches.js";
+
+type Method = keyof Methods;
+type RequestOf<M extends Method> = ReturnType<Methods[M]["requestType"]["decode"]>;
+type ResponseOf<M extends Method> = ReturnType<Methods[M]["responseType"]["decode"]>;
+
+interface Definition {
+  readonly name: string;
+  readonly requestType: MessageType<unknown, unknown>;
+  readonly responseType: MessageType<unknown, unknown>;
+}
+
+const MEDIA_TYPE = /^application\/grpc-web(?:\+proto)?\s*(?:;|$)/i;
+/** Eight digits are all that `grpc-timeout` takes. */
+const MAX_TIMEOUT_MS = 99_999_999;
+/** With the stream of the watches, these leave calls three of a browser's six connections. */
+const STREAMED_SCANS = 2;
+/** No map is this new, so a probe's answer has none. */
+const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
+
+const globalFetch: Fetch = (url, init) => fetch(url, init);
+
+export class FetchConnection implements Connection {
+  readonly #options: ResolvedFetchOptions;
+  readonly #clock: Clock;
+  readonly #token: BearerToken;
+  readonly #watches: SharedWatches | undefined;
+  #streamedScans = 0;
+  /** Whether the last request that ended got no answer from a node. */
+  #isInDoubt = false;
+  /** How many calls have an answer that has begun to arrive. */
+  #answering = 0;
+
+  constructor(options: ResolvedFetchOptions, clock: Clock) {
+    this.#options = options;
+    this.#clock = clock;
+    this.#token = new BearerToken(options);
+    if (!options.multiplexing) return;
+    this.#watches = new SharedWatches({
+      clock,
+      token: this.#token,
+      open: (request, signal) => this.#stream("watchMany", request, signal),
+    });
+  }
+
+  async call<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+    signal: AbortSignal,
+    timeLeftMs: number,
+  ): Promise<UnaryCalls[M][1]> {
+    const endMs = this.#clock.monotonicMs() + timeLeftMs;
+    if (this.#isInDoubt && CALLS[method].kind === "write") await this.#probe(signal, endMs);
+    return this.#callOnce(method, request as never, signal, endMs) as Promise<never>;
+  }
+
+  async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
+    if (this.#options.multiplexing && this.#streamedScans >= STREAMED_SCANS) {
+      // The scanner asks again at this page's cursor.
+      yield await this.#readPage(request, signal);
+      return;
+    }
+    this.#streamedScans += 1;
+    try {
+      yield* this.#stream("scan", request, signal);
+    } finally {
+      this.#streamedScans -= 1;
+    }
+  }
+
+  watch(
+    request: WatchRequest,
+    signal: AbortSignal,
+    restart?: () => WatchRequest,
+  ): AsyncIterable<WatchResponse> {
+    const isShared = restart !== undefined && this.#watches?.isUsable === true;
+    return isShared ? this.#watches.watch(restart, signal) : this.#stream("watch", request, signal);
+  }
+
+  isUp(): boolean {
+    return true;
+  }
+
+  /** Isolated calls may vanish without being counted down. */
+  isAnswering(): boolean {
+    return this.#answering > 0 && this.#options.isolatesCalls !== true;
+  }
+
+  /** Each request ends with the signal of its call. */
+  close(): void {}
+
+  /**
+   * Keeps a write back while nothing answers. Few failures of `fetch` say whether the request was
+   * sent, so the write's own failure would have an unknown outcome, and could not be retried.
+   */
+  async #probe(signal: AbortSignal, endMs: number): Promise<void> {
+    try {
+      await this.#callOnce("getClusterMap", PROBE, signal, endMs);
+    } catch (error) {
+      if (!(error instanceof RpcFailure)) throw error;
+      if (!isSilence(error)) return;
+      const { status, message, info, retryAfterMs } = error;
+      const init = { status, message, info, retryAfterMs, neverSent: true };
+      throw new RpcFailure(init, { cause: error });
+    }
+  }
+
+  /** Reads one page of a scan, and keeps no request open. */
+  async #readPage(firstPage: ScanRequest, signal: AbortSignal): Promise<ScanResponse> {
+    const traceparent = traceparentOf(firstPage);
+    const calls = [{ id: 1, timeoutMs: 0, call: undefined, firstPage, traceparent }];
+    const sent = this.#token.authorization;
+    let page: ScanResponse | undefined;
+    try {
+      for await (const { answers } of this.#stream("pipeline", { calls }, signal)) {
+        const answer = answers[0]?.answer;
+        page ??= answers[0]?.firstPage;
+        // An older node sees a call that it does not know as an empty one.
+        if (answer?.$case !== "failure" || answer.value.reason === "FIELD_INVALID") continue;
+        await this.#token.fail(innerFailure(answer.value), sent, signal);
+      }
+    } catch (error) {
+      if (!(error instanceof RpcFailure) || error.status !== STATUS.UNIMPLEMENTED) throw error;
+    }
+    if (page !== undefined) return page;
+    // The page is too large for a pipeline, or the server has none.
+    for await (const streamed of this.#stream("scan", firstPage, signal)) return streamed;
+    throw connectionLost("the server ended the scan without a page");
+  }
+
+  /** A custom `fetch` may ignore the signal, but the call must still end with it. */
+  #callOnce<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    signal: AbortSignal,
+    endMs: number,
+  ) {
+    const only = async (): Promise<ResponseOf<M>> => {
+      let answer: ResponseOf<M> | undefined;
+      for await (const one of this.#stream(method, request, signal, endMs)) {
+        if (answer !== undefined) throw connectionLost("the response has more than one answer");
+        answer = one;
+      }
+      if (answer === undefined) throw connectionLost("the response has no answer");
+      return answer;
+    };
+    return unlessAborted(only(), signal);
+  }
+
+  /** Sends a request, and yields its answers. @param endMs the deadline, for a unary call */
+  async *#stream<M extends Method>(
+    method: M,
+    request: RequestOf<M>,
+    signal: AbortSignal,
+    endMs?: number,
+  ): AsyncGenerator<ResponseOf<M>, void> {
+    const service = SERVICES[CALLS[method].service];
+    const { name, requestType, responseType } = Reflect.get(service.methods, method) as Definition;
+    const message = requestType.encode(request).finish();
+    await this.#token.prepare(signal);
+    const { authorization } = this.#token;
+    const headers = this.#headers(request, endMs);
+    let answering = 0;
+    try {
+      const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
+      answering = endMs === undefined ? 0 : 1;
+      this.#answering += answering;
+      for await (const bytes of messagesOf(body, this.#options.maxMessageBytes, signal)) {
+        this.#isInDoubt = false;
+        yield decode(responseType, bytes) as ResponseOf<M>;
+      }
+    } catch (error) {
+      throwIfAborted(signal);
+      if (error instanceof RpcFailure) this.#isInDoubt = isSilence(error);
+      await this.#token.fail(error, authorization, signal);
+    } finally {
+      this.#answering -= answering;
+    }
+  }
+
+  #headers(request: object, endMs: number | undefined): Record<string, string> {
+    const { authorization } = this.#token;
+    const traceparent = traceparentOf(request);
+    const leftMs = endMs === undefined ? undefined : wholeMs(endMs - this.#clock.monotonicMs());
+    return {
+      ...this.#options.headers,
+      "content-type": "application/grpc-web+proto",
+      "x-grpc-web": "1",
+      ...(authorization !== undefined && { authorization }),
+      ...(traceparent !== undefined && { traceparent }),
+      ...(leftMs !== undefined && { "grpc-timeout": `${Math.min(MAX_TIMEOUT_MS, leftMs)}m` }),
+    };
+  }
+
+  /** @returns the body of a response in gRPC-Web @throws RpcFailure */
+  async #post(
+    path: string,
+    headers: Record<string, string>,
+    message: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Response["body"]> {
+    const { url, maxMessageBytes, fetch: send = globalFetch } = this.#options;
+    if (message.length > maxMessageBytes) {
+      const problem = `the request has ${message.length} bytes, and the limit is ${maxMessageBytes}`;
+      throw bareFailure(STATUS.RESOURCE_EXHAUSTED, problem, true);
+    }
+    throwIfAborted(signal);
+    let response: Response;
+    try {
+      // A redirect would turn the request into a GET, or take its data to another server.
+      const init = { method: "POST", redirect: "manual", headers, signal } as const;
+      response = await send(`${url}/${path}`, { ...init, body: toFrame(message) });
+    } catch (error) {
+      throw networkFailure(error, send === globalFetch && !("isSecureContext" in globalThis));
+    }
+    try {
+      if (response.headers.has("grpc-status")) checkStatus(response.headers);
+      const isGrpcWeb = MEDIA_TYPE.test(response.headers.get("content-type") ?? "");
+      if (response.status !== 200 || !isGrpcWeb) throw proxyFailure(response);
+      return response.body;
+    } catch (error) {
+      response.body?.cancel().catch(nothing);
+      throw error;
+    }
+  }
+}
+
+/** Whether no node has answered, although one may a moment later. */
+function isSilence({ status, info }: RpcFailure): boolean {
+  return status === STATUS.UNAVAILABLE && info === undefined;
+}
+
+function decode(type: MessageType<unknown, unknown>, bytes: Uint8Array): unknown {
+  try {
+    return type.decode(bytes);
+  } catch (error) {
+    throw bareFailure(STATUS.INTERNAL, `the response cannot be decoded: ${reasonOf(error)}`);
+  }
+}

@@ -1,0 +1,160 @@
+/** The options of a client over `fetch`, and the defaults that depend on the runtime. */
+
+import type { ValuesOption } from "@titan/kv-common";
+import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
+import type { KeysOption } from "../keys.js";
+import {
+  type ClientOptions as GrpcOptions,
+  type ResolvedOptions,
+  resolveOptions,
+} from "../options.js";
+import { toAuthorization } from "../transport/credential-options.js";
+
+/** The part of `fetch` that a client calls. */
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+export interface ClientOptions<
+  Values extends ValuesOption = ValuesOption,
+  Keys extends KeysOption = KeysOption,
+> extends Pick<
+    GrpcOptions<Values, Keys>,
+    | "values"
+    | "keys"
+    | "token"
+    | "timeoutMs"
+    | "maxQueuedCalls"
+    | "maxConcurrentScans"
+    | "maxConcurrentWatches"
+    | "maxMessageBytes"
+    | "retry"
+    | "interceptors"
+    | "logger"
+  > {
+  /**
+   * The `--api-addr` of a node, or a load balancer in front of several. It may have a path, which
+   * the proxy must remove. In a browser it may be relative to the page.
+   */
+  readonly url: string | URL;
+  /** Sends the requests. It must not repeat them. @default the global `fetch` */
+  readonly fetch?: Fetch | undefined;
+  /** Added to each request, such as for a gateway. @default none */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** How many requests are sent at once; more calls wait in line. @default 64 */
+  readonly maxConcurrentCalls?: number | undefined;
+  /**
+   * Gives each write an id, so that it can be retried after a lost answer and still happens once.
+   * It costs the cluster a record for each write, and the first write a round trip.
+   * @default true in browsers, which may themselves resend a request when a connection breaks
+   */
+  readonly exactlyOnce?: boolean | undefined;
+  /**
+   * Carries all watches on one request, and keeps at most two open for scans.
+   * @default true in browsers, which open only six connections to a server without HTTP/2
+   */
+  readonly multiplexing?: boolean | undefined;
+}
+
+export interface ResolvedFetchOptions extends ResolvedOptions {
+  /** Without a slash at its end. */
+  readonly url: string;
+  readonly fetch: Fetch | undefined;
+  /** By their names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly token: ClientOptions["token"];
+  readonly multiplexing: boolean;
+}
+
+const NAMES: OptionNames<ClientOptions> = {
+  url: true,
+  token: true,
+  values: true,
+  keys: true,
+  timeoutMs: true,
+  exactlyOnce: true,
+  fetch: true,
+  headers: true,
+  multiplexing: true,
+  maxConcurrentCalls: true,
+  maxQueuedCalls: true,
+  maxConcurrentScans: true,
+  maxConcurrentWatches: true,
+  maxMessageBytes: true,
+  retry: true,
+  interceptors: true,
+  logger: true,
+};
+const CONCURRENT_CALLS = 64;
+const EXAMPLE = '"https://titan.example.com"';
+
+/** @throws TypeError, RangeError */
+export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOptions {
+  checkOptions(options, NAMES, "a fetch client");
+  // In Workers, I/O and timers belong to one request, and end with it.
+  const isolatesCalls = "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
+  const isBrowser = !isolatesCalls && "isSecureContext" in globalThis;
+  const {
+    url: given,
+    fetch,
+    headers = {},
+    token,
+    multiplexing = isBrowser,
+    ...rest
+  } = options ?? {};
+  const url = parseUrl(given);
+  if (fetch !== undefined && typeof fetch !== "function") {
+    throw new TypeError("fetch must be a function");
+  }
+  if (typeof multiplexing !== "boolean") throw new TypeError("multiplexing must be true or false");
+  if (multiplexing && isolatesCalls) {
+    throw new RangeError("multiplexing is not possible here, since requests cannot share a stream");
+  }
+  if (token !== undefined && typeof token !== "function") toAuthorization(token, "the token");
+  const common = resolveOptions({
+    ...rest,
+    endpoints: [`${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`],
+    discovery: false,
+    exactlyOnce: rest.exactlyOnce ?? isBrowser,
+    maxConcurrentCalls: rest.maxConcurrentCalls ?? CONCURRENT_CALLS,
+  });
+  const base = `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
+  const own = { url: base, fetch, headers: checkHeaders(headers), token, multiplexing };
+  return { ...common, ...own, isolatesCalls };
+}
+
+/** Messages leave the URL out, since it may hold a secret. */
+function parseUrl(given: unknown): URL {
+  if (typeof given !== "string" && !(given instanceof URL)) {
+    throw new TypeError(`url must be a string such as ${EXAMPLE}, not ${typeof given}`);
+  }
+  // Anything else would be resolved too, and a forgotten scheme would lead to the page's server.
+  const isRelative = /^\.{0,2}\//.test(String(given));
+  const page = Reflect.get(globalThis, "location") as { readonly href: string } | undefined;
+  let url: URL | undefined;
+  try {
+    url = new URL(given, isRelative ? page?.href : undefined);
+  } catch {
+    // It is refused below.
+  }
+  if (url?.protocol !== "http:" && url?.protocol !== "https:") {
+    throw new RangeError(`url must begin with http:// or https://, as in ${EXAMPLE}`);
+  }
+  if (url.username || url.password || url.search || url.hash) {
+    throw new RangeError(
+      "url cannot have credentials, a query or a fragment: use token or headers",
+    );
+  }
+  return url;
+}
+
+function checkHeaders(headers: unknown): Record<string, string> {
+  const isText =
+    isRecord(headers) && Object.values(headers).every((one) => typeof one === "string");
+  if (!isText || Symbol.iterator in headers) {
+    throw new TypeError("headers must be a plain object of strings");
+  }
+  try {
+    return Object.fromEntries(new Headers(headers as Record<string, string>));
+  } catch {
+    throw new TypeError("headers has a name or a value that HTTP does not allow");
+  }
+}
