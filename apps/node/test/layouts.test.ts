@@ -18,6 +18,7 @@ import { SESSION } from "../src/shard/commands/session-table.js";
 import { encodeHead, readShardHead } from "../src/shard/state/system-keys.js";
 import { VOTE } from "../src/shard/transaction-types.js";
 
+const UNSPLIT = { count: 4, foundingCount: 4 };
 const GOLDEN = JSON.parse(
   readFileSync(new URL("golden/layouts.json", import.meta.url), "utf8"),
 ) as Record<string, unknown>;
@@ -173,8 +174,8 @@ const CASES: Case[] = [
     (bytes) => decode(peer.PART_CALL, bytes),
   ],
   ["vote", encode(VOTE, vote), (bytes) => decode(VOTE, bytes)],
-  ["memo", encodeMemo([{ ...ticket, vote }], true), decodeMemo],
-  ["memo", encodeMemo([{ ...ticket, vote }], false), decodeMemo],
+  ["memo", encodeMemo([{ ...ticket, vote }], true, UNSPLIT), decodeMemo],
+  ["memo", encodeMemo([{ ...ticket, vote }], false, UNSPLIT), decodeMemo],
   ["error", encodeError(new KvError(failure)), decodeError],
   ["head", encodeHead(head), readHead],
   ["head", encodeHead({ ...head, revisionOffset: 500 }), readHead],

@@ -4,13 +4,17 @@
  *
  * A write is retried only if it was certainly not applied, or has a write id. Once any attempt may
  * have been applied, the outcome of the whole is unknown, whatever the last attempt says.
+ *
+ * A request waits while its shard is being split. It fails with `WRONG_SHARD` once this node's map
+ * has the result, so that the caller can plan again (`replan.ts`).
  */
 
 import { equalJitterMs, type Random } from "@titan/platform";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
+import { layoutOf } from "../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
-import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
+import { isDamage, isLockTimeout, isWrongShard } from "../shard/replica-errors.js";
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
 
@@ -25,6 +29,8 @@ export interface RoutingDeps {
 
 export interface ShardRequest<Answer> {
   readonly shard: number;
+  /** The shard's generation in the layout by which the request was planned. */
+  readonly generation?: number | undefined;
   readonly kind: "write" | "read" | "stale-read";
   /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
@@ -46,6 +52,8 @@ interface Progress {
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
   stale: KvError | undefined;
+  /** The latest refusal because of a split in this round. */
+  split: { readonly node: number; readonly error: KvError } | undefined;
 }
 
 /** An attempt that the caller has made already, and that failed. */
@@ -63,6 +71,7 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "PEER_UNREACHABLE",
   "NOT_SERVING",
   "STORE_FAILED",
+  "WRONG_SHARD",
 ]);
 /**
  * A node that does not answer for this long may be frozen, so another is tried. Each later attempt
@@ -72,6 +81,8 @@ export const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
 const BACKOFF = { baseMs: 10, maxMs: 250 };
+/** A split should end soon, so the first rounds that wait for one are short. */
+const SPLIT_BACKOFF = { baseMs: 10, maxMs: 40, rounds: 50 };
 /** With less time left, waiting for a lock again could only blur the error and its outcome. */
 const MIN_LOCK_WAIT_MS = 300;
 
@@ -91,6 +102,7 @@ export async function runAttempts<Answer>(
     mayBeApplied: false,
     last: undefined,
     stale: undefined,
+    split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
   let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
@@ -98,8 +110,11 @@ export async function runAttempts<Answer>(
   try {
     for (let round = 0; ; ) {
       deadline.throwIfAborted();
-      const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);
+      if (state.split !== undefined) await checkSplit(view, request, state, state.split);
+      const node = nextNode(routes, request, state);
       if (node === undefined) {
+        const isSplitting = state.split !== undefined;
+        if (isSplitting) state.stale = undefined;
         // Waiting does not help a read that no replica can serve, or not freshly enough.
         if (state.stale !== undefined) throw state.stale;
         if (isDamage(state.last)) throw state.last;
@@ -108,11 +123,13 @@ export async function runAttempts<Answer>(
         const blocksOthers = deadline.memory?.isContended === true;
         if (routes.waits.isExcessive(shard, nowMs, blocksOthers))
           throw tooManyWaiting(shard, state);
-        const pauseMs = equalJitterMs(random, round + 1, BACKOFF);
+        const backoff = isSplitting && round < SPLIT_BACKOFF.rounds ? SPLIT_BACKOFF : BACKOFF;
+        const pauseMs = equalJitterMs(random, round + 1, backoff);
         if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
         round += 1;
         tried.nodes.clear();
         tried.hint = undefined;
+        state.split = undefined;
         continue;
       }
       if (deadline.leftMs <= 0) throw outOfTime(shard, state);
@@ -129,6 +146,26 @@ export async function runAttempts<Answer>(
   } finally {
     endWait?.();
   }
+}
+
+/** @returns undefined at the end of a round */
+function nextNode(routes: ShardRoutes, { shard, kind }: ShardRequest<unknown>, state: Progress) {
+  // A replica that refuses a stale read may only be behind. Any other refusal holds for all.
+  if (state.split !== undefined && kind !== "stale-read") return undefined;
+  return kind === "write" ? routes.leader(shard, state.tried) : routes.any(shard, state.tried);
+}
+
+/** Fetches the map of a node that knows more. @throws KvError `WRONG_SHARD` if the plan is outdated */
+async function checkSplit(
+  view: ClusterView,
+  { shard, generation = 0 }: ShardRequest<unknown>,
+  { deadline, mayBeApplied }: Progress,
+  { node, error }: NonNullable<Progress["split"]>,
+): Promise<void> {
+  const isOutdated = (): boolean => layoutOf(view.map).generationOf(shard) > generation;
+  const isPeerAhead = node !== view.nodeNumber && Number(error.metadata["generation"]) > generation;
+  if (isPeerAhead && !isOutdated()) await view.fetchMap?.(node, deadline.limits(FIRST_READ_MS));
+  if (isOutdated()) throw mayBeApplied ? withUnknownOutcome(error) : error;
 }
 
 /** Records the failure of an attempt. @throws KvError when it is final */
@@ -163,7 +200,8 @@ function recordFailure(
   state.last = error;
   if (error.code === "TOO_STALE") state.stale = error;
   state.tried.nodes.add(node);
-  routes.forget(request.shard, node);
+  if (isWrongShard(error)) state.split = { node, error };
+  else routes.forget(request.shard, node);
   const named = Number(error.metadata["leader"] ?? 0);
   // If the named node was asked already, the next round asks it again.
   state.tried.hint = Number.isSafeInteger(named) && named > 0 ? named : undefined;
@@ -171,9 +209,14 @@ function recordFailure(
 
 function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progress): KvError {
   if (stale !== undefined) return stale;
-  const timedOut = deadline.timedOut(`no leader of shard ${shard} was found`);
+  const isSplitting = last?.code === "WRONG_SHARD";
+  const timedOut = deadline.timedOut(
+    isSplitting
+      ? `the split of shard ${shard} did not end`
+      : `no leader of shard ${shard} was found`,
+  );
   if (last === undefined) return timedOut;
-  const code = last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
+  const code = isSplitting ? "NOT_SERVING" : last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
   const error = new KvError(
     { code, message: `${timedOut.message}: ${last.message}` },
     { cause: last },
@@ -181,8 +224,11 @@ function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progr
   return mayBeApplied ? withUnknownOutcome(error) : error;
 }
 
-function tooManyWaiting(shard: number, { last, mayBeApplied }: Progress): KvError {
-  const message = `shard ${shard} has no leader, and too many requests are waiting for one; see titan doctor`;
+function tooManyWaiting(shard: number, { last, split, mayBeApplied }: Progress): KvError {
+  const message =
+    split === undefined
+      ? `shard ${shard} has no leader, and too many requests are waiting for one; see titan doctor`
+      : `the split of shard ${shard} is stuck, and too many requests are waiting for it; see titan doctor`;
   const error = new KvError({ code: "NO_LEADER", message }, { cause: last });
   return mayBeApplied ? withUnknownOutcome(error) : error;
 }

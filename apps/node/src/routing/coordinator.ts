@@ -7,7 +7,7 @@ import { KvError } from "../model/kv/kv-error.js";
 import type { Revision } from "../model/kv/requests.js";
 import { Deadline } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
-import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
+import type { CommandBody } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { PageSize, ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { asNotApplied } from "./attempts.js";
@@ -33,13 +33,14 @@ export class Coordinator {
     return new Coordinator(this.#requests, this.#clock, { writeId: this.writeId, limits });
   }
 
-  propose<Body extends CommandBody>(shard: number, body: Body): Promise<AnswerTo<Body["type"]>> {
-    return this.#requests.write(shard, body, this.writeId, this.deadline.limits());
+  /** @param generation as for {@link ShardRequests.write} */
+  propose<Body extends CommandBody>(shard: number, body: Body, generation?: number) {
+    return this.#requests.write(shard, body, this.writeId, this.deadline.limits(), generation);
   }
 
   /** A linearizable read. It changes nothing, so its failures are reported as not applied. */
-  read(shard: number, range: ShardRange, page: PageSize): Promise<ShardPage> {
-    const call = { shard, range, page, freshness: { type: "linearizable" } } as const;
+  read(shard: number, generation: number, range: ShardRange, page: PageSize): Promise<ShardPage> {
+    const call = { shard, range, page, freshness: { type: "linearizable", generation } } as const;
     return this.#requests.scan(call, this.deadline.limits()).catch((error: unknown) => {
       throw asNotApplied(error);
     });

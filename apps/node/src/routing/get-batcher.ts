@@ -7,7 +7,7 @@ import { SharedTrace } from "../model/call-trace.js";
 import { noMemory, type ReadMemory } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { isDamage, isLockTimeout } from "../shard/replica-errors.js";
-import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
 import type { ReadCall } from "./peer-bodies.js";
 
@@ -22,6 +22,7 @@ interface Waiting {
 
 interface Group {
   readonly shard: number;
+  readonly generation: number;
   readonly keyspace: number;
   readonly keys: Uint8Array[];
   readonly waiting: Waiting[];
@@ -33,7 +34,6 @@ interface Group {
 export const MAX_SHARED_GETS = 128;
 /** A get without memory reads its value only to drop it. Thousands in one turn would stall the node. */
 const PER_TURN = { droppedBytes: 2 * 1024 * 1024, deferredGets: 16 };
-const FRESH: Freshness = { type: "linearizable" };
 const MAX_KEYSPACES = 65_536;
 /** A read has its shortest timeout, so only gets within a factor of two share one. */
 const MAX_TIME_CLASSES = 64;
@@ -54,19 +54,26 @@ export class GetBatcher {
     this.#read = read;
   }
 
-  get(shard: number, keyspace: number, key: Uint8Array, limits: RequestScope): Promise<ReadEntry> {
+  get(
+    shard: number,
+    keyspace: number,
+    key: Uint8Array,
+    limits: RequestScope,
+    generation = 0,
+  ): Promise<ReadEntry> {
     const { memory } = limits;
     return new Promise((resolve, reject) => {
       // A key that a transaction has locked would hold up the rest of its group.
       if (this.#deps.view.replica(shard)?.isLocked(keyspace, key) === true) {
         const { timeoutMs } = limits;
+        const waiting = [{ resolve, reject, memory }];
         void this.#run(
-          { shard, keyspace, keys: [key], waiting: [{ resolve, reject, memory }], timeoutMs },
+          { shard, generation, keyspace, keys: [key], waiting, timeoutMs },
           limits.trace,
         );
         return;
       }
-      const group = this.#group(shard, keyspace, limits.timeoutMs);
+      const group = this.#group(shard, generation, keyspace, limits.timeoutMs);
       if (limits.trace !== undefined) {
         group.trace ??= new SharedTrace();
         group.trace.add(limits.trace);
@@ -76,16 +83,16 @@ export class GetBatcher {
     });
   }
 
-  #group(shard: number, keyspace: number, timeoutMs: number): Group {
+  #group(shard: number, generation: number, keyspace: number, timeoutMs: number): Group {
     const timeClass = Math.min(MAX_TIME_CLASSES - 1, 32 - Math.clz32(Math.max(0, timeoutMs)));
     const name = (shard * MAX_KEYSPACES + keyspace) * MAX_TIME_CLASSES + timeClass;
     const open = this.#groups.get(name);
-    if (open !== undefined && open.keys.length < MAX_SHARED_GETS) {
+    if (open?.generation === generation && open.keys.length < MAX_SHARED_GETS) {
       if (timeoutMs < open.timeoutMs) open.timeoutMs = timeoutMs;
       return open;
     }
     if (open !== undefined) this.#full.push(open);
-    const group = { shard, keyspace, keys: [], waiting: [], timeoutMs };
+    const group = { shard, generation, keyspace, keys: [], waiting: [], timeoutMs };
     this.#groups.set(name, group);
     if (!this.#isDue) {
       this.#isDue = true;
@@ -114,7 +121,7 @@ export class GetBatcher {
   }
 
   async #run(group: Group, trace: RequestScope["trace"] = group.trace): Promise<void> {
-    const { shard, keyspace, keys, waiting, timeoutMs } = group;
+    const { shard, generation, keyspace, keys, waiting, timeoutMs } = group;
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + timeoutMs;
     let refusedAt = -1;
@@ -142,7 +149,7 @@ export class GetBatcher {
     };
     try {
       const entries = await this.#read(
-        { shard, keyspace, keys, freshness: FRESH },
+        { shard, keyspace, keys, freshness: { type: "linearizable", generation } },
         { timeoutMs, trace, memory: { take, defers } },
       );
       for (const [at, entry] of entries.entries()) waiting[at]?.resolve(entry);

@@ -6,8 +6,12 @@ import type { ShardRange, TimedEntry } from "../shard/shard-replica.js";
 
 /** Asks one node for a page of several shards together. */
 export interface GroupCall {
-  /** Each shard's state must include the revision `atLeast`. */
-  readonly shards: readonly { readonly shard: number; readonly atLeast: number }[];
+  /** Each shard's state must have that generation and include the revision `atLeast`. */
+  readonly shards: readonly {
+    readonly shard: number;
+    readonly generation: number;
+    readonly atLeast: number;
+  }[];
   readonly range: ShardRange;
   readonly maxKeys: number;
   readonly maxBytes: number;
@@ -36,7 +40,7 @@ const NUMBER_BYTES = 8;
 const ENTRY_BYTES = 32;
 
 const CALL: Layout<GroupCall> = struct({
-  shards: list(struct({ shard: varint, atLeast: varint }), 2),
+  shards: list(struct({ shard: varint, generation: varint, atLeast: varint }), 3),
   range: RANGE,
   maxKeys: varint,
   maxBytes: varint,

@@ -100,8 +100,9 @@ export class GroupReader {
 }
 
 function freshnessOf({ isStale, maxStalenessMs, shards }: GroupCall, at: number): Freshness {
-  if (!isStale) return LINEARIZABLE;
-  return { type: "stale", maxStalenessMs, atLeast: shards[at]?.atLeast ?? 0 };
+  const { generation = 0, atLeast = 0 } = shards[at] ?? {};
+  if (!isStale) return { type: "linearizable", generation };
+  return { type: "stale", maxStalenessMs, atLeast, generation };
 }
 
 /** One page in the making. It reads one row of each shard beyond those that it returns. */

@@ -44,9 +44,7 @@ export async function* mergeScan(
     range === undefined
       ? []
       : fetchers.map((fetch) => new ShardCursor(range, fetch, scope, demand));
-  await Promise.all(cursors.map((cursor) => cursor.fill()));
   const queue: ShardCursor[] = [];
-  for (const cursor of cursors) enqueue(queue, cursor, reverse);
   let entries: MergedEntry[] = [];
   let bytes = 0;
   /** The memory of `entries`. */
@@ -58,6 +56,14 @@ export async function* mergeScan(
     releaseUsed();
     for (const cursor of cursors) cursor.unload();
   };
+  // A scan that goes on with other cursors must not keep the memory of these.
+  const abandon = (error: unknown): never => {
+    releaseUsed();
+    for (const cursor of cursors) cursor.close();
+    throw error;
+  };
+  await Promise.all(cursors.map((cursor) => cursor.fill())).catch(abandon);
+  for (const cursor of cursors) enqueue(queue, cursor, reverse);
   for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
     // A page is sent only when a further key is known, so that the last page can say that it is.
     if (entries.length >= pageKeys || bytes >= pageBytes || demand.left === 0) {
@@ -69,7 +75,7 @@ export async function* mergeScan(
       // A long scan of local shards never waits, and would keep everybody else waiting.
       await new Promise((resolve) => setImmediate(resolve));
     }
-    if (cursor.lacksValue) await cursor.load(releaseAll);
+    if (cursor.lacksValue) await cursor.load(releaseAll).catch(abandon);
     else {
       // The only source that is left needs no merging.
       const before = entries.length;
@@ -84,7 +90,7 @@ export async function* mergeScan(
         queue.push(cursor);
         continue;
       }
-      await cursor.fill();
+      await cursor.fill().catch(abandon);
     }
     enqueue(queue, cursor, reverse);
   }

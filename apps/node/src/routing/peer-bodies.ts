@@ -11,11 +11,13 @@ import {
   join,
   type Layout,
   list,
+  malformed,
   oneOf,
   sizedBytes,
   struct,
   trailing,
   union,
+  type ValueOf,
   varint,
 } from "../model/layout.js";
 import {
@@ -211,7 +213,10 @@ const CHANGE_KIND = oneOf(["put", "delete", "expire"], "unknown change kind");
 const CHANGE = join(struct({ kind: CHANGE_KIND, keyspace: varint, key: sizedBytes }), ENTRY);
 const HISTORY: Layout<ShardHistory> = union(
   [
-    [1, { type: "changes", progress: varint, changes: list(CHANGE, 6) }],
+    [
+      1,
+      { type: "changes", progress: varint, changes: list(CHANGE, 6), generation: trailing(varint) },
+    ],
     [2, { type: "compacted", oldest: varint }],
   ],
   (type) => `unknown history type ${type}`,
@@ -229,16 +234,32 @@ export function decodeHistory(body: Uint8Array): ShardHistory {
 }
 
 /** The request of `validate`, and with a revision of 0 that of `inspect`. */
-export const PART_CALL = struct({ shard: varint, revision: varint, part: struct(PART_FIELDS) });
+const PART = struct({
+  shard: varint,
+  revision: varint,
+  part: struct(PART_FIELDS),
+  /** Absent instead of 0. */
+  generation: trailing(varint),
+});
+export const PART_CALL = PART as Layout<ValueOf<typeof PART>>;
+
+/** The bits of the first byte of a freshness. A generation of 0 is left out. */
+const IS_STALE = 1;
+const HAS_GENERATION = 2;
 
 function writeFreshness(writer: ByteWriter, freshness: Freshness): void {
-  writer.flag(freshness.type === "stale");
-  if (freshness.type !== "stale") return;
+  const { type, generation = 0 } = freshness;
+  writer.u8((type === "stale" ? IS_STALE : 0) | (generation > 0 ? HAS_GENERATION : 0));
+  if (generation > 0) writer.varint(generation);
+  if (type !== "stale") return;
   writer.varint(freshness.maxStalenessMs);
   writer.varint(freshness.atLeast);
 }
 
 function readFreshness(reader: ByteReader): Freshness {
-  if (!reader.flag()) return { type: "linearizable" };
-  return { type: "stale", maxStalenessMs: reader.varint(), atLeast: reader.varint() };
+  const bits = reader.u8();
+  if (bits > (IS_STALE | HAS_GENERATION)) malformed(`a freshness of kind ${bits}`);
+  const generation = bits & HAS_GENERATION ? reader.varint() : 0;
+  if (!(bits & IS_STALE)) return { type: "linearizable", generation };
+  return { type: "stale", maxStalenessMs: reader.varint(), atLeast: reader.varint(), generation };
 }

@@ -2,6 +2,8 @@
 
 import type { KvLimits } from "../model/kv/limits.js";
 import { noMemory } from "../model/memory-budget.js";
+import { Deadline } from "../model/request-scope.js";
+import { isWrongShard } from "../shard/replica-errors.js";
 import { GetBatcher } from "./get-batcher.js";
 import { RaftScans, type RaftScansDeps } from "./raft-scans.js";
 import { checkAtLeast, freshnessOf } from "./read-levels.js";
@@ -14,22 +16,30 @@ export function raftReads(
   const { table, requests, view, clock } = deps;
   const scans = new RaftScans(deps, kvLimits);
   const gets = new GetBatcher((call, scope) => requests.read(call, scope), { view, clock });
-  return {
-    async get(keyspace, key, level, limits) {
-      const shard = table.shardOf(key);
+  const get: Replication["get"] = async (keyspace, key, level, limits) => {
+    const { layout } = table;
+    const shard = layout.shardOf(key);
+    const startedMs = clock.monotonicMs();
+    try {
       if (level.consistency === "stale") {
-        const freshness = freshnessOf(level, shard);
+        const freshness = freshnessOf(level, shard, layout);
         const call = { shard, keyspace, keys: [key], freshness };
         const [entry] = await requests.read(call, limits);
         if (entry === undefined) throw noMemory();
         return { shard, ...entry };
       }
-      const read = await gets.get(shard, keyspace, key, limits);
+      const read = await gets.get(shard, keyspace, key, limits, layout.generationOf(shard));
       checkAtLeast(level, shard, read.shardRevision);
       const { entry, nowMs, shardRevision } = read;
       return { entry, nowMs, shardRevision, shard };
-    },
-
+    } catch (error) {
+      // As `replanning` does, which would cost every get another promise.
+      if (!isWrongShard(error)) throw error;
+      return get(keyspace, key, level, new Deadline(clock, limits, startedMs).limits());
+    }
+  };
+  return {
+    get,
     scan: (request, level, limits) => scans.scan(request, level, limits),
   };
 }

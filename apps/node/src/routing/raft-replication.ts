@@ -4,13 +4,16 @@ import { addTo } from "../model/collections.js";
 import { type KvLimits, MAX_TAKE_BYTES } from "../model/kv/limits.js";
 import type { WriteOperation } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import type { ShardLayout } from "../model/map/shard-layout.js";
 import { levelOf } from "../shard/commands/key-writes.js";
 import type { ShardTake } from "../shard/commands/range-commands.js";
 import type { RoutingDeps } from "./attempts.js";
 import { afterDeleting, Coordinator, settle, settleParts } from "./coordinator.js";
 import { raftReads } from "./raft-reads.js";
+import { onShards, replanning } from "./replan.js";
 import type { RangeDeletion, Replication, WriteCall } from "./replication.js";
 import { encodeCursor, toShardRange } from "./scan-range.js";
+import { shardsOfRange } from "./shard-table.js";
 import { runTake } from "./take.js";
 import { Transactions, type TransactionsDeps } from "./transactions/transactions.js";
 import { HistoryFeeds } from "./watch/history-feed.js";
@@ -22,7 +25,7 @@ type RaftReplicationDeps = RoutingDeps & TransactionsDeps;
 const NOTHING = new Uint8Array(0);
 
 export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): Replication {
-  const { table, requests, features, clock } = deps;
+  const { table, requests, features, clock, view } = deps;
   const reader = new HistoryReader(deps);
   const watches = { reader, feeds: new HistoryFeeds(reader), clock };
   const transactions = new Transactions(deps, kvLimits.responseBytes);
@@ -31,34 +34,31 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
     commit: (request, call) => transactions.commit(request, call),
     getMany: (keyspace, request, limits) => transactions.getMany(keyspace, request, limits),
     watch: (request) => new ShardWatch(watches, request, table),
-    write: (body, call) => requests.write(table.shardOf(body.key), body, call.writeId, call.limits),
+    write: (body, call) => requests.writeKey(body, call.writeId, call.limits),
 
-    async txn(body, call) {
-      const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
-      const shards = new Set(keys.map((key) => table.shardOf(key)));
-      if (shards.size > 1) return transactions.txn(body, call);
-      const [shard = 0] = shards;
-      const level = levelOf(body);
-      const limits = features.has(level)
-        ? call.limits
-        : await features.require(level, "a JSON comparison", call.limits);
-      return requests.write(shard, body, call.writeId, limits);
-    },
+    txn: (body, call) =>
+      replanning(deps, call.limits, async (layout, left) => {
+        const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
+        const shards = new Set(keys.map((key) => layout.shardOf(key)));
+        if (shards.size > 1) return transactions.txn(body, { ...call, limits: left });
+        const [shard = 0] = shards;
+        const level = levelOf(body);
+        const limits = features.has(level)
+          ? left
+          : await features.require(level, "a JSON comparison", left);
+        return requests.write(shard, body, call.writeId, limits, layout.generationOf(shard));
+      }),
 
-    async batch(operations, allowNonAtomic, call) {
-      const { keyspace, writeId, limits } = call;
-      const parts = new Map<number, WriteOperation[]>();
-      for (const operation of operations) addTo(parts, table.shardOf(operation.key), operation);
-      if (parts.size > 1 && !allowNonAtomic) return transactions.batch(operations, call);
-      const writes = [...parts].map(([shard, part]) => {
-        const body = { type: "batch", keyspace: keyspace.number, operations: part } as const;
-        const done = requests.write(shard, body, writeId, limits).then(({ revision }) => revision);
-        return { shard, done };
-      });
-      const [only] = writes;
-      if (only === undefined || writes.length > 1) return settleParts(writes);
-      return [{ shard: only.shard, revision: await only.done }];
-    },
+    batch: (operations, allowNonAtomic, call) =>
+      allowNonAtomic
+        ? writeParts(deps, operations, call)
+        : replanning(deps, call.limits, async (layout, limits) => {
+            const [shard, ...others] = new Set(operations.map(({ key }) => layout.shardOf(key)));
+            if (shard === undefined) return [];
+            if (others.length > 0) return transactions.batch(operations, { ...call, limits });
+            const part = { shard, layout, operations };
+            return [{ shard, revision: await writePart(deps, part, { ...call, limits }) }];
+          }),
 
     async take(request, call) {
       const range = toShardRange({ ...request, keyspace: call.keyspace.number, cursor: NOTHING });
@@ -74,12 +74,50 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
         plan: [],
         stopsAtLock: features.has(FEATURE_LEVELS.corrections),
       };
-      const coordinator = new Coordinator(requests, clock, { ...call, limits });
-      return runTake(coordinator, take, table.shardsOf(request));
+      return replanning(deps, limits, (layout, left) => {
+        const coordinator = new Coordinator(requests, clock, { ...call, limits: left });
+        return runTake(coordinator, take, { view, layout, shards: shardsOfRange(layout, request) });
+      });
     },
 
     deleteRange: (request, call) => deleteRange(deps, request, call),
   };
+}
+
+interface BatchPart {
+  readonly shard: number;
+  readonly layout: ShardLayout;
+  readonly operations: readonly WriteOperation[];
+}
+
+async function writePart(
+  { requests }: RaftReplicationDeps,
+  { shard, layout, operations }: BatchPart,
+  { keyspace, writeId, limits }: WriteCall,
+) {
+  const body = { type: "batch", keyspace: keyspace.number, operations } as const;
+  return (await requests.write(shard, body, writeId, limits, layout.generationOf(shard))).revision;
+}
+
+/** A non-atomic batch. Only the part that a split refuses is divided and sent again. */
+async function writeParts(
+  deps: RaftReplicationDeps,
+  all: readonly WriteOperation[],
+  call: WriteCall,
+) {
+  const first = deps.table.layout;
+  const parts = new Map<number, WriteOperation[]>();
+  for (const operation of all) addTo(parts, first.shardOf(operation.key), operation);
+  const planned = { layout: first, shards: parts.keys() };
+  const writes = await onShards(deps, planned, call.limits, (shard, layout, limits) => {
+    const operations =
+      layout === first ? parts.get(shard) : all.filter(({ key }) => layout.shardOf(key) === shard);
+    if (operations === undefined || operations.length === 0) return undefined;
+    return writePart(deps, { shard, layout, operations }, { ...call, limits });
+  });
+  const [only] = writes;
+  if (only === undefined || writes.length > 1) return settleParts(writes);
+  return [{ shard: only.shard, revision: await only.done }];
 }
 
 async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, call: WriteCall) {
@@ -88,9 +126,13 @@ async function deleteRange(deps: RaftReplicationDeps, request: RangeDeletion, ca
   const limits = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
   if (range === undefined) return { deleted: 0, cursor: NOTHING };
   const body = { type: "delete-range", range } as const;
-  const { answers, failures } = await settle(
-    table.shardsOf(request).map((shard) => requests.write(shard, body, undefined, limits)),
-  );
+  const planned = { layout: table.layout, shards: table.shardsOf(request) };
+  const steps = await onShards(deps, planned, limits, (shard, layout, left) => {
+    // A hash tag stays on one side of a split.
+    if (!shardsOfRange(layout, request).includes(shard)) return undefined;
+    return requests.write(shard, body, undefined, left, layout.generationOf(shard));
+  });
+  const { answers, failures } = await settle(steps.map(({ done }) => done));
   const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
   const [failure] = failures;
   if (failure !== undefined) throw afterDeleting(deleted, failure);

@@ -1,12 +1,15 @@
 /**
  * Scans of Raft keyspaces. A scan asks each node once for all its shards. If a node declines, the
  * scan goes on behind its last page shard by shard, which handles locks, large values and failures.
+ * After a split it goes on behind its last page with the new shards.
  */
 
 import type { KvLimits } from "../model/kv/limits.js";
 import type { ScanRequest } from "../model/kv/requests.js";
+import type { ShardLayout } from "../model/map/shard-layout.js";
 import type { RequestScope } from "../model/request-scope.js";
 import { endOf } from "../model/waiting.js";
+import { isWrongShard } from "../shard/replica-errors.js";
 import type { PageSize, ShardRange } from "../shard/shard-replica.js";
 import type { FirstAttempt, RoutingDeps } from "./attempts.js";
 import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
@@ -15,7 +18,7 @@ import type { ReadLevel } from "./replication.js";
 import { GroupDeclined, type ScanGroup, ScanGroups } from "./scan-groups.js";
 import { behind, toShardRange } from "./scan-range.js";
 import type { ShardRequests } from "./shard-requests.js";
-import type { ShardTable } from "./shard-table.js";
+import { type ShardTable, shardsOfRange } from "./shard-table.js";
 
 /** A scan holds at most about this many bytes of pages for all shards together. */
 const SCAN_BYTES = 4 * 1024 * 1024;
@@ -31,6 +34,7 @@ export interface RaftScansDeps extends Pick<RoutingDeps, "view" | "clock" | "acc
 }
 
 interface Scan {
+  readonly layout: ShardLayout;
   readonly shards: readonly number[];
   readonly level: ReadLevel;
   readonly keysOnly: boolean;
@@ -39,6 +43,8 @@ interface Scan {
   readonly limits: RequestScope;
   /** What is left of the limit; 0 without one. */
   limit: number;
+  /** What is left of the range. */
+  rest: ShardRange | undefined;
 }
 
 export class RaftScans {
@@ -57,27 +63,23 @@ export class RaftScans {
     const { scanPageKeys, scanPageBytes: pageBytes } = this.#limits;
     const { limit, keysOnly, pageSize } = request;
     const pageKeys = pageSize > 0 ? Math.min(pageSize, scanPageKeys) : scanPageKeys;
-    const shards = this.#deps.table.shardsOf(request);
-    const scan = { shards, level, keysOnly, pageKeys, pageBytes, limits, limit };
-    return this.#pages(scan, toShardRange(request));
+    const rest = toShardRange(request);
+    return this.#pages(request, { level, keysOnly, pageKeys, pageBytes, limits, limit, rest });
   }
 
   async *#pages(
-    scan: Scan,
-    range: ShardRange | undefined,
+    request: ScanRequest,
+    start: Omit<Scan, "layout" | "shards">,
   ): AsyncGenerator<MergedPage, void, undefined> {
+    const { layout } = this.#deps.table;
+    const scan = { ...start, layout, shards: shardsOfRange(layout, request) };
     const groups = this.#groups.plan(scan.shards);
-    let rest = range;
     let declined: GroupDeclined | undefined;
     if (groups !== undefined) {
       const fetchers = groups.map((group) => this.#groupFetcher(scan, group));
       try {
-        for await (const page of mergeScan(range, fetchers, scan, scan.limits)) {
-          const last = page.entries.at(-1);
-          if (range !== undefined && last !== undefined) rest = behind(range, last.key);
-          if (scan.limit > 0) scan.limit -= page.entries.length;
-          yield page;
-        }
+        for await (const page of mergeScan(scan.rest, fetchers, scan, scan.limits))
+          yield advance(scan, page);
         return;
       } catch (error) {
         if (!(error instanceof GroupDeclined)) throw error;
@@ -91,10 +93,15 @@ export class RaftScans {
       const fetchers = scan.shards.map((one) =>
         this.#shardFetcher(scan, one, end.signal, declined),
       );
-      yield* mergeScan(rest, fetchers, scan, scan.limits);
+      for await (const page of mergeScan(scan.rest, fetchers, scan, scan.limits))
+        yield advance(scan, page);
+      return;
+    } catch (error) {
+      if (!isWrongShard(error)) throw error;
     } finally {
       end.abort();
     }
+    yield* this.#pages(request, scan);
   }
 
   #groupFetcher(scan: Scan, group: ScanGroup): FetchPage {
@@ -103,6 +110,7 @@ export class RaftScans {
     const pageBytes = scan.pageBytes * (scan.shards.length > 1 ? PAGES_PER_FETCH : 1);
     return this.#groups.fetcher(group, {
       level: scan.level,
+      layout: scan.layout,
       page: this.#shareOf(scan, count),
       laterBytes: this.#shareOf({ ...scan, pageBytes }, count).maxBytes,
       maxValueBytes: this.#shareOf(scan, 1).maxBytes,
@@ -118,7 +126,7 @@ export class RaftScans {
   ): FetchPage {
     const { requests, clock } = this.#deps;
     const { timeoutMs, trace } = scan.limits;
-    const freshness = freshnessOf(scan.level, shard);
+    const freshness = freshnessOf(scan.level, shard, scan.layout);
     const share = this.#shareOf(scan, 1);
     let failed: FirstAttempt | undefined;
     if (declined?.timeout !== undefined && declined.group.shards.includes(shard)) {
@@ -150,4 +158,12 @@ export class RaftScans {
       keysOnly,
     };
   }
+}
+
+/** Records that a page is being delivered. */
+function advance(scan: Scan, page: MergedPage): MergedPage {
+  const last = page.entries.at(-1);
+  if (scan.rest !== undefined && last !== undefined) scan.rest = behind(scan.rest, last.key);
+  if (scan.limit > 0) scan.limit -= page.entries.length;
+  return page;
 }

@@ -1,13 +1,15 @@
 /** What a read's level asks of one shard. */
 
 import { KvError } from "../model/kv/kv-error.js";
+import type { ShardLayout } from "../model/map/shard-layout.js";
 import type { Freshness } from "../shard/shard-replica.js";
 import type { ReadLevel } from "./replication.js";
 
-export function freshnessOf(level: ReadLevel, shard: number): Freshness {
-  if (level.consistency === "linearizable") return { type: "linearizable" };
+export function freshnessOf(level: ReadLevel, shard: number, layout: ShardLayout): Freshness {
+  const generation = layout.generationOf(shard);
+  if (level.consistency === "linearizable") return { type: "linearizable", generation };
   const atLeast = level.atLeast.get(shard) ?? 0;
-  return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast };
+  return { type: "stale", maxStalenessMs: level.maxStalenessMs, atLeast, generation };
 }
 
 /** A linearizable read includes every revision that has been acknowledged. */

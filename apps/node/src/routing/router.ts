@@ -5,7 +5,7 @@
 
 import type { BasicClock } from "@titan/platform";
 import type { Commit, ConsistentRead } from "../model/kv/commit.js";
-import { invalidField, started } from "../model/kv/kv-error.js";
+import { invalidField, KvError, started } from "../model/kv/kv-error.js";
 import {
   checkBatch,
   checkCommit,
@@ -25,9 +25,10 @@ import type {
   TxnOperation,
   WriteOperation,
 } from "../model/kv/requests.js";
-import type { MapKeyspace } from "../model/map/cluster-map.js";
+import { MAX_SHARDS, type MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
 import type { RequestScope } from "../model/request-scope.js";
+import type { CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
 import type { RoutingDeps } from "./attempts.js";
@@ -37,6 +38,7 @@ import type { QuorumParts } from "./quorum/quorum-parts.js";
 import { QuorumReplication } from "./quorum/quorum-replication.js";
 import { VersionedCalls } from "./quorum/versioned-calls.js";
 import { raftReplication } from "./raft-replication.js";
+import { onShards, type ReplanDeps } from "./replan.js";
 import type {
   CommitResult,
   Located,
@@ -66,6 +68,7 @@ export class Router {
   readonly limits: KvLimits;
   readonly transactionStats = new TransactionStats();
   readonly recovery: TransactionRecovery;
+  readonly #deps: ReplanDeps;
   readonly #features: FeatureGate;
   readonly #sessions: Sessions;
   readonly #table: ShardTable;
@@ -84,6 +87,7 @@ export class Router {
     this.#routes = new ShardRoutes(view);
     const deps = { view, clock, random, routes: this.#routes, access: new ShardAccess(view) };
     const requests = new ShardRequests(deps);
+    this.#deps = deps;
     this.#requests = requests;
     this.#features = new FeatureGate(view, clock);
     const shared = {
@@ -121,6 +125,11 @@ export class Router {
 
   shardOf(key: Uint8Array): number {
     return this.#table.shardOf(key);
+  }
+
+  /** A shard's rank in token order, by which clients index their lists of shards. */
+  positionOf(shard: number): number {
+    return this.#table.layout.positionOf(shard);
   }
 
   /** The number of the node that leads a shard, if that is known and is another node. */
@@ -279,33 +288,48 @@ export class Router {
     return this.#sessions.open(() => false, idleTimeoutMs, limits);
   }
 
-  /** Adds a shard to a session. @returns that session, or a new one that replaces it */
-  extendSession(
+  /**
+   * Adds the shard at `position` of a partial session's list, and those that it has split into.
+   * @param shardCount the length of that list; 0 for the current number of shards
+   * @returns that session, or a new one that replaces it
+   */
+  async extendSession(
     sessionId: Uint8Array,
-    shard: number,
+    position: number,
     idleTimeoutMs: number,
     limits: RequestScope,
+    shardCount = 0,
   ): Promise<OpenedSession> {
-    return this.#sessions.extend(sessionId, shard, idleTimeoutMs, limits);
+    await this.awaitShards([{ shard: Math.max(position, shardCount - 1) }], limits);
+    const { count, foundingCount } = this.#table.layout;
+    const listed = shardCount === 0 ? count : shardCount;
+    if (listed < foundingCount || listed > count)
+      throw invalidField("extend.shard_count", `the cluster has never had ${listed} shards`);
+    if (position >= listed) throw invalidField("extend.shard", `there is no shard ${position}`);
+    const gap = { position, shardCount: listed };
+    return this.#sessions.extend(sessionId, gap, idleTimeoutMs, limits);
   }
 
   /** Closes a session on all shards. An unknown session is ignored. */
   async closeSession(sessionId: Uint8Array, limits: RequestScope): Promise<void> {
-    const body = { type: "close-session", sessionId } as const;
-    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
+    await this.#onAllShards({ type: "close-session", sessionId }, limits);
   }
 
   /** Makes all later revisions exceed `floor`. @returns false if the feature level is too low */
   async raiseRevisions(floor: number, limits: RequestScope): Promise<boolean> {
     const left = await this.#features.seek(FEATURE_LEVELS.exactResults, limits);
     if (!this.#features.has(FEATURE_LEVELS.exactResults)) return false;
-    const body = { type: "raise-revision", floor } as const;
-    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, left));
+    await this.#onAllShards({ type: "raise-revision", floor }, left);
     return true;
   }
 
-  async #onAllShards(run: (shard: number) => Promise<unknown>): Promise<void> {
-    await Promise.all(Array.from({ length: this.#table.count }, (_, shard) => run(shard)));
+  async #onAllShards(body: CommandBody, limits: RequestScope): Promise<void> {
+    const { layout } = this.#table;
+    const planned = { layout, shards: layout.order };
+    const writes = await onShards(this.#deps, planned, limits, (shard, newest, left) =>
+      this.#requests.write(shard, body, undefined, left, newest.generationOf(shard)),
+    );
+    await Promise.all(writes.map(({ done }) => done));
   }
 
   #write<Write extends SingleKeyWrite>(body: Write, call: WriteCall): Written<Write["type"]> {
@@ -321,6 +345,24 @@ export class Router {
     return steps.map((step) =>
       step.type === "put" ? { ...step, ttlMs: this.ttlOf(step.ttlMs, call) } : step,
     );
+  }
+
+  /**
+   * Catches up with the map if a client names a shard that another node may know already.
+   * @returns undefined if there is nothing to wait for; else a promise that may reject with `NOT_SERVING`
+   */
+  awaitShards(
+    named: readonly { readonly shard: number }[],
+    limits: RequestScope,
+  ): Promise<void> | undefined {
+    const isBehind = (): boolean =>
+      named.some(({ shard }) => shard >= this.#table.count && shard < MAX_SHARDS);
+    if (!isBehind()) return undefined;
+    const half = { ...limits, timeoutMs: limits.timeoutMs / 2 };
+    return this.#deps.view.syncMap?.(half).catch((cause: unknown) => {
+      const message = "the request names a shard that this node does not know yet";
+      if (isBehind()) throw new KvError({ code: "NOT_SERVING", message }, { cause });
+    });
   }
 
   /** @throws KvError `FIELD_INVALID` for a shard that does not exist */

@@ -3,6 +3,7 @@
 import type { ScanEntry } from "../model/kv/requests.js";
 import type { ReadMemory, Reservation } from "../model/memory-budget.js";
 import type { RequestScope } from "../model/request-scope.js";
+import { isWrongShard } from "../shard/replica-errors.js";
 import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind } from "./scan-range.js";
 
@@ -91,6 +92,7 @@ export class ShardCursor {
       const rest = this.#rest;
       const { page, memory } = this.#next ?? this.#begin(rest);
       this.#next = undefined;
+      this.#memory = memory;
       const fetched = await page;
       if (fetched !== undefined) {
         this.#use(rest, fetched, memory);
@@ -116,6 +118,7 @@ export class ShardCursor {
     const page = await memory.run(this.#missingBytes, this.#scope, () =>
       this.#fetch(rest, { memory }).catch((error: unknown) => {
         beforeWaiting();
+        if (isWrongShard(error)) memory.release();
         throw error;
       }),
     );
@@ -132,6 +135,12 @@ export class ShardCursor {
     if (entry === undefined || bytes === 0) return;
     this.#memory?.release();
     this.#keepKey(entry, bytes);
+  }
+
+  /** Gives back all its memory, also that of a fetch that is still running. */
+  close(): void {
+    this.#memory?.release();
+    this.#next?.memory?.release();
   }
 
   #use(range: ShardRange, page: ShardPage, memory: Reservation | undefined): void {

@@ -4,7 +4,9 @@ import { addTo } from "../model/collections.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { toRevision } from "../model/kv/requests.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
+import type { ShardLayout } from "../model/map/shard-layout.js";
 import type { RequestScope } from "../model/request-scope.js";
+import { isWrongShard } from "../shard/replica-errors.js";
 import type { PageSize } from "../shard/shard-replica.js";
 import { FIRST_READ_MS, type RoutingDeps } from "./attempts.js";
 import type { GroupAnswer, GroupCall } from "./group-bodies.js";
@@ -38,6 +40,7 @@ export class GroupDeclined extends Error {
 
 export interface GroupFetch {
   readonly level: ReadLevel;
+  readonly layout: ShardLayout;
   readonly page: PageSize;
   /** Replaces the bytes of `page` after the first fetch. */
   readonly laterBytes: number;
@@ -76,12 +79,16 @@ export class ScanGroups {
 
   /** The fetches of one scan. They fail with {@link GroupDeclined}. */
   fetcher(group: ScanGroup, fetch: GroupFetch): FetchPage {
-    const { level, page, maxValueBytes, limits } = fetch;
+    const { level, layout, page, maxValueBytes, limits } = fetch;
     const { clock, view } = this.#deps;
     const isHere = group.node === view.nodeNumber;
     const { maxStalenessMs } = level;
     const isStale = level.consistency === "stale";
-    let shards = group.shards.map((shard) => ({ shard, atLeast: level.atLeast.get(shard) ?? 0 }));
+    let shards = group.shards.map((shard) => ({
+      shard,
+      generation: layout.generationOf(shard),
+      atLeast: level.atLeast.get(shard) ?? 0,
+    }));
     let { maxBytes } = page;
     let confirmedMs = -Infinity;
     return async (range, { wanted = Infinity }) => {
@@ -112,7 +119,7 @@ export class ScanGroups {
       const { entries, isMore, revisions } = answer;
       if (isMore && !isStale && !isConfirmed) {
         confirmedMs = startMs;
-        shards = group.shards.map((shard, at) => ({ shard, atLeast: revisions[at] as number }));
+        shards = shards.map((one, at) => ({ ...one, atLeast: revisions[at] as number }));
       }
       return { entries, isMore, nowMs: 0, shardRevision: NO_REVISION };
     };
@@ -127,7 +134,7 @@ export class ScanGroups {
 
   #failed(group: ScanGroup, error: KvError, startMs: number): GroupDeclined {
     const nowMs = this.#deps.clock.monotonicMs();
-    this.#avoided.set(group.node, nowMs + AVOID_MS);
+    if (!isWrongShard(error)) this.#avoided.set(group.node, nowMs + AVOID_MS);
     const timeout = error.code === "TIMED_OUT" ? { error, spentMs: nowMs - startMs } : undefined;
     return new GroupDeclined(group, false, timeout);
   }

@@ -3,24 +3,33 @@
 import { type BasicClock, type Random, randomBytes } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { formatToken, layoutAt, layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { SESSION_ID_BYTES, STAMP_LIMIT, stampOf, withStamp } from "../shard/commands/session-id.js";
 import type { FeatureGate } from "./feature-gate.js";
+import { onShards } from "./replan.js";
 import type { ShardRequests } from "./shard-requests.js";
-import type { ShardTable } from "./shard-table.js";
+import type { ClusterView } from "./shard-routes.js";
 
 interface SessionsDeps {
   readonly clock: BasicClock;
   readonly random: Random;
-  readonly table: ShardTable;
+  readonly view: ClusterView;
   readonly features: FeatureGate;
   readonly requests: ShardRequests;
 }
 
 export interface OpenedSession {
   readonly sessionId: Uint8Array;
-  /** Present if shards were left out. */
+  /** Present if shards were left out. They are in token order. */
   readonly partial?: { readonly shards: { start: string; open: boolean }[] } | undefined;
+}
+
+/** Names the tokens of a shard in a list of {@link OpenedSession.partial}. */
+export interface SessionGap {
+  readonly position: number;
+  /** The length of that list. */
+  readonly shardCount: number;
 }
 
 /** How long the opening of a partial session waits for each shard. */
@@ -65,21 +74,29 @@ export class Sessions {
   /** Adds a shard to a session, or opens a new one if the shard may have ended that session. */
   async extend(
     sessionId: Uint8Array,
-    shard: number,
+    { position, shardCount }: SessionGap,
     idleTimeoutMs: number,
     limits: RequestScope,
   ): Promise<OpenedSession> {
-    const deadline = new Deadline(this.#deps.clock, limits);
+    const { view, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    const layout = layoutAt(view.map, shardCount);
+    const shard = layout.order[position] as number;
     const stamp = stampOf(sessionId);
     if (stamp === undefined || (this.#usesStamps && stamp <= this.#nowMs() + MAX_AHEAD_MS)) {
       try {
-        await this.#openOn(shard, sessionId, idleTimeoutMs, limits);
+        await this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, limits);
         return { sessionId };
       } catch (error) {
         if (endedStampOf(error) === undefined) throw error;
       }
     }
-    return this.open((other) => other === shard, idleTimeoutMs, deadline.limits());
+    const heirs = layoutOf(view.map).descendantsOf(shard, layout.generationOf(shard));
+    return this.open(
+      (other) => other === shard || heirs.includes(other),
+      idleTimeoutMs,
+      deadline.limits(),
+    );
   }
 
   async #openOnce(
@@ -89,10 +106,12 @@ export class Sessions {
   ): Promise<OpenedSession> {
     const sessionId = this.#newId();
     const timeoutMs = Math.ceil(Math.min(PARTIAL_SESSION_MS, limits.timeoutMs / 4));
+    const layout = layoutOf(this.#deps.view.map);
     const shards = await Promise.all(
-      this.#deps.table.starts.map((start, shard) => {
+      layout.order.map((shard) => {
+        const start = formatToken(layout.rangeOf(shard).start);
         const scope = isNeeded(shard) ? limits : { ...limits, timeoutMs };
-        return this.#openOn(shard, sessionId, idleTimeoutMs, scope).then(
+        return this.#openOn({ layout, shard }, sessionId, idleTimeoutMs, scope).then(
           () => ({ start, open: true }),
           (error: unknown) => {
             if (isNeeded(shard) || endedStampOf(error) !== undefined) throw error;
@@ -105,9 +124,19 @@ export class Sessions {
     return { sessionId, partial: shards.every(({ open }) => open) ? undefined : { shards } };
   }
 
-  #openOn(shard: number, sessionId: Uint8Array, idleTimeoutMs: number, limits: RequestScope) {
+  /** Opens the session for all tokens that the shard has in `layout`. */
+  async #openOn(
+    { layout, shard }: { readonly layout: ShardLayout; readonly shard: number },
+    sessionId: Uint8Array,
+    idleTimeoutMs: number,
+    limits: RequestScope,
+  ): Promise<void> {
     const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
-    return this.#deps.requests.write(shard, body, undefined, limits);
+    const planned = { layout, shards: [shard] };
+    const opened = await onShards(this.#deps, planned, limits, (owner, newest, left) =>
+      this.#deps.requests.write(owner, body, undefined, left, newest.generationOf(owner)),
+    );
+    await Promise.all(opened.map(({ done }) => done));
   }
 
   #newId(): Uint8Array {

@@ -14,7 +14,7 @@ import type { RequestScope } from "../model/request-scope.js";
 import { bodyOf, hasTrait, keyWriteIn } from "../shard/commands/command-codec.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
-import { type Part, VOTE, type Vote } from "../shard/transaction-types.js";
+import { VOTE, type Vote } from "../shard/transaction-types.js";
 import {
   decodeGroupAnswer,
   decodeGroupCall,
@@ -45,9 +45,8 @@ import {
   type ReadCall,
   type ScanCall,
 } from "./peer-bodies.js";
+import type { PlannedPart } from "./replication.js";
 import type { ClusterView } from "./shard-routes.js";
-
-type ShardPart = Part & { readonly shard: number };
 
 const ANSWER_BYTES = 1024 * 1024;
 /** A transaction may hold locks that those who have the memory wait for, so it soon gives up. */
@@ -130,10 +129,10 @@ export class ShardAccess {
     });
   }
 
-  async inspect(node: number, part: ShardPart, limits: RequestScope): Promise<Vote> {
+  async inspect(node: number, part: PlannedPart, limits: RequestScope): Promise<Vote> {
     const { shard } = part;
     if (node === this.#view.nodeNumber) return replicaOf(this.#view, shard).inspect(part, limits);
-    const body = encode(PART_CALL, { shard, revision: 0, part });
+    const body = encodePartCall(part, 0);
     const answer = await this.#view.peers.call(node, "inspect", body, limits);
     takeMemory(limits.memory, answer.length);
     return decoded(node, () => decode(VOTE, answer));
@@ -141,7 +140,7 @@ export class ShardAccess {
 
   async validate(
     node: number,
-    part: ShardPart,
+    part: PlannedPart,
     revision: number,
     limits: RequestScope,
   ): Promise<boolean> {
@@ -149,7 +148,7 @@ export class ShardAccess {
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).validate(part, revision, limits);
     }
-    const body = encode(PART_CALL, { shard, revision, part });
+    const body = encodePartCall(part, revision);
     const answer = await this.#view.peers.call(node, "validate", body, limits);
     return decoded(node, () => new ByteReader(answer).flag());
   }
@@ -161,6 +160,16 @@ export class ShardAccess {
     const answer = await this.#view.peers.call(node, "changes", encodeChangesCall(call), limits);
     return decoded(node, () => decodeHistory(answer));
   }
+}
+
+function encodePartCall(part: PlannedPart, revision: number): Uint8Array {
+  const { shard, generation } = part;
+  return encode(PART_CALL, { shard, revision, part, generation: generation || undefined });
+}
+
+function decodePartCall(body: Uint8Array) {
+  const { shard, revision, part, generation = 0 } = checked(() => decode(PART_CALL, body));
+  return { shard, revision, part: { ...part, generation } };
 }
 
 function copyOf(read: ReadEntry): ReadEntry {
@@ -243,11 +252,11 @@ export function servePeers(
     return encodeGroupAnswer(await groups.read(call, { timeoutMs, trace }, reservation?.budget));
   });
   peers.serve("inspect", async (_from, body, { timeoutMs, trace, memory }) => {
-    const { shard, part } = checked(() => decode(PART_CALL, body));
+    const { shard, part } = decodePartCall(body);
     return encode(VOTE, await replicaOf(view, shard).inspect(part, { timeoutMs, trace, memory }));
   });
   peers.serve("validate", async (_from, body, { timeoutMs, trace }) => {
-    const { shard, part, revision } = checked(() => decode(PART_CALL, body));
+    const { shard, part, revision } = decodePartCall(body);
     const isValid = await replicaOf(view, shard).validate(part, revision, { timeoutMs, trace });
     return Uint8Array.of(isValid ? 1 : 0);
   });

@@ -1,7 +1,8 @@
 /** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
 import { KvError } from "../model/kv/kv-error.js";
-import type { RequestScope } from "../model/request-scope.js";
+import { layoutOf } from "../model/map/shard-layout.js";
+import { Deadline, type RequestScope } from "../model/request-scope.js";
 import {
   type AnswerTo,
   type CommandBody,
@@ -10,8 +11,9 @@ import {
   encodeCommand,
 } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
+import { isWrongShard } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry, ShardPage } from "../shard/shard-replica.js";
-import type { Part, Vote } from "../shard/transaction-types.js";
+import type { Vote } from "../shard/transaction-types.js";
 import {
   type FirstAttempt,
   type RoutingDeps,
@@ -21,7 +23,8 @@ import {
 } from "./attempts.js";
 import { MAX_SHARED_GETS } from "./get-batcher.js";
 import type { ReadCall, ScanCall } from "./peer-bodies.js";
-import type { Located } from "./replication.js";
+import { replanning } from "./replan.js";
+import type { Located, PlannedPart, SingleKeyWrite, Written } from "./replication.js";
 
 /** A refusal speaks of one attempt only, and an earlier one may have been applied. */
 function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
@@ -33,6 +36,17 @@ function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
   }
 }
 
+interface Proposal<Command extends CommandBody = CommandBody> {
+  readonly body: Command;
+  readonly writeId: WriteId | undefined;
+}
+
+/** After a split, a decision may find the answer that its write id got while it had one shard. */
+type WriteAnswer<Type extends CommandBody["type"]> = AnswerTo<
+  Type extends "decide" ? Type | "batch" | "txn" : Type
+>;
+const UNSPLIT_TYPES: ReadonlySet<string> = new Set(["batch", "txn"]);
+
 export class ShardRequests {
   readonly #deps: RoutingDeps;
 
@@ -40,39 +54,80 @@ export class ShardRequests {
     this.#deps = deps;
   }
 
-  /** @throws KvError; its outcome says whether the command may have been applied */
+  /**
+   * @param generation the shard's generation in the caller's plan. Without one, the command is meant
+   *   for the shard with this number, whichever tokens it owns.
+   * @throws KvError `WRONG_SHARD` if the plan is outdated; the outcome of any error says whether the
+   *   command may have been applied
+   */
   write<Command extends CommandBody>(
     shard: number,
     body: Command,
     writeId: WriteId | undefined,
     limits: RequestScope,
-  ): Promise<Located<AnswerTo<Command["type"]>>> {
+    generation?: number,
+  ): Promise<Located<WriteAnswer<Command["type"]>>> {
+    const proposal = { body, writeId };
+    if (generation !== undefined) return this.#propose(shard, generation, proposal, limits);
+    return replanning(this.#deps, limits, (layout, left) =>
+      this.#propose(shard, layout.generationOf(shard), proposal, left),
+    );
+  }
+
+  /** Takes a write to the shard that owns its key. @throws KvError */
+  writeKey<Write extends SingleKeyWrite>(
+    body: Write,
+    writeId: WriteId | undefined,
+    limits: RequestScope,
+  ): Written<Write["type"]> {
+    const layout = layoutOf(this.#deps.view.map);
+    const shard = layout.shardOf(body.key);
+    const done = this.#propose(shard, layout.generationOf(shard), { body, writeId }, limits, true);
+    return done as Written<Write["type"]>;
+  }
+
+  /** @param followsKey whether the write goes to its key's new owner after a split */
+  #propose<Command extends CommandBody>(
+    shard: number,
+    generation: number,
+    { body, writeId }: Proposal<Command>,
+    limits: RequestScope,
+    followsKey = false,
+  ): Promise<Located<WriteAnswer<Command["type"]>>> {
+    type Answer = Located<WriteAnswer<Command["type"]>>;
     const { type } = body;
     const isRepeatable =
       writeId !== undefined || (type !== "put" && definitionOf(type).isIdempotent === true);
-    const command = encodeCommand({ body, atMs: 0, writeId });
-    const toAnswer = (bytes: Uint8Array) => {
+    const command = encodeCommand({ body, atMs: 0, writeId, generation });
+    const toAnswer = (bytes: Uint8Array): Answer => {
       const answer = decodeResult(bytes);
-      if (answer.type !== type) throw new Error(`assertion: expected a ${type} result`);
-      return { shard, ...(answer as AnswerTo<Command["type"]>) };
+      if (answer.type !== type && !(type === "decide" && UNSPLIT_TYPES.has(answer.type)))
+        throw new Error(`assertion: expected a ${type} result`);
+      return { shard, ...(answer as WriteAnswer<Command["type"]>) };
     };
     const { view, access, routes, clock } = this.#deps;
+    const startedMs = clock.monotonicMs();
+    const search = (first?: FirstAttempt): Promise<Answer> =>
+      this.#search({ shard, generation, isRepeatable }, command, limits, first).then(
+        toAnswer,
+        (error: unknown) => {
+          if (!followsKey || !isWrongShard(error)) throw error;
+          const left = new Deadline(clock, limits, startedMs).limits();
+          return this.writeKey(body as SingleKeyWrite, writeId, left).catch((again: unknown) => {
+            const isUnknown = error.outcome === "unknown" && again instanceof KvError;
+            throw isUnknown ? withUnknownOutcome(again) : again;
+          }) as Promise<Answer>;
+        },
+      );
     const replica = view.replica(shard);
     const isHere = replica?.isLeader === true;
     const node = isHere || isRepeatable ? view.nodeNumber : routes.likelyLeader(shard);
-    if (node === undefined || (node === view.nodeNumber && !isHere)) {
-      return this.#search(shard, { command, isRepeatable }, limits).then(toAnswer);
-    }
+    if (node === undefined || (node === view.nodeNumber && !isHere)) return search();
     // The first attempt goes directly, without the state that only retries need.
-    const startedMs = clock.monotonicMs();
     const done = isHere
       ? replica.propose(command, limits)
       : access.propose(node, shard, command, limits);
-    return done.then(toAnswer, (error: unknown) =>
-      this.#search(shard, { command, isRepeatable }, limits, { node, error, startedMs }).then(
-        toAnswer,
-      ),
-    );
+    return done.then(toAnswer, (error: unknown) => search({ node, error, startedMs }));
   }
 
   /** A read of several keys does not outwait a lock, so that the caller can split it. */
@@ -91,30 +146,32 @@ export class ShardRequests {
     return this.#atAnyReplica(call, limits, attempt, 1, first);
   }
 
-  inspect(part: Located<Part>, limits: RequestScope): Promise<Vote> {
+  inspect(part: PlannedPart, limits: RequestScope): Promise<Vote> {
     return this.#atAnyReplica(part, limits, (node, left) =>
       this.#deps.access.inspect(node, part, left),
     );
   }
 
-  validate(part: Located<Part>, revision: number, limits: RequestScope): Promise<boolean> {
+  validate(part: PlannedPart, revision: number, limits: RequestScope): Promise<boolean> {
     return this.#atAnyReplica(part, limits, (node, left) =>
       this.#deps.access.validate(node, part, revision, left),
     );
   }
 
   #atAnyReplica<Answer>(
-    { shard, freshness }: { readonly shard: number; readonly freshness?: Freshness },
+    call: Pick<ShardRequest<Answer>, "shard" | "generation"> & { readonly freshness?: Freshness },
     limits: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
     keys = 1,
     first?: FirstAttempt,
   ): Promise<Answer> {
+    const { shard, freshness, generation = freshness?.generation } = call;
     const kind = freshness?.type === "stale" ? "stale-read" : "read";
     return runAttempts(
       this.#deps,
       {
         shard,
+        generation,
         kind,
         isRepeatable: true,
         stopsAtLock: keys > 1,
@@ -127,19 +184,19 @@ export class ShardRequests {
   }
 
   #search(
-    shard: number,
-    { command, isRepeatable }: { readonly command: Uint8Array; readonly isRepeatable: boolean },
+    target: Pick<ShardRequest<unknown>, "shard" | "generation" | "isRepeatable">,
+    command: Uint8Array,
     limits: RequestScope,
     first?: FirstAttempt,
   ): Promise<Uint8Array> {
     const { access } = this.#deps;
     const attempt = (node: number, left: RequestScope) =>
-      access.propose(node, shard, command, left);
+      access.propose(node, target.shard, command, left);
     let mayBeApplied = false;
     const onUnknownOutcome = (): void => {
       mayBeApplied = true;
     };
-    const request = { shard, kind: "write", isRepeatable, attempt, onUnknownOutcome } as const;
+    const request = { ...target, kind: "write", attempt, onUnknownOutcome } as const;
     return runAttempts(this.#deps, request, limits, first).then((result) =>
       mayBeApplied ? refuseWithUnknownOutcome(result) : result,
     );

@@ -1,5 +1,6 @@
 /** What routing sees of the cluster, and whom it asks about a shard in which order. */
 import { type ClusterMap, holdersOf } from "../model/map/cluster-map.js";
+import type { RequestScope } from "../model/request-scope.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
 import { LeaderlessWaits } from "./leaderless-waits.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
@@ -17,6 +18,12 @@ export interface ClusterView {
   readonly peers: Pick<PeerCalls, "call" | "isReachable">;
   /** Raises the map's feature level as far as all nodes allow, if it can. Bounded in time. */
   raiseFeatureLevel(): Promise<void>;
+  /** @returns a function that ends the calls */
+  onMapChange?(listener: () => void): () => void;
+  /** Adopts a peer's map if it is newer. It never rejects. */
+  fetchMap?(peer: number, limits: RequestScope): Promise<void>;
+  /** Waits for the newest committed map. @throws KvError without a meta leader */
+  syncMap?(limits: RequestScope): Promise<void>;
 }
 
 /** What a request has learned so far about one shard. */

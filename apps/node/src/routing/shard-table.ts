@@ -1,17 +1,27 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
 
 import type { KeyBounds } from "@titan/kv-common";
-import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
+import { hashTagOfRange } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
 import { KvError, shownName } from "../model/kv/kv-error.js";
 import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
+import { layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ClusterView } from "./shard-routes.js";
+
+/** The shards that can hold keys of a range, in token order: one for a key or a hash tag, or all. */
+export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly number[] {
+  const { start, end } = bounds;
+  const isOneKey = start.length > 0 && end.length === start.length + 1 && end.at(-1) === 0;
+  if (isOneKey && Buffer.compare(start, end.subarray(0, -1)) === 0) return [layout.shardOf(start)];
+  const tagged = hashTagOfRange(bounds);
+  return tagged === undefined ? layout.order : [layout.shardOf(tagged)];
+}
 
 export class ShardTable {
   readonly #view: Pick<ClusterView, "map">;
-  /** The map from which the ranges and keyspaces were made. */
+  /** The map from which the layout and keyspaces were made. */
   #map: ClusterMap | undefined;
-  #ranges = TokenRanges.even(1);
+  #layout: ShardLayout | undefined;
   #keyspaces: ReadonlyMap<string, MapKeyspace> = new Map();
 
   constructor(view: Pick<ClusterView, "map">) {
@@ -26,24 +36,18 @@ export class ShardTable {
     return this.#view.map.shards.length;
   }
 
-  /** The first token of each shard, as the map has it. */
-  get starts(): string[] {
-    return this.#view.map.shards.map(({ start }) => start);
+  /** Work that takes several steps keeps this, since the next map may have more shards. */
+  get layout(): ShardLayout {
+    this.#renew();
+    return this.#layout as ShardLayout;
   }
 
   shardOf(key: Uint8Array): number {
-    this.#renew();
-    return this.#ranges.rangeOf(key);
+    return this.layout.shardOf(key);
   }
 
-  /** The shards that can hold keys of a range: one for a key or a hash tag, otherwise all. */
   shardsOf(bounds: KeyBounds): readonly number[] {
-    const { start, end } = bounds;
-    const isOneKey = start.length > 0 && end.length === start.length + 1 && end.at(-1) === 0;
-    if (isOneKey && Buffer.compare(start, end.subarray(0, -1)) === 0) return [this.shardOf(start)];
-    const tagged = hashTagOfRange(bounds);
-    if (tagged !== undefined) return [this.shardOf(tagged)];
-    return Array.from({ length: this.count }, (_, shard) => shard);
+    return shardsOfRange(this.layout, bounds);
   }
 
   /**
@@ -65,7 +69,7 @@ export class ShardTable {
   #renew(): void {
     const { map } = this.#view;
     if (map === this.#map) return;
-    this.#ranges = new TokenRanges(map.shards.map(({ start }) => toToken(BigInt(`0x${start}`))));
+    this.#layout = layoutOf(map);
     this.#keyspaces = new Map(map.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#map = map;
   }

@@ -11,64 +11,105 @@
  *
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
+ *
+ * A recorded plan outlives splits: its shares come from what is left of its shards, and the last
+ * phase also asks the shards that they have given keys to.
  */
 
 import { takenBytes } from "../model/kv/limits.js";
+import { layoutAt, layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import { lockTimeout } from "../shard/replica-errors.js";
 import type { ShardRange } from "../shard/shard-replica.js";
 import { withUnknownOutcome } from "./attempts.js";
 import { type Coordinator, settle } from "./coordinator.js";
 import type { MergedEntry } from "./merged-scan.js";
+import { awaitShardCount } from "./replan.js";
 import { behind } from "./scan-range.js";
+import type { ClusterView } from "./shard-routes.js";
 
 interface Plan {
   readonly plan: readonly TakeShare[];
   /** Whether an earlier attempt with the same write id may have followed it. */
   readonly isRepeated: boolean;
+  /** The layout by which it was made. */
+  readonly layout: ShardLayout;
+}
+
+/** The shards that can hold keys of the range. */
+interface Reach {
+  readonly view: ClusterView;
+  readonly layout: ShardLayout;
+  readonly shards: readonly number[];
 }
 
 /** The shares get this much of the time, so that a partial answer still reaches the caller. */
 const SHARE_OF_TIME = 0.8;
 const LOCK_POLL_MS = 100;
+/** A plan made after a split ends with a share of this shard, whose `maxBytes` is the shard count. */
+const COUNT_MARK = 0xffff;
 
+/** @throws KvError `WRONG_SHARD` if it must be run again with a newer layout */
 export async function runTake(
   coordinator: Coordinator,
   take: ShardTake,
-  shards: readonly number[],
+  reach: Reach,
 ): Promise<readonly MergedEntry[]> {
-  let candidates = shards;
-  if (shards.length > 1) {
-    const planned = await agreeOnPlan(coordinator, take, shards);
+  let { layout, shards: candidates } = reach;
+  if (candidates.length > 1) {
+    const planned = await agreeOnPlan(coordinator, take, reach);
     const entries = await takeShares(coordinator.phase(SHARE_OF_TIME), take, planned);
     if (entries.length > 0) return entries;
-    candidates = planned.plan.map(({ shard }) => shard);
+    layout = layoutOf(reach.view.map);
+    candidates = planned.plan.flatMap(({ shard }) => ownersOf(shard, planned.layout, layout));
   }
   for (const shard of candidates) {
-    const entries = entriesOf(await takeFrom(coordinator, shard, take));
+    const entries = entriesOf(await takeFrom(coordinator, shard, take, layout));
     if (entries.length > 0) return entries;
   }
   return [];
 }
 
-async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, shards: readonly number[]) {
-  let plan = await planTake(coordinator, take, shards);
+/** In token order, so that a retry never meets a shard that was not asked before one that was. */
+function ownersOf(shard: number, before: ShardLayout, now: ShardLayout): number[] {
+  const owners = [shard, ...now.descendantsOf(shard, before.generationOf(shard))];
+  return owners.sort((a, b) => now.positionOf(a) - now.positionOf(b));
+}
+
+async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, reach: Reach): Promise<Plan> {
+  const { view, layout } = reach;
+  const { count, foundingCount } = layout;
+  let plan = await planTake(coordinator, take, reach);
   while (plan === undefined) {
     if (coordinator.deadline.leftMs < 3 * LOCK_POLL_MS) throw lockTimeout();
     await coordinator.deadline.pause(LOCK_POLL_MS);
-    plan = await planTake(coordinator, take, shards);
+    plan = await planTake(coordinator, take, reach);
   }
-  if (coordinator.writeId === undefined) return { plan, isRepeated: false };
-  const recorder = coordinator.writeId.sequence % shards.length;
-  return takeFrom(coordinator, recorder, { ...take, phase: "plan", limit: 0, plan });
+  if (coordinator.writeId === undefined) return { plan, isRepeated: false, layout };
+  if (count > foundingCount) plan = [...plan, { shard: COUNT_MARK, limit: 0, maxBytes: count }];
+  const recorder = coordinator.writeId.sequence % foundingCount;
+  const record: ShardTake = { ...take, phase: "plan", limit: 0, plan };
+  const { plan: recorded, isRepeated } = await takeFrom(coordinator, recorder, record, layout);
+  const plannedCount =
+    recorded.find(({ shard }) => shard === COUNT_MARK)?.maxBytes ?? foundingCount;
+  await awaitShardCount(view, plannedCount, coordinator.deadline);
+  // With a single shard there was no plan, only the last phase.
+  const shares =
+    plannedCount === 1
+      ? [{ shard: 0, limit: 0, maxBytes: 0 }]
+      : recorded.filter(({ shard }) => shard !== COUNT_MARK);
+  return { plan: shares, isRepeated, layout: layoutAt(view.map, plannedCount) };
 }
 
-async function takeShares(coordinator: Coordinator, take: ShardTake, { plan, isRepeated }: Plan) {
+async function takeShares(coordinator: Coordinator, take: ShardTake, planned: Plan) {
+  const { plan, isRepeated } = planned;
+  // Only a plan that is not recorded can be made again.
+  const layout = coordinator.writeId === undefined ? planned.layout : undefined;
   const { answers, failures } = await settle(
     plan
       .filter(({ limit }) => limit > 0)
       .map(({ shard, limit, maxBytes }) =>
-        takeFrom(coordinator, shard, { ...take, phase: "share", limit, maxBytes }),
+        takeFrom(coordinator, shard, { ...take, phase: "share", limit, maxBytes }, layout),
       ),
   );
   const entries = answers.flatMap(entriesOf);
@@ -83,9 +124,14 @@ async function takeShares(coordinator: Coordinator, take: ShardTake, { plan, isR
 }
 
 /** Proposes again only if a command reached its bound on expired keys alone. */
-async function takeFrom(coordinator: Coordinator, shard: number, take: ShardTake) {
+async function takeFrom(
+  coordinator: Coordinator,
+  shard: number,
+  take: ShardTake,
+  layout: ShardLayout | undefined,
+) {
   while (coordinator.deadline.leftMs > 0) {
-    const result = await coordinator.propose(shard, take);
+    const result = await coordinator.propose(shard, take, layout?.generationOf(shard));
     if (!result.isUnfinished) return result;
   }
   throw coordinator.deadline.timedOut(`nothing was taken from shard ${shard}`);
@@ -117,14 +163,15 @@ const PARALLEL_READS = 16;
 async function planTake(
   coordinator: Coordinator,
   { range, limit, maxBytes, stopsAtLock = false }: ShardTake,
-  shards: readonly number[],
+  { layout, shards }: Reach,
 ): Promise<readonly TakeShare[] | undefined> {
   const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
   const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
   const fill = async (source: Source): Promise<Source> => {
     if (source.entries.length > 0 || source.unread === undefined) return source;
     const size = { ...page, freeOnly: true, stopsAtLock };
-    const read = await coordinator.read(source.shard, source.unread, size);
+    const { shard, unread } = source;
+    const read = await coordinator.read(shard, layout.generationOf(shard), unread, size);
     const last = read.entries.at(-1);
     // Views would keep the values in memory, of which only the sizes are needed.
     source.entries = read.entries.map((one) => ({

@@ -92,6 +92,10 @@ export function wrongShard(generation: number): KvError {
   return new KvError({ code: "WRONG_SHARD", message, metadata });
 }
 
+export function isWrongShard(error: unknown): error is KvError & { readonly code: "WRONG_SHARD" } {
+  return error instanceof KvError && error.code === "WRONG_SHARD";
+}
+
 export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: shorter than its header" });
 }

@@ -106,7 +106,7 @@ export type ShardHistory =
       readonly changes: readonly ShardChange[];
       readonly progress: number;
       /** The replica's generation, if the shard has been split. */
-      readonly generation?: number;
+      readonly generation?: number | undefined;
     }
   /** Changes after `from` are not known any more; a watch can start from `oldest`. */
   | { readonly type: "compacted"; readonly oldest: number };

@@ -8,6 +8,7 @@ import { KvError, started } from "../model/kv/kv-error.js";
 import type { KvLimits } from "../model/kv/limits.js";
 import { type Logger, loggerOf } from "../model/logger.js";
 import type { Self } from "../model/map/genesis.js";
+import type { RequestScope } from "../model/request-scope.js";
 import { advertisedAddress } from "../model/settings/addresses.js";
 import { callPlanOf, memoryPlanOf } from "../model/settings/memory-settings.js";
 import type { PlacedSettings, Settings } from "../model/settings/settings.js";
@@ -194,6 +195,11 @@ export class GrpcFrontEnd {
       replica: (shard: number) => parts.replicas.replica(shard),
       peers: parts.calls,
       raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, clock),
+      onMapChange: (listener: () => void) => parts.map.onChange(listener),
+      fetchMap: (peer: number, limits: RequestScope) => parts.quorum.epochs.fetchMap(peer, limits),
+      syncMap: async (limits: RequestScope) => {
+        await started(this.#open).meta.refresh(limits);
+      },
     };
     const localPins = new LocalPins({ self: parts.self, clock, replica: view.replica });
     this.#admission.stopping.addEventListener("abort", () => localPins.releaseAll(), {

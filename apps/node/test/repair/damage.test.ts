@@ -34,10 +34,16 @@ test("a scan that relies on a damaged record fails, unless its range excludes th
   const list = async (from: string, to: string, reverse = false) => {
     const bounds = { from: Buffer.from(from), to: Buffer.from(to), afterFrom: false, reverse };
     const page = { maxKeys: 10, maxBytes: 1_000, keysOnly: false };
-    const request = { range: { keyspace: 2, ...bounds }, page, shards: [0] };
+    const request = { range: { keyspace: 2, ...bounds }, page };
     const settings = { r: 2, w: 2, sloppy: false } as never;
     const deadline = new Deadline(rig.clock, { timeoutMs: 100 });
-    const listed = listQuorum(rig.node(3).quorum.parts, request, settings, deadline).then(
+    const listed = listQuorum(
+      rig.node(3).quorum.parts,
+      request,
+      () => [0],
+      settings,
+      deadline,
+    ).then(
       ({ records }) => records.length,
       () => "failed",
     );

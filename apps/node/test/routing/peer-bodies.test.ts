@@ -16,8 +16,13 @@ const entry = fc.record({
   expiresAtMs: fc.option(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), { nil: undefined }),
 });
 const freshness = fc.oneof(
-  fc.constant({ type: "linearizable" as const }),
-  fc.record({ type: fc.constant("stale" as const), maxStalenessMs: natural, atLeast: natural }),
+  fc.record({ type: fc.constant("linearizable" as const), generation: small }),
+  fc.record({
+    type: fc.constant("stale" as const),
+    maxStalenessMs: natural,
+    atLeast: natural,
+    generation: small,
+  }),
 );
 const change = fc
   .tuple(entry, fc.constantFrom("put" as const, "delete" as const, "expire" as const), small, bytes)

@@ -433,6 +433,7 @@ describe("reads", () => {
       type: "stale",
       maxStalenessMs: 50,
       atLeast: 1,
+      generation: 0,
     });
     replica.readFailure = new KvError({ code: "TOO_STALE", message: "old" });
     expect(await cluster.settled(get(cluster.router(2), "a", stale(50)))).toBe("1");

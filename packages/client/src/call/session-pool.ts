@@ -90,7 +90,8 @@ export class SessionPool {
   }
 
   async #extend(scope: CallScope, session: WriteSession, shard: number): Promise<void> {
-    const answer = await this.#open(scope, { sessionId: session.id, shard });
+    const { id: sessionId, shardCount } = session;
+    const answer = await this.#open(scope, { sessionId, shard, shardCount });
     if (Buffer.compare(answer.sessionId, session.id) === 0) session.missing.delete(shard);
     // The server has opened a new session instead. This one is left to expire.
     else if (this.#sessions.delete(session)) this.#add(answer);
@@ -172,8 +173,10 @@ export class WriteSession {
   /** Whether some shard has forgotten the session. */
   isLost = false;
 
-  /** The shards on which the session has yet to be opened. */
+  /** The shards on which the session has yet to be opened, by their index in the server's list. */
   readonly missing: Set<number>;
+  /** The length of that list. */
+  readonly shardCount: number;
   readonly #ranges: TokenRanges | undefined;
 
   constructor(
@@ -181,6 +184,7 @@ export class WriteSession {
     partial?: OpenSessionResponse["partial"],
   ) {
     this.missing = new Set(partial?.shards.flatMap(({ open }, shard) => (open ? [] : [shard])));
+    this.shardCount = partial?.shards.length ?? 0;
     this.#ranges = partial && shardRangesOf(partial);
   }
 

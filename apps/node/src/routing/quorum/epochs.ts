@@ -150,19 +150,22 @@ export class Epochs {
   }
 
   /** A fetch that is already in flight may return an older map, so there can be a second one. */
-  async #catchUp(peer: number, epoch: number, { timeoutMs }: RequestScope): Promise<void> {
+  async #catchUp(peer: number, epoch: number, scope: RequestScope): Promise<void> {
+    for (let attempt = 0; attempt < 2 && this.current < epoch; attempt += 1)
+      await this.fetchMap(peer, scope);
+  }
+
+  /** Adopts a peer's map if it is newer. It never rejects: callers look at the map afterwards. */
+  fetchMap(peer: number, { timeoutMs }: RequestScope): Promise<void> {
     const { calls, map } = this.#deps;
-    for (let attempt = 0; attempt < 2 && this.current < epoch; attempt += 1) {
-      const fetch =
-        this.#fetches.get(peer) ??
-        calls
-          .call(peer, "quorumMap", NO_BYTES, { timeoutMs })
-          .then((bytes) => map.offer(decodeMap(bytes)))
-          // Callers compare the epoch afterwards.
-          .catch(() => undefined)
-          .finally(() => this.#fetches.delete(peer));
-      this.#fetches.set(peer, fetch);
-      await fetch;
-    }
+    const fetch =
+      this.#fetches.get(peer) ??
+      calls
+        .call(peer, "quorumMap", NO_BYTES, { timeoutMs })
+        .then((bytes) => map.offer(decodeMap(bytes)))
+        .catch(() => undefined)
+        .finally(() => this.#fetches.delete(peer));
+    this.#fetches.set(peer, fetch);
+    return fetch;
   }
 }

@@ -8,6 +8,7 @@ import {
   type MapShard,
 } from "../../model/map/cluster-map.js";
 import type { MapView } from "../../model/map/map-source.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import { ShardTable } from "../shard-table.js";
 import { tokenWord } from "./store-keys.js";
 
@@ -23,8 +24,8 @@ export class Placement {
   readonly #source: Pick<MapView, "current">;
   #map: ClusterMap | undefined;
   #places: readonly Place[] = [];
-  /** The two halves of each shard's first token. */
-  #starts: readonly { readonly high: number; readonly low: number }[] = [];
+  /** The two halves of each shard's first token, in token order. */
+  #starts: readonly Readonly<Record<"shard" | "high" | "low", number>>[] = [];
   #keyspaces: ReadonlyMap<number, MapKeyspace> = new Map();
 
   constructor(source: Pick<MapView, "current">) {
@@ -43,7 +44,7 @@ export class Placement {
     const count = countBefore(this.#starts, (start) =>
       start.high === high ? start.low <= tokenWord(storeKey, 1) : start.high < high,
     );
-    return this.#places[count - 1] as Place;
+    return this.#places[this.#starts[count - 1]?.shard ?? 0] as Place;
   }
 
   ofShard(shard: number): Place {
@@ -64,7 +65,8 @@ export class Placement {
     const others = this.#source.current.nodes
       .filter(({ number, state }) => state === "active" && !holders.includes(number))
       .map(({ number }) => number);
-    const first = shard % Math.max(1, others.length);
+    // A split must not change the order, or reads would miss the hints from before it.
+    const first = this.table.layout.foundingAncestorOf(shard) % Math.max(1, others.length);
     return [...others.slice(first), ...others.slice(0, first)];
   }
 
@@ -73,9 +75,10 @@ export class Placement {
     if (map === this.#map) return;
     this.#map = map;
     this.#places = map.shards.map(placeOf);
-    this.#starts = map.shards.map(({ start }) => {
-      const token = BigInt(`0x${start}`);
-      return { high: Number(token >> 32n), low: Number(BigInt.asUintN(32, token)) };
+    const layout = layoutOf(map);
+    this.#starts = layout.order.map((shard) => {
+      const token = layout.rangeOf(shard).start;
+      return { shard, high: Number(token >> 32n), low: Number(BigInt.asUintN(32, token)) };
     });
     const keyspaces = map.keyspaces.filter(({ quorum }) => quorum !== undefined);
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.number, keyspace]));

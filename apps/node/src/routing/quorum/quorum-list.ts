@@ -15,6 +15,7 @@ import {
   varint,
 } from "../../model/layout.js";
 import type { QuorumSettings } from "../../model/map/cluster-map.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { noMemory, takeMemory } from "../../model/memory-budget.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { RANGE_FIELDS } from "../../shard/commands/fields.js";
@@ -52,19 +53,20 @@ interface RecordPage {
   readonly through: Uint8Array | undefined;
 }
 
+/** @param shardsOf is asked again for each epoch, since a split may end one */
 export function listQuorum(
   parts: QuorumParts,
-  request: ValueOf<typeof REQUEST>,
+  request: Omit<ValueOf<typeof REQUEST>, "shards">,
+  shardsOf: (layout: ShardLayout) => readonly number[],
   { r, w, sloppy }: QuorumSettings,
   deadline: Deadline,
 ): Promise<RecordPage> {
   const { calls, clock, epochs, placement } = parts;
-  const body = encode(REQUEST, request);
   const reachable = (nodes: readonly number[]) => nodes.filter((node) => calls.isReachable(node));
   return acrossEpochs(deadline, async () => {
-    const strict = request.shards.flatMap((shard) =>
-      requirementsOf(placement.ofShard(shard), r, w),
-    );
+    const shards = shardsOf(placement.table.layout);
+    const body = encode(REQUEST, { ...request, shards });
+    const strict = shards.flatMap((shard) => requirementsOf(placement.ofShard(shard), r, w));
     // Hints are not in key order, so a sloppy quorum lists only the reachable holders.
     const requirements = sloppy && r !== "all" ? limitToReachable(strict, calls) : strict;
     const asked = reachable([...new Set(requirements.flatMap(({ nodes }) => nodes))]);

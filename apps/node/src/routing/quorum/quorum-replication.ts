@@ -106,13 +106,12 @@ export class QuorumReplication implements Replication {
     const maxKeys = (limit > 0 ? Math.min(pageKeys, limit) : pageKeys) + 1;
     const list = {
       page: { maxKeys, maxBytes: pageBytes, keysOnly },
-      shard: this.#onlyShard(request),
       r: readLevelOf(level),
     };
     const fetch: FetchPage = async (range, { memory, isPeek = false }) => {
       const page = await this.#calls.list(
         this.#keyspace(request.keyspace),
-        { ...list, range, ...(isPeek && { page: FIRST_KEY }) },
+        { ...list, range, shard: this.#onlyShard(request), ...(isPeek && { page: FIRST_KEY }) },
         { ...scope, memory },
       );
       const entries = page.entries.map((versions) => ({

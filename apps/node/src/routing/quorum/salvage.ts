@@ -10,8 +10,9 @@ import type { Placement } from "./placement.js";
 import { AREA } from "./store-keys.js";
 
 export class Salvage {
-  /** The shards that await their refill. */
-  readonly shards: Set<number> = new Set();
+  readonly #shards = new Set<number>();
+  /** How many shards of the map `#shards` accounts for. */
+  #shardCount = 0;
   /** Defined until the salvage is over. It removes the durable marker. */
   #end: (() => Promise<void>) | undefined;
   #fence = 0;
@@ -23,6 +24,16 @@ export class Salvage {
     this.#self = self;
     this.#map = map;
     this.#placement = placement;
+  }
+
+  /** The shards that await their refill. A child inherits that from its parent. */
+  get shards(): Set<number> {
+    const { shards } = this.#map.current;
+    for (; this.#shardCount < shards.length; this.#shardCount += 1) {
+      const parent = shards[this.#shardCount]?.origin?.parent;
+      if (parent !== undefined && this.#shards.has(parent)) this.#shards.add(this.#shardCount);
+    }
+    return this.#shards;
   }
 
   get isActive(): boolean {

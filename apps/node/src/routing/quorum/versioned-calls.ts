@@ -5,6 +5,7 @@ import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { checkKey, checkPut, checkValue, type KvLimits } from "../../model/kv/limits.js";
 import type { Versions } from "../../model/kv/versions.js";
 import type { MapKeyspace, QuorumSettings } from "../../model/map/cluster-map.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { checkLimits, Deadline, type RequestScope } from "../../model/request-scope.js";
 import { UNCONFIRMED_TIME } from "../../model/time/expiry-clock.js";
 import { waitFor } from "../../model/waiting.js";
@@ -54,6 +55,8 @@ interface ListRequest extends QuorumLevels {
   readonly page: PageSize;
   /** @default all shards */
   readonly shard?: number | undefined;
+  /** Lists all that `shard` owned when there were this many shards. @default as many as now */
+  readonly shardCount?: number | undefined;
   /** Also lists values that may have expired while this machine was off. */
   readonly isForDeletion?: boolean;
 }
@@ -201,9 +204,10 @@ export class VersionedCalls {
     scope: RequestScope,
   ): Promise<{ entries: Versions[]; isMore: boolean; nowMs: number }> {
     const parts = this.#parts;
-    const { page, shard } = request;
+    const { page, shard, shardCount = parts.placement.table.count } = request;
     const levels = this.#levels(keyspace, request);
-    const shards = shard === undefined ? parts.map.current.shards.map((one) => one.shard) : [shard];
+    const shardsOf = (layout: ShardLayout): readonly number[] =>
+      shard === undefined ? layout.order : [shard, ...layout.descendantsOf(shard, shardCount - 1)];
     const nowMs = parts.clusterClock.nowMs();
     const entries: Versions[] = [];
     let bytes = 0;
@@ -213,7 +217,8 @@ export class VersionedCalls {
     while (range !== undefined && entries.length === 0 && !isFull) {
       const { records, through } = await listQuorum(
         parts,
-        { range, page, shards },
+        { range, page },
+        shardsOf,
         levels,
         this.#deadline(scope),
       );

@@ -5,8 +5,7 @@
 
 import type { Deadline } from "../../model/request-scope.js";
 import { checkResponse } from "../../shard/commands/branch-run.js";
-import type { Part } from "../../shard/transaction-types.js";
-import type { Located } from "../replication.js";
+import type { PlannedPart } from "../replication.js";
 import type { Plan } from "./plan.js";
 import { type CommitDeps, TwoPhaseCommit } from "./two-phase-commit.js";
 import {
@@ -34,7 +33,7 @@ export async function readConsistently(
   stats.consistentReads += 1;
   for (let attempt = 0; attempt < OPTIMISTIC_ATTEMPTS; attempt += 1) {
     const votes = await inspectAll(requests, parts, deadline);
-    const outcome = outcomeOf(votes, plan.home.responseBytes);
+    const outcome = outcomeOf(votes, plan);
     if (isSecondPass || (plan.skipIfFalse && !outcome.succeeded)) return outcome;
     const unchanged = await Promise.all(
       votes.map(({ part, vote }) => requests.validate(part, vote.revision, deadline.limits())),
@@ -42,15 +41,16 @@ export async function readConsistently(
     if (!unchanged.includes(false)) return outcome;
   }
   stats.lockedReads += 1;
-  return new TwoPhaseCommit(deps, plan, { deadline, writeId: undefined, needs: "results" }).run();
+  const call = { deadline, writeId: undefined, needs: "results", planAt: () => plan } as const;
+  return new TwoPhaseCommit(deps, plan, call).run();
 }
 
 /** Reads the parts in parallel, and then one by one those that exceed their share of the limit. */
 async function inspectAll(
   requests: CommitDeps["requests"],
-  parts: readonly Located<Part>[],
+  parts: readonly PlannedPart[],
   deadline: Deadline,
-): Promise<(ShardVote & { readonly part: Located<Part> })[]> {
+): Promise<(ShardVote & { readonly part: PlannedPart })[]> {
   const votes = await Promise.all(
     parts.map(async (part) => {
       const vote = await requests.inspect(withShare(part, parts.length), deadline.limits());
@@ -77,8 +77,8 @@ function checkSize(votes: readonly ShardVote[], responseBytes: number): void {
   checkResponse(hold ? bytesIfTrue : bytesIfFalse, responseBytes);
 }
 
-function outcomeOf(votes: readonly ShardVote[], responseBytes: number): TransactionOutcome {
-  checkSize(votes, responseBytes);
+function outcomeOf(votes: readonly ShardVote[], plan: Plan): TransactionOutcome {
+  checkSize(votes, plan.home.responseBytes);
   const { hold } = tally(votes);
-  return { succeeded: hold, parts: votes.map((vote) => partOutcome(vote, hold)) };
+  return { plan, succeeded: hold, parts: votes.map((vote) => partOutcome(vote, hold)) };
 }

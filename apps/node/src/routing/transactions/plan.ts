@@ -7,22 +7,27 @@ import { toMapKey } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkRangeCopies } from "../../model/kv/limits.js";
 import type { Compare, Txn, TxnOperation } from "../../model/kv/requests.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
 import type { Part, PartRange } from "../../shard/transaction-types.js";
-import type { Located } from "../replication.js";
+import type { PlannedPart } from "../replication.js";
 import { toKeySpan } from "../scan-range.js";
-import type { ShardTable } from "../shard-table.js";
+import { shardsOfRange } from "../shard-table.js";
 
 export interface Plan {
-  /** The part on the highest shard, which decides. */
-  readonly home: Located<Part>;
-  /** In ascending shard order, which is the lock order. */
-  readonly others: readonly Located<Part>[];
+  readonly layout: ShardLayout;
+  /**
+   * The part with the highest tokens, which decides. So after a split, a retry reaches the same home
+   * or a descendant that has inherited its decision.
+   */
+  readonly home: PlannedPart;
+  /** In token order, which is the lock order. */
+  readonly others: readonly PlannedPart[];
   readonly isReadOnly: boolean;
   /** Without an `otherwise` branch, one false condition settles the whole transaction. */
   readonly skipIfFalse: boolean;
 }
 
-interface DraftPart extends Located<Part> {
+interface DraftPart extends PlannedPart {
   readonly compares: Compare[];
   readonly then: TxnOperation[];
   readonly otherwise: TxnOperation[];
@@ -33,33 +38,40 @@ const COPY_OVERHEAD_BYTES = 64;
 
 /** @throws KvError `FIELD_INVALID` or `BATCH_TOO_LARGE`, for ranges only */
 export function planOf(
-  table: ShardTable,
+  layout: ShardLayout,
   txn: Txn & Pick<Part, "responseBytes">,
   ranges: readonly RangeRead[] = [],
 ): Plan {
   const parts = new Map<number, DraftPart>();
+  const newPart = (shard: number): DraftPart =>
+    emptyPart({ ...txn, shard, generation: layout.generationOf(shard) });
   const partOn = (shard: number): DraftPart => {
-    const part = parts.get(shard) ?? emptyPart(shard, txn);
+    const part = parts.get(shard) ?? newPart(shard);
     parts.set(shard, part);
     return part;
   };
-  for (const compare of txn.compares) partOn(table.shardOf(compare.key)).compares.push(compare);
-  for (const step of txn.then) partOn(table.shardOf(step.key)).then.push(step);
-  for (const step of txn.otherwise) partOn(table.shardOf(step.key)).otherwise.push(step);
+  for (const compare of txn.compares) partOn(layout.shardOf(compare.key)).compares.push(compare);
+  for (const step of txn.then) partOn(layout.shardOf(step.key)).then.push(step);
+  for (const step of txn.otherwise) partOn(layout.shardOf(step.key)).otherwise.push(step);
   let copiedBytes = 0;
   for (const [at, range] of ranges.entries()) {
     const span = toKeySpan(range);
     const sorted = sortedEntries(range, span, `ranges[${at}].entries`);
     if (span === undefined) continue;
-    const byShard = new Map<number, KeyRead[]>(table.shardsOf(range).map((shard) => [shard, []]));
+    const byShard = new Map<number, KeyRead[]>(
+      shardsOfRange(layout, range).map((shard) => [shard, []]),
+    );
     copiedBytes += (byShard.size - 1) * (span.from.length + span.to.length + COPY_OVERHEAD_BYTES);
     checkRangeCopies(copiedBytes);
-    for (const entry of sorted) byShard.get(table.shardOf(entry.key))?.push(entry);
+    for (const entry of sorted) byShard.get(layout.shardOf(entry.key))?.push(entry);
     for (const [shard, entries] of byShard) partOn(shard).ranges.push({ ...span, entries });
   }
-  const others = [...parts.values()].sort((a, b) => a.shard - b.shard);
+  const others = [...parts.values()].sort(
+    (a, b) => layout.positionOf(a.shard) - layout.positionOf(b.shard),
+  );
   return {
-    home: others.pop() ?? emptyPart(0, txn),
+    layout,
+    home: others.pop() ?? newPart(0),
     others,
     isReadOnly: !hasWrites(txn.then) && !hasWrites(txn.otherwise),
     skipIfFalse: txn.otherwise.length === 0,
@@ -87,10 +99,11 @@ function countBelow(sorted: readonly KeyRead[], bound: Uint8Array): number {
 }
 
 export function emptyPart(
-  shard: number,
-  { keyspace, responseBytes }: Pick<Part, "keyspace" | "responseBytes">,
+  like: Pick<PlannedPart, "shard" | "generation" | "keyspace" | "responseBytes">,
 ): DraftPart {
-  return { shard, keyspace, responseBytes, compares: [], ranges: [], then: [], otherwise: [] };
+  const { shard, generation, keyspace, responseBytes } = like;
+  const steps = { compares: [], ranges: [], then: [], otherwise: [] };
+  return { shard, generation, keyspace, responseBytes, ...steps };
 }
 
 export function hasWrites(steps: readonly TxnOperation[]): boolean {

@@ -9,8 +9,7 @@ import { toMapKey } from "../../model/kv/keyspace.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import type { Usage } from "../../shard/state/shard-usage.js";
-import type { Part } from "../../shard/transaction-types.js";
-import type { Located } from "../replication.js";
+import type { PlannedPart } from "../replication.js";
 import type { ShardRequests } from "../shard-requests.js";
 import { emptyPart, hasWrites, type Plan } from "./plan.js";
 
@@ -31,7 +30,7 @@ export async function withQuotaCredits(
     ...part,
     credit: { keys: keys[at] ?? 0, bytes: bytes[at] ?? 0 },
   }));
-  return { ...plan, home: others.pop() as Located<Part>, others };
+  return { ...plan, home: others.pop() as PlannedPart, others };
 }
 
 /** The last parts get the freed room first, since earlier ones have reserved their full growth. */
@@ -48,13 +47,13 @@ function creditsFor(growths: readonly number[]): number[] {
 /** Values that are too large to read together count as absent. */
 async function growthOf(
   requests: ShardRequests,
-  part: Located<Part>,
+  part: PlannedPart,
   deadline: Deadline,
 ): Promise<Usage> {
   const keys = part.then.filter(({ type }) => type !== "get").map(({ key }) => key);
   if (keys.length === 0) return { keys: 0, bytes: 0 };
   const then = keys.map((key) => ({ type: "get", key }) as const);
-  const vote = await requests.inspect({ ...emptyPart(part.shard, part), then }, deadline.limits());
+  const vote = await requests.inspect({ ...emptyPart(part), then }, deadline.limits());
   const sizes = new Map<string, number>();
   for (const [at, key] of keys.entries()) {
     const result = vote.ifTrue.results[at];

@@ -5,10 +5,12 @@ import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import type { Compare, Txn, TxnOperation, WriteOperation } from "../../model/kv/requests.js";
 import type { MapKeyspace } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { ReadEntry } from "../../shard/shard-replica.js";
 import { asNotApplied } from "../attempts.js";
 import type { FeatureGate } from "../feature-gate.js";
+import { replanning } from "../replan.js";
 import type {
   CommitResult,
   Located,
@@ -28,6 +30,8 @@ export interface TransactionsDeps extends CommitDeps {
   readonly features: FeatureGate;
 }
 
+type Planner = CommitCall["planAt"];
+
 const LEVEL = FEATURE_LEVELS.transactions;
 const MAX_CONFLICTS = 16;
 
@@ -41,34 +45,35 @@ export class Transactions {
   }
 
   async txn(txn: Txn, call: WriteCall): Promise<TxnAnswer> {
-    const plan = this.#plan(call, txn);
-    const allowed = await this.#allowCrossShard("the transaction", plan, call);
-    const { succeeded, parts } = await this.#run(plan, allowed, "results");
-    const results = this.#resultsOf(succeeded ? txn.then : txn.otherwise, parts);
+    const planAt = this.#planner(call, txn);
+    const allowed = await this.#allowCrossShard("the transaction", planAt, call);
+    const outcome = await this.#run(planAt, allowed, "results");
+    const { succeeded, parts } = outcome;
+    const results = resultsOf(succeeded ? txn.then : txn.otherwise, outcome);
     const { shard, revision } = parts.at(-1) as PartOutcome;
     return { type: "txn", succeeded, results, shard, revision, nowMs: latestMs(parts) };
   }
 
   async batch(operations: readonly WriteOperation[], call: WriteCall): Promise<ShardPosition[]> {
-    const plan = this.#plan(call, { then: operations });
-    const allowed = await this.#allowCrossShard("the batch", plan, call);
-    return positionsOf(plan, await this.#run(plan, allowed, "revisions"));
+    const planAt = this.#planner(call, { then: operations });
+    const allowed = await this.#allowCrossShard("the batch", planAt, call);
+    return positionsOf(await this.#run(planAt, allowed, "revisions"));
   }
 
   async commit({ reads, ranges, operations }: Commit, call: WriteCall): Promise<CommitResult> {
     const compares = reads.map(
       ({ key, revision }): Compare => ({ type: "revision", operator: "equal", key, revision }),
     );
-    const plan = this.#plan(call, { compares, then: operations }, ranges);
+    const planAt = this.#planner(call, { compares, then: operations }, ranges);
     const keepsTtl = operations.some((step) => step.type === "put" && step.keepTtl === true);
     const level = keepsTtl ? FEATURE_LEVELS.corrections : LEVEL;
     const what = keepsTtl ? "a transaction that keeps a time to live" : "a transaction";
     const allowed = this.#deps.features.has(level) ? call : await this.#require(what, call, level);
     // Revisions are never reused, but a key that is absent twice may have existed in between.
     const isSecondPass = ranges.length === 0 && reads.every(({ revision }) => revision > 0);
-    const outcome = await this.#run(plan, allowed, "decision", isSecondPass);
+    const outcome = await this.#run(planAt, allowed, "decision", isSecondPass);
     if (outcome.succeeded) {
-      return { committed: true, conflicts: [], revisions: positionsOf(plan, outcome) };
+      return { committed: true, conflicts: [], revisions: positionsOf(outcome) };
     }
     const conflicts = outcome.parts.flatMap(({ failedKeys }) => failedKeys).slice(0, MAX_CONFLICTS);
     return { committed: false, conflicts, revisions: [] };
@@ -81,12 +86,12 @@ export class Transactions {
   ): Promise<Located<ReadEntry>[] | undefined> {
     const gets = request.keys.map((key): TxnOperation => ({ type: "get", key }));
     const call = { keyspace, limits, writeId: undefined };
-    const plan = this.#plan(call, { then: gets }, expectedRanges(request));
+    const planAt = this.#planner(call, { then: gets }, expectedRanges(request));
     const allowed = await this.#require("a consistent read", call);
-    const { succeeded, parts } = await this.#run(plan, allowed, "results");
-    if (!succeeded) return undefined;
-    const nowMs = latestMs(parts);
-    return this.#resultsOf(gets, parts).map((result) => ({
+    const outcome = await this.#run(planAt, allowed, "results");
+    if (!outcome.succeeded) return undefined;
+    const nowMs = latestMs(outcome.parts);
+    return resultsOf(gets, outcome).map((result) => ({
       entry: result.type === "get" ? result.entry : undefined,
       shard: result.position.shard,
       shardRevision: result.position.revision,
@@ -94,68 +99,57 @@ export class Transactions {
     }));
   }
 
-  #plan(call: WriteCall, txn: Partial<Txn>, ranges?: Commit["ranges"]): Plan {
+  /** Plans at once, so that an invalid request fails before it can raise the feature level. */
+  #planner(call: WriteCall, txn: Partial<Txn>, ranges?: Commit["ranges"]): Planner {
     const { compares = [], then = [], otherwise = [] } = txn;
     const keyspace = call.keyspace.number;
-    const responseBytes = this.#responseBytes;
-    return planOf(this.#deps.table, { keyspace, responseBytes, compares, then, otherwise }, ranges);
+    const whole = { keyspace, responseBytes: this.#responseBytes, compares, then, otherwise };
+    const first = planOf(this.#deps.table.layout, whole, ranges);
+    return (layout: ShardLayout): Plan =>
+      layout === first.layout ? first : planOf(layout, whole, ranges);
   }
 
   async #run(
-    plan: Plan,
+    planAt: Planner,
     { writeId, limits }: WriteCall,
     needs: CommitCall["needs"],
     isSecondPass = false,
   ): Promise<TransactionOutcome> {
-    const { stats, clock } = this.#deps;
-    const deadline = new Deadline(clock, limits);
+    const deps = this.#deps;
+    const { stats, clock } = deps;
+    let isReadOnly = false;
     stats.active += 1;
     try {
-      const outcome = await (plan.isReadOnly
-        ? readConsistently(this.#deps, plan, deadline, isSecondPass)
-        : new TwoPhaseCommit(this.#deps, plan, { deadline, writeId, needs }).run());
-      if (plan.isReadOnly) return outcome;
+      const outcome = await replanning(deps, limits, (layout, left) => {
+        const plan = planAt(layout);
+        const deadline = new Deadline(clock, left);
+        isReadOnly = plan.isReadOnly;
+        return isReadOnly
+          ? readConsistently(deps, plan, deadline, isSecondPass)
+          : new TwoPhaseCommit(deps, plan, { deadline, writeId, needs, planAt }).run();
+      });
+      if (outcome.plan.isReadOnly) return outcome;
       // A `txn` that takes its other branch is not retried, so it is no conflict.
       if (needs === "decision" && !outcome.succeeded) stats.conflicts += 1;
       else stats.committed += 1;
       return outcome;
     } catch (error) {
       stats.failed += 1;
-      throw plan.isReadOnly ? asNotApplied(error) : error;
+      throw isReadOnly ? asNotApplied(error) : error;
     } finally {
       stats.active -= 1;
     }
-  }
-
-  /** Merges the shards' results into the order of the steps. */
-  #resultsOf(
-    steps: readonly TxnOperation[],
-    parts: readonly PartOutcome[],
-  ): Required<StepResult>[] {
-    const cursors = new Map(parts.map((part) => [part.shard, { part, next: 0 }]));
-    return steps.map(({ key, type }) => {
-      const cursor = cursors.get(this.#deps.table.shardOf(key));
-      const result = cursor?.part.results[cursor.next++];
-      if (cursor === undefined || result?.type !== type) {
-        throw invalidField("write_id", "was already used for a different request");
-      }
-      const { shard, revision } = cursor.part;
-      const position = { shard, revision };
-      // A prepared part does not know yet which revision its own puts will get.
-      return result.type === "get" && result.entry?.revision === 0
-        ? { type: "get", entry: { ...result.entry, revision }, position }
-        : { ...result, position };
-    });
   }
 
   async #require(what: string, call: WriteCall, level: number = LEVEL): Promise<WriteCall> {
     return { ...call, limits: await this.#deps.features.require(level, what, call.limits) };
   }
 
-  async #allowCrossShard(what: string, plan: Plan, call: WriteCall): Promise<WriteCall> {
+  async #allowCrossShard(what: string, planAt: Planner, call: WriteCall): Promise<WriteCall> {
     const { features } = this.#deps;
     const limits = await features.seek(LEVEL, call.limits);
     if (features.has(LEVEL)) return { ...call, limits };
+    const plan = planAt(this.#deps.table.layout);
     const shards = [...plan.others, plan.home].map(({ shard }) => shard).join(", ");
     throw new KvError({
       code: "CROSS_SHARD",
@@ -168,12 +162,33 @@ export class Transactions {
   }
 }
 
+/** Merges the shards' results into the order of the steps. */
+function resultsOf(
+  steps: readonly TxnOperation[],
+  { plan, parts }: TransactionOutcome,
+): Required<StepResult>[] {
+  const cursors = new Map(parts.map((part) => [part.shard, { part, next: 0 }]));
+  return steps.map(({ key, type }) => {
+    const cursor = cursors.get(plan.layout.shardOf(key));
+    const result = cursor?.part.results[cursor.next++];
+    if (cursor === undefined || result?.type !== type) {
+      throw invalidField("write_id", "was already used for a different request");
+    }
+    const { shard, revision } = cursor.part;
+    const position = { shard, revision };
+    // A prepared part does not know yet which revision its own puts will get.
+    return result.type === "get" && result.entry?.revision === 0
+      ? { type: "get", entry: { ...result.entry, revision }, position }
+      : { ...result, position };
+  });
+}
+
 function latestMs(parts: readonly PartOutcome[]): number {
   return Math.max(...parts.map(({ nowMs }) => nowMs));
 }
 
 /** The positions of the shards that the `then` branch has written. */
-function positionsOf({ others, home }: Plan, { parts }: TransactionOutcome): ShardPosition[] {
+function positionsOf({ plan: { others, home }, parts }: TransactionOutcome): ShardPosition[] {
   return parts
     .filter((_, at) => (others[at] ?? home).then.length > 0)
     .map(({ shard, revision }) => ({ shard, revision }));

@@ -4,20 +4,17 @@
  */
 
 import { equalJitterMs, randomBytes } from "@titan/platform";
-import { KvError } from "../../model/kv/kv-error.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { layoutAt, type ShardLayout } from "../../model/map/shard-layout.js";
 import type { Deadline } from "../../model/request-scope.js";
+import type { AnswerTo } from "../../shard/commands/command-codec.js";
 import type { WriteId } from "../../shard/commands/definition.js";
-import type {
-  Decide,
-  DecideResult,
-  Part,
-  Participant,
-  Prepare,
-} from "../../shard/transaction-types.js";
+import type { Decide, DecideResult, Participant, Prepare } from "../../shard/transaction-types.js";
 import { asNotApplied, type RoutingDeps } from "../attempts.js";
-import type { Located } from "../replication.js";
+import { awaitShardCount } from "../replan.js";
+import type { Located, PlannedPart } from "../replication.js";
 import type { ShardRequests } from "../shard-requests.js";
 import type { Finisher } from "./finisher.js";
 import { emptyPart, hasWrites, type Plan } from "./plan.js";
@@ -49,13 +46,15 @@ export interface CommitCall {
   readonly writeId: WriteId | undefined;
   /** What the response contains. Each includes those before it. */
   readonly needs: "decision" | "revisions" | "results";
+  /** The plan by which an earlier call with the write id ran. */
+  readonly planAt: (layout: ShardLayout) => Plan;
 }
 
 /** Why an attempt ended without a decision. */
 const RETRY_REASONS = {
   locked: "another transaction holds a lock on its keys",
   large: "a shard read more than its share of the response",
-  gated: "a backup is pausing transactions",
+  gated: "a backup or a split is pausing transactions",
   aborted: "a shard responded too slowly",
 } as const;
 type RetryReason = keyof typeof RETRY_REASONS;
@@ -78,7 +77,7 @@ export class TwoPhaseCommit {
   readonly #deps: CommitDeps;
   #plan: Plan;
   readonly #call: CommitCall;
-  /** Whether prepares run one by one in shard order, which lets them wait without deadlock. */
+  /** Whether prepares run one by one in token order, which lets them wait without deadlock. */
   #isOrdered: boolean;
   #patienceMs = FIRST_PATIENCE_MS;
   #hasTriedCredits = false;
@@ -133,13 +132,13 @@ export class TwoPhaseCommit {
     const plan = await withQuotaCredits(requests, this.#plan, this.#call.deadline);
     if (plan === undefined) return false;
     this.#plan = plan;
-    // The credits assume that parts are judged in shard order.
+    // The credits assume that parts are judged in token order.
     this.#isOrdered = true;
     return true;
   }
 
   async #attempt(): Promise<TransactionOutcome | RetryReason> {
-    const { home, others } = this.#plan;
+    const { home, others, layout } = this.#plan;
     if (others.length > 0 && !this.#hasLeader(home.shard)) await this.#waitForHome();
     const id = randomBytes(this.#deps.random, ID_BYTES);
     const attempt: Attempt = { id, votes: [], refusal: undefined, failure: undefined };
@@ -147,7 +146,7 @@ export class TwoPhaseCommit {
       for (const part of others) if (!this.#isOver(attempt)) await this.#prepare(attempt, part);
     } else {
       await Promise.all(others.map((part) => this.#prepare(attempt, part)));
-      attempt.votes.sort((a, b) => a.shard - b.shard);
+      attempt.votes.sort((a, b) => layout.positionOf(a.shard) - layout.positionOf(b.shard));
     }
     const { votes, failure, refusal } = attempt;
     if (!this.#isOver(attempt)) return this.#decide(id, home, votes, votes);
@@ -156,7 +155,7 @@ export class TwoPhaseCommit {
       throw asNotApplied(failure?.error);
     }
     // A condition may be false because an earlier call with this write id committed. The home knows.
-    return this.#decide(id, emptyPart(home.shard, home), [], votes.filter(isFalse));
+    return this.#decide(id, emptyPart(home), [], votes.filter(isFalse));
   }
 
   #hasLeader(shard: number): boolean {
@@ -168,7 +167,7 @@ export class TwoPhaseCommit {
   async #waitForHome(): Promise<void> {
     const { home } = this.#plan;
     try {
-      await this.#deps.requests.inspect(emptyPart(home.shard, home), this.#call.deadline.limits());
+      await this.#deps.requests.inspect(emptyPart(home), this.#call.deadline.limits());
     } catch (error) {
       throw asNotApplied(error);
     }
@@ -183,7 +182,7 @@ export class TwoPhaseCommit {
   }
 
   /** Records the response. Once the attempt cannot commit, each of its parts is aborted at once. */
-  async #prepare(attempt: Attempt, part: Located<Part>): Promise<void> {
+  async #prepare(attempt: Attempt, part: PlannedPart): Promise<void> {
     const { requests, finisher, view } = this.#deps;
     const { shard } = part;
     const body: Prepare = {
@@ -196,7 +195,7 @@ export class TwoPhaseCommit {
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
     const result = await requests
-      .write(shard, body, undefined, this.#call.deadline.limits())
+      .write(shard, body, undefined, this.#call.deadline.limits(), part.generation)
       .catch((error: unknown) => ({ status: "failed" as const, error }));
     const aborted = this.#isOver(attempt) ? attempt.votes.length : 0;
     if (result.status === "voted") this.#count(attempt, result, body);
@@ -217,17 +216,18 @@ export class TwoPhaseCommit {
 
   async #decide(
     id: Uint8Array,
-    home: Located<Part>,
+    home: PlannedPart,
     participants: readonly Participant[],
     votes: readonly PreparedVote[],
   ): Promise<TransactionOutcome | RetryReason> {
     const { requests, finisher } = this.#deps;
     const { writeId, deadline, needs } = this.#call;
-    const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results");
+    const { layout } = this.#plan;
+    const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results", layout);
     const body: Decide = { type: "decide", id, participants, others: tally(votes), memo, ...home };
-    let result: Located<DecideResult>;
+    let result: Located<AnswerTo<"decide" | "batch" | "txn">>;
     try {
-      result = await requests.write(home.shard, body, writeId, deadline.limits());
+      result = await requests.write(home.shard, body, writeId, deadline.limits(), home.generation);
     } catch (error) {
       if (error instanceof KvError && error.outcome === "not-applied") finisher.abort(participants);
       else if (
@@ -237,11 +237,42 @@ export class TwoPhaseCommit {
         return "aborted";
       throw error;
     }
-    if (result.status === "committed" && Buffer.compare(result.id, id) === 0) {
-      return this.#finish(result, votes);
+    if (
+      result.type === "decide" &&
+      result.status === "committed" &&
+      Buffer.compare(result.id, id) === 0
+    ) {
+      return this.#finish(result, votes, this.#plan);
     }
     finisher.abort(participants);
-    return result.status === "aborted" ? "aborted" : this.#finish(result, decodeMemo(result.memo));
+    if (result.type !== "decide") return this.#unsplitOutcome(result);
+    return result.status === "aborted" ? "aborted" : this.#repeat(result);
+  }
+
+  /** Finishes what an earlier call with the write id has decided, by the layout that it used. */
+  async #repeat(decision: Decision): Promise<TransactionOutcome> {
+    const { view } = this.#deps;
+    const { count, foundingCount } = this.#plan.layout;
+    const { votes, shardCount = foundingCount } = decodeMemo(decision.memo);
+    if (shardCount === count) return this.#finish(decision, votes, this.#plan);
+    await awaitShardCount(view, shardCount, this.#call.deadline);
+    const plan = this.#call.planAt(layoutAt(view.map, shardCount));
+    return this.#finish({ ...decision, shard: plan.home.shard }, votes, plan);
+  }
+
+  /** The outcome of an earlier call with the write id, whose keys were still on one shard. */
+  #unsplitOutcome(answer: AnswerTo<"batch" | "txn">): TransactionOutcome {
+    const { layout, home } = this.#plan;
+    // The split that parted the keys made the home or one of its ancestors.
+    for (const child of [home.shard, ...layout.ancestorsOf(home.shard)].slice(0, -1)) {
+      const plan = this.#call.planAt(layoutAt(this.#deps.view.map, child));
+      if (plan.others.length > 0) continue;
+      const { succeeded = true, results = [], nowMs = 0 } = answer.type === "txn" ? answer : {};
+      const { shard } = plan.home;
+      const part = { shard, revision: answer.revision, nowMs, failedKeys: [], results };
+      return { plan, succeeded, parts: [part] };
+    }
+    throw invalidField("write_id", "was already used for a different request");
   }
 
   /** Settles a decision whose outcome is unknown. Only the home may abort it. */
@@ -263,20 +294,24 @@ export class TwoPhaseCommit {
   }
 
   /** Waits for all writes, so that the caller's next write to any of their shards follows them. */
-  async #finish(decision: Decision, votes: readonly PreparedVote[]): Promise<TransactionOutcome> {
+  async #finish(
+    decision: Decision,
+    votes: readonly PreparedVote[],
+    plan: Plan,
+  ): Promise<TransactionOutcome> {
     const { finisher, clock } = this.#deps;
     const { writeId, deadline, needs } = this.#call;
     const { succeeded } = decision;
     const branch = succeeded ? "then" : "otherwise";
     const parts = votes.map(async (vote): Promise<PartOutcome> => {
-      const steps = this.#plan.others.find(({ shard }) => shard === vote.shard)?.[branch] ?? [];
+      const steps = plan.others.find(({ shard }) => shard === vote.shard)?.[branch] ?? [];
       let revision = toRevision(vote.ticket || vote.vote.revision);
       if (!hasWrites(steps)) finisher.release(vote, branch);
       else if (needs === "decision") await finisher.apply(vote, branch, steps, deadline, clock);
       else revision = await finisher.applyAlone(vote, branch, writeId, deadline);
       return partOutcome(vote, succeeded, revision);
     });
-    return { succeeded, parts: [...(await Promise.all(parts)), decision] };
+    return { plan, succeeded, parts: [...(await Promise.all(parts)), decision] };
   }
 }
 

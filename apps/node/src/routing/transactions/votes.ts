@@ -3,7 +3,15 @@
 import { type TxnStepResult } from "@titan/kv-common";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Entry, Revision } from "../../model/kv/requests.js";
-import { decodeStart, encode, list, struct, varint } from "../../model/layout.js";
+import {
+  decodeStart,
+  encode,
+  list,
+  struct,
+  trailing,
+  type ValueOf,
+  varint,
+} from "../../model/layout.js";
 import {
   type BranchResults,
   type Decide,
@@ -12,6 +20,7 @@ import {
   VOTE,
   type Vote,
 } from "../../shard/transaction-types.js";
+import type { Plan } from "./plan.js";
 
 export interface ShardVote {
   readonly shard: number;
@@ -30,14 +39,20 @@ export interface PartOutcome {
 }
 
 export interface TransactionOutcome {
+  /** The plan that ran. For a repeated write id, it may predate a split. */
+  readonly plan: Plan;
   readonly succeeded: boolean;
-  /** In shard order, with the home last. A shard on which no step ran may be missing. */
+  /** In token order, with the home last. A shard on which no step ran may be missing. */
   readonly parts: readonly PartOutcome[];
 }
 
 /** A memo must fit in a log entry beside the largest part, and in a session's stored answer. */
 const MAX_MEMO_BYTES = 40 * 1024;
-const MEMO = list(struct({ shard: varint, ticket: varint, vote: VOTE }), 3);
+const MEMO = struct({
+  votes: list(struct({ shard: varint, ticket: varint, vote: VOTE }), 3),
+  /** Absent until the first split. */
+  shardCount: trailing(varint),
+});
 const NO_RESULTS: BranchResults = { bytes: 0, results: [] };
 export const NO_MEMO: Uint8Array = new Uint8Array(0);
 
@@ -86,15 +101,23 @@ export function partOutcome(
 }
 
 /** What the home stores for a retry with the same write id. It is empty if it would be too large. */
-export function encodeMemo(votes: readonly PreparedVote[], withResults: boolean): Uint8Array {
+export function encodeMemo(
+  votes: readonly PreparedVote[],
+  withResults: boolean,
+  { count, foundingCount }: Pick<Plan["layout"], "count" | "foundingCount">,
+): Uint8Array {
   const omitted = withResults ? {} : { ifTrue: NO_RESULTS, ifFalse: NO_RESULTS };
   const kept = votes.map((one) => ({ ...one, vote: { ...one.vote, ...omitted } }));
-  const memo = encode(MEMO, kept, 64);
+  const memo = encode(
+    MEMO,
+    { votes: kept, shardCount: count > foundingCount ? count : undefined },
+    64,
+  );
   return memo.length > MAX_MEMO_BYTES ? NO_MEMO : memo;
 }
 
 /** @throws KvError `ALREADY_ANSWERED` for an empty memo */
-export function decodeMemo(memo: Uint8Array): readonly PreparedVote[] {
+export function decodeMemo(memo: Uint8Array): ValueOf<typeof MEMO> {
   if (memo.length === 0) {
     const message = "the transaction was applied earlier; its response was too large to store";
     throw new KvError({ code: "ALREADY_ANSWERED", message, outcome: "unknown" });

@@ -5,6 +5,7 @@
 
 import { countBefore } from "../../model/collections.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 
 export interface KeyRange {
   readonly from: string;
@@ -34,14 +35,18 @@ export function keyspaceOfKey(key: string): number {
   return Number.parseInt(key.slice(TOKEN_DIGITS, TOKEN_DIGITS + KEYSPACE_DIGITS), 16);
 }
 
-export function shardOfKey({ shards }: ClusterMap, key: string): number {
-  return Math.max(0, countBefore(shards, ({ start }) => start <= key) - 1);
+export function shardOfKey(map: ClusterMap, key: string): number {
+  const { order } = layoutOf(map);
+  return order[countBefore(order, (shard) => (map.shards[shard]?.start ?? END) <= key) - 1] ?? 0;
 }
 
 /** The keys of a shard that begin with `branch`. */
-export function rangeOf({ shards }: ClusterMap, shard: number, branch = ""): KeyRange {
-  const start = shards[shard]?.start ?? END;
-  const end = shards[shard + 1]?.start ?? END;
+export function rangeOf(map: ClusterMap, shard: number, branch = ""): KeyRange {
+  const { shards } = map;
+  const start = shards[shard]?.start;
+  if (start === undefined) return { from: END, to: END };
+  const layout = layoutOf(map);
+  const end = shards[layout.order[layout.positionOf(shard) + 1] ?? -1]?.start ?? END;
   const from = branch.padEnd(TOKEN_DIGITS, "0");
   const next = (Number.parseInt(branch, 16) + 1).toString(16).padStart(branch.length, "0");
   const to = /^f*$/.test(branch) ? END : next.padEnd(TOKEN_DIGITS, "0");

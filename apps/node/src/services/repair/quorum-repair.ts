@@ -51,6 +51,8 @@ export class QuorumRepair {
   readonly #passes: BackgroundLoop<void>;
   readonly #rounds: BackgroundLoop<boolean>;
   #passCount = 0;
+  /** The number of shards when the latest pass began. */
+  #indexedShards = 0;
   #comparedAtMs: number | undefined;
 
   /** Registers the peer calls, so it must precede the start of the transport. */
@@ -72,7 +74,7 @@ export class QuorumRepair {
     this.#passes = new BackgroundLoop(
       clock,
       () => this.#pass(),
-      () => intervalMs,
+      () => (this.#hasNewShards ? 0 : intervalMs),
     );
     this.#rounds = new BackgroundLoop(clock, collect, () => intervalMs * INTERVALS_PER_COLLECTION);
   }
@@ -110,10 +112,16 @@ export class QuorumRepair {
       unsubscribe();
       this.#comparedAtMs = clock.monotonicMs();
       this.#passes.runIn(0);
+      map.onChange(() => this.#passes.runIn(this.#hasNewShards ? 0 : undefined));
       this.#rounds.runIn(intervalMs * INTERVALS_PER_COLLECTION);
     };
     const unsubscribe = map.onChange(startIfNeeded);
     startIfNeeded();
+  }
+
+  /** Both halves of a split need new hash trees, without which nothing counts or compares them. */
+  get #hasNewShards(): boolean {
+    return this.#deps.map.current.shards.length > this.#indexedShards;
   }
 
   async stop(): Promise<void> {
@@ -129,6 +137,7 @@ export class QuorumRepair {
   async #pass(): Promise<void> {
     const { quorum, meta, clusterClock } = this.#deps;
     const context = this.#context;
+    this.#indexedShards = this.#deps.map.current.shards.length;
     if (!(await this.#attempt("opening the store", () => quorum.store.open()))) return;
     if (quorum.salvage.isActive) await this.#attempt("refill", (map) => this.#recover(map));
     const pass = this.#passCount++;

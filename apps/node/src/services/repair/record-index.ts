@@ -4,6 +4,7 @@
  */
 
 import type { MapView } from "../../model/map/map-source.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import { HashTree, LEAF_DIGITS } from "./hash-tree.js";
 import { keyspaceOfKey, rangeOf, shardOfKey } from "./key-range.js";
 import type { LocalRecords } from "./local-records.js";
@@ -18,6 +19,8 @@ interface Rebuild {
 }
 
 interface ShardIndex {
+  /** A split replaces the index, since it covers keys that the shard no longer has. */
+  readonly generation: number;
   readonly tree: HashTree;
   /** The branches to read again. */
   readonly stale: Set<string>;
@@ -50,7 +53,7 @@ export class RecordIndex {
 
   /** Undefined until all records of the shard have been read once. */
   tree(shard: number): HashTree | undefined {
-    const index = this.#shards.get(shard);
+    const index = this.#current(shard);
     return index?.isBuilt === true ? index.tree : undefined;
   }
 
@@ -63,9 +66,10 @@ export class RecordIndex {
   async refresh(shard: number): Promise<void> {
     const index = this.#shard(shard);
     for (const branch of [...index.stale]) {
+      if (index !== this.#current(shard)) return;
       index.stale.delete(branch);
       try {
-        await this.#read(shard, branch);
+        await this.#read(shard, branch, index.tree);
       } catch (error) {
         index.stale.add(branch);
         throw error;
@@ -76,7 +80,7 @@ export class RecordIndex {
     index.isBuilt = true;
   }
 
-  async #read(shard: number, branch: string): Promise<void> {
+  async #read(shard: number, branch: string, target: HashTree): Promise<void> {
     const { from, to } = rangeOf(this.#map.current, shard, branch);
     if (from >= to) return;
     const rebuild: Rebuild = { tree: new HashTree(), from, cursor: from };
@@ -91,7 +95,7 @@ export class RecordIndex {
       }
       rebuild.cursor = next;
     }
-    this.#shard(shard).tree.replace(branch, tree);
+    target.replace(branch, tree);
   }
 
   #update(key: string, before: TreeEntry | undefined, after: TreeEntry | undefined): void {
@@ -102,10 +106,17 @@ export class RecordIndex {
     rebuild.tree.update(key, before, after);
   }
 
+  #current(shard: number): ShardIndex | undefined {
+    const index = this.#shards.get(shard);
+    const generation = layoutOf(this.#map.current).generationOf(shard);
+    return index?.generation === generation ? index : undefined;
+  }
+
   #shard(shard: number): ShardIndex {
-    let index = this.#shards.get(shard);
+    let index = this.#current(shard);
     if (index === undefined) {
-      index = { tree: new HashTree(), stale: new Set([""]), isBuilt: false };
+      const generation = layoutOf(this.#map.current).generationOf(shard);
+      index = { generation, tree: new HashTree(), stale: new Set([""]), isBuilt: false };
       this.#shards.set(shard, index);
     }
     return index;

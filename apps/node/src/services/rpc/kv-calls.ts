@@ -91,6 +91,8 @@ export class KvCalls implements KvCallTable {
     serve: async (request, limits) => {
       const router = this.#router;
       const keyspace = router.keyspace(request.keyspace);
+      const catchingUp = request.read && router.awaitShards(request.read.atLeast, limits);
+      if (catchingUp !== undefined) await catchingUp;
       const level = toKeyspaceLevel(request, keyspace, router);
       if (keyspace.quorum) {
         const versions = await router.quorum.get(keyspace, request.key, level, limits);
@@ -232,10 +234,15 @@ export class KvCalls implements KvCallTable {
       const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
       const router = this.#router;
       if (request.extend !== undefined) {
-        const { sessionId, shard } = request.extend;
+        const { sessionId, shard, shardCount } = request.extend;
         checkSessionId("extend.session_id", sessionId);
-        router.checkShards("extend.shard", [shard]);
-        const session = await router.extendSession(sessionId, shard, idleTimeoutMs, limits);
+        const session = await router.extendSession(
+          sessionId,
+          shard,
+          idleTimeoutMs,
+          limits,
+          shardCount,
+        );
         return { ...session, idleTimeoutMs };
       }
       if (request.allowPartial === true) {

@@ -14,6 +14,7 @@ export async function* scanResponses(
   request: ScanRequest,
   limits: RequestScope,
 ): AsyncGenerator<ScanResponse, void, undefined> {
+  if (request.read) await shards.router.awaitShards(request.read.atLeast, limits);
   for await (const page of pagesOf(shards, request, limits))
     yield toResponse(shards, request, page);
 }
@@ -24,6 +25,7 @@ export async function firstPage(
   request: ScanRequest,
   limits: RequestScope,
 ): Promise<ScanResponse | undefined> {
+  if (request.read) await shards.router.awaitShards(request.read.atLeast, limits);
   for await (const page of pagesOf(shards, request, { ...limits, isOnePage: true })) {
     return toResponse(shards, request, page);
   }

@@ -5635,11 +5635,13 @@ export const OpenSessionRequest = /* @__PURE__ */ messageType<kv.OpenSessionRequ
 function writeSessionShard($w: WireWriter, $m: kv.DeepPartial<kv.SessionShard>): void {
   if ($m.sessionId != null && !($m.sessionId.length === 0)) $w.bytes(10, $m.sessionId);
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
+  if ($m.shardCount != null && !($m.shardCount === 0)) $w.uint32(24, $m.shardCount);
 }
 
 function readSessionShard($r: WireReader, $end: number): kv.SessionShard {
   let sessionId: kv.SessionShard["sessionId"] = EMPTY_BYTES;
   let shard: kv.SessionShard["shard"] = 0;
+  let shardCount: kv.SessionShard["shardCount"] = 0;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5649,18 +5651,22 @@ function readSessionShard($r: WireReader, $end: number): kv.SessionShard {
       case 16:
         shard = $r.uint32();
         break;
+      case 24:
+        shardCount = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { sessionId, shard };
+  return { sessionId, shard, shardCount };
 }
 
 function completeSessionShard($m: kv.DeepPartial<kv.SessionShard>): kv.SessionShard {
   return {
     sessionId: $m.sessionId ?? EMPTY_BYTES,
     shard: $m.shard ?? 0,
+    shardCount: $m.shardCount ?? 0,
   };
 }
 

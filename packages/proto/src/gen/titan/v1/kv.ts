@@ -650,13 +650,18 @@ export interface OpenSessionRequest {
 export interface SessionShard {
   /** The id that OpenSession gave. */
   sessionId: Uint8Array;
-  /** The shard's number. */
+  /** The shard's index in `PartialSession.shards`. */
   shard: number;
+  /**
+   * The length of that list, so that the shards that it has split into since are added too.
+   * 0: the number of shards now.
+   */
+  shardCount: number;
 }
 
 /** Says on which shards a session is open. A write that involves another must first extend it. */
 export interface PartialSession {
-  /** All shards, by number. */
+  /** All shards, in the order of their tokens. */
   shards: SessionCoverage[];
 }
 
