@@ -22,6 +22,7 @@ import { plainGrpc } from "./parts/plain-grpc.js";
 import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
 import { restart } from "./parts/restart.js";
+import { scaleOut } from "./parts/scale-out.js";
 import { security } from "./parts/security.js";
 import { transactions } from "./parts/transactions.js";
 import { transfer } from "./parts/transfer.js";
@@ -53,6 +54,7 @@ const PARTS = new Map<string, Part>([
   ["leaders-limited-put", leadersLimited("put", 1024)],
   ["leaders-limited-few", leadersLimited("put", 16)],
   ["move", move],
+  ["scale-out", scaleOut],
   ["idle", idle],
   ["raft", raft],
 ]);

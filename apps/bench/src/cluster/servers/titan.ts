@@ -33,10 +33,10 @@ export class Titan {
   readonly #stage: Stage;
 
   /** Resolves when all nodes listen. */
-  static async start(stage: Stage, args: readonly string[] = []): Promise<Titan> {
+  static async start(stage: Stage, args: readonly string[] = [], nodes = 3): Promise<Titan> {
     const script = scriptOf(stage.settings.checkout);
     const directory = await mkdtemp(join(stage.settings.directory, "titan-"));
-    const cluster = stage.use(await ProcessCluster.start({ script, directory, nodes: 3, args }));
+    const cluster = stage.use(await ProcessCluster.start({ script, directory, nodes, args }));
     await cluster.listening();
     return new Titan(stage, cluster, directory);
   }

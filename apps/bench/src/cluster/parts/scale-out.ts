@@ -1,0 +1,88 @@
+/**
+ * Whether a larger cluster could carry more. All nodes share this machine, so the measure is the CPU
+ * time that the busiest one spends per operation, with even leaders.
+ */
+import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
+import { fixed, table } from "../../figures.js";
+import { type Call, keyOf, measure, pick, repeat, VALUE } from "../../load.js";
+import { cpuMicros } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import { type Part, Stage } from "../stage.js";
+
+const SIZES = [3, 6, 12] as const;
+/** Every size leads them evenly. */
+const SHARDS = 24;
+const KEY_COUNT = 20_000;
+/** CPU time is counted in steps of 10 ms, and twelve nodes get little each. */
+const DURATION_FACTOR = 5;
+/** Callers and warm-up are per node, since each node batches and optimizes its code by itself. */
+const LOADS = {
+  Put: { callers: 128, warmUpMs: 2_000 },
+  Get: { callers: 128, warmUpMs: 600 },
+  "List 10 keys": { callers: 4, warmUpMs: 1_000 },
+  Transfer: { callers: 32, warmUpMs: 1_800 },
+} as const;
+type Work = keyof typeof LOADS;
+const WORKS = Object.keys(LOADS) as Work[];
+
+export const scaleOut: Part = async (stage) => {
+  for (const size of SIZES) {
+    // Each cluster stops before the next one starts.
+    const own = stage.use(new Stage(stage.settings));
+    await measureSize(stage, own, size);
+    await own.close();
+  }
+  const [smallest, ...larger] = SIZES;
+  const head = [...SIZES.map((size) => `${size} nodes`), ...larger.map((size) => `Gain, ${size}`)];
+  const rows = WORKS.map((work) => [
+    work,
+    ...SIZES.map((size) => fixed(stage.median(`${work}, ${size}`, "cpuMicros"), 1)),
+    ...larger.map((size) => stage.ratio(`${work}, ${smallest}`, `${work}, ${size}`, "cpuMicros")),
+  ]);
+  return table(["µs of the busiest node", ...head], rows);
+};
+
+async function measureSize(stage: Stage, own: Stage, size: number): Promise<void> {
+  const args = ["--leader-placement", "even", "--shards", String(SHARDS)];
+  const titan = await Titan.start(own, args, size);
+  await titan.leaders();
+  const calls = await callsOf(await titan.connect());
+  const used = (): number[] => titan.pids.map((pid) => cpuMicros([pid]));
+  for (const work of WORKS) {
+    const { callers, warmUpMs } = LOADS[work];
+    const run = (ms: number) => measure(calls[work], size * callers, ms);
+    await run(size * warmUpMs * Math.min(1, stage.settings.ms / 1_000));
+    await stage.sample(`${work}, ${size}`, async () => {
+      const before = used();
+      const measured = await run(DURATION_FACTOR * stage.settings.ms);
+      const busiest = Math.max(...used().map((micros, at) => micros - pick(before, at)));
+      return { cpuMicros: busiest / measured.calls };
+    });
+  }
+}
+
+async function callsOf(db: Awaited<ReturnType<Titan["connect"]>>): Promise<Record<Work, Call>> {
+  const keys = Array.from({ length: KEY_COUNT }, (_, at) => keyOf(at, KEY_COUNT));
+  const bank = new Bank("low");
+  const put: Call = (sequence) => db.put(pick(keys, sequence), VALUE);
+  const transfer: Transfer = (from, to) =>
+    db.transaction(async (tx) => {
+      const [source, target] = await tx.getMany([from, to]);
+      tx.put(from, plus(source, -1));
+      tx.put(to, plus(target, 1));
+    });
+  const list: Call = async (sequence) => {
+    const prefix = pick(keys, sequence).toString().slice(0, -1);
+    let rows = 0;
+    for await (const { value } of db.entries({ prefix })) if (value.length > 0) rows += 1;
+    if (rows !== 10) throw new Error(`${rows} keys were listed, not 10`);
+  };
+  await repeat(put, 512, keys.length);
+  await repeat((at) => db.put(pick(bank.keys, at), OPENING_BALANCE), 512, bank.keys.length);
+  return {
+    Put: put,
+    Get: (sequence) => db.get(pick(keys, sequence)),
+    "List 10 keys": list,
+    Transfer: () => bank.run(transfer),
+  };
+}
