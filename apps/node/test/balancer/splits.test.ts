@@ -145,6 +145,13 @@ describe("the balancer", () => {
     );
   });
 
+  test("does not promise the same disk space to two splits", () => {
+    const cluster = new SplittingCluster(3, 2);
+    cluster.reports.set(1, { room: { diskBytes: 1.5 * GIB } });
+    cluster.statusOf = (shard) => ({ liveBytes: GIB, isTrimming: shard === 1 });
+    expect(growthObstacle(cluster.facts().reports, cluster.map, 3)).toMatch(/has 512 MiB/);
+  });
+
   test("reports a split that takes long, and waits longer after each cancelled one", () => {
     const cluster = new SplittingCluster(3, 1);
     const progress = new SplitProgress();

@@ -75,8 +75,13 @@ export function shardObstacle(
 function lackOfRoom(name: string, report: SplitReport, shard: number): string | undefined {
   const { liveBytes = 0, keys = 0 } = report.shards.find((one) => one.shard === shard) ?? {};
   const { diskBytes = Infinity, keyMemory } = report.room ?? {};
-  if (report.isDiskLow === true || diskBytes < liveBytes) {
-    const free = report.isDiskLow === true ? 0 : diskBytes;
+  // Earlier splits have yet to use the space that they were admitted with.
+  const promised = report.shards.reduce(
+    (sum, one) => sum + (one.isTrimming ? one.liveBytes : 0),
+    0,
+  );
+  const free = report.isDiskLow === true ? -1 : diskBytes - promised;
+  if (free < liveBytes) {
     return `${name} needs ${needed(liveBytes)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(free)}: free some, or add nodes`;
   }
   if (keyMemory !== undefined) {

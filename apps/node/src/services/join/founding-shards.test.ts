@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { silentLogger } from "../../model/logger.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import { foundingMap } from "./membership.js";
+
+const nodeOf = (id: string) => {
+  return { id, joinToken: id, zone: "", weight: 1, grpcAddr: `${id}:1`, raftAddr: `${id}:2` };
+};
+
+test.each([
+  [FEATURE_LEVEL, 1, true],
+  [undefined, 16, undefined],
+])("auto with a founder of level %s gives %i shards", (featureLevel, count, isAutoSplit) => {
+  const shape = { shards: "auto", replicationFactor: 3, virtualNodes: 4 };
+  const greeting = { peer: nodeOf("b"), answer: { joinToken: "b", featureLevel }, problem: "" };
+  const deps = { self: nodeOf("a"), shape, random: { nextInt: () => 0 }, logger: silentLogger };
+  const map = foundingMap([greeting as never], deps as never);
+  expect([map.shards.length, map.isAutoSplit]).toEqual([count, isAutoSplit]);
+});
