@@ -93,6 +93,8 @@ export interface FileHandle extends BasicFileHandle {
 export interface DirectoryHold {
   /** A path that leads to the directory while it is held, even after a rename. */
   readonly systemPath: string;
+  /** Set where `systemPath` cannot follow a rename. */
+  readonly isGoneIfMoved?: boolean;
   /** Whether it was deleted. */
   isGone(): boolean;
   /** Idempotent. */

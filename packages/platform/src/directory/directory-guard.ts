@@ -9,11 +9,13 @@
  * | Linux, in a container | that, and flock(2) by way of flock(1), which ends and leaves us the lock | the machine |
  * | macOS | flock(2), by a flag of open(2) | the machine |
  * | Windows | a named pipe, made of the volume's and the directory's number | the machine |
+ * | Windows | also a file in the directory that is open without sharing | all who reach the directory |
  *
  * The directory itself is locked, not a name in it: it may be moved, and a copy is another one.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
+import { join } from "node:path";
 import { posixCode } from "../any-realm.js";
 import type { DirectoryGuard, DirectoryHolder, Liveness, ProcessTable } from "../ports.js";
 import { isLocalDisk } from "../system/disk-limits.js";
@@ -32,6 +34,10 @@ import { connects, listen } from "./local-socket.js";
 const ABSTRACT_NAME_BYTES = 107;
 /** `O_EXLOCK` of macOS: open(2) fails with EAGAIN when somebody else has the lock. */
 const OPEN_LOCKED = 0x20;
+/** libuv's `UV_FS_O_EXLOCK` and `UV_FS_O_TEMPORARY` on Windows: not shared, and deleted on close. */
+const OPEN_UNSHARED_TEMPORARY = 0x1000_0000 | 0x40;
+/** Earlier releases take a file of this name for a leftover of their own lock. */
+export const UNSHARED_FILE = "lock.0000000000000000.new";
 
 /** Identifies a guard's directory and machine. Parts that the system does not tell are empty. */
 interface Place {
@@ -61,8 +67,7 @@ export async function guardDirectory(
   const release = await hold(directory, place);
   if (release === undefined || release === "taken") return release;
   const guard = new MachineGuard(directory, place, processes, release);
-  const isInContainer =
-    process.platform === "linux" && bootAndNamespace()?.namespace !== INITIAL_NAMESPACE;
+  const isInContainer = place.namespace !== "" && place.namespace !== INITIAL_NAMESPACE;
   try {
     if (!isInContainer || (await guard.lock()) !== "taken") return guard;
   } catch (error) {
@@ -106,6 +111,8 @@ class MachineGuard implements DirectoryGuard {
     const answer = await connects(announcedAt);
     if (answer === "alive") return "alive";
     if (mark !== undefined && this.#hasOutlived(mark)) return "dead";
+    if (mark !== undefined && this.#lacksBoot(mark))
+      return this.#isLocalToBoth(mark) ? answer : "unknown";
     return this.#judgeByNumber(holder, mark, answer);
   }
 
@@ -129,15 +136,25 @@ class MachineGuard implements DirectoryGuard {
     return this.#descriptor !== undefined;
   }
 
+  /** Deno reads neither the boot's id nor start times without `--allow-all`, so pids prove nothing. */
+  #lacksBoot(mark: Mark): boolean {
+    return (
+      mark.network !== "" &&
+      this.#place.network !== "" &&
+      (mark.boot === "" || this.#place.boot === "")
+    );
+  }
+
   /** Whether the owner of `mark` is dead, because its guard would have prevented ours. */
   #hasOutlived(mark: Mark): boolean {
     const { boot, directory, network } = this.#place;
-    const isOurs = mark.boot === boot && mark.directory === directory;
+    const mayBeThisBoot = mark.boot === boot || this.#lacksBoot(mark);
+    const isOurs = mayBeThisBoot && mark.directory === directory;
     const isLocal = this.#isLocalToBoth(mark);
     // The record was left by an earlier boot, or copied with its directory.
     if (!isOurs) return isLocal;
     // Without a boot's id, a mark on a shared disk may be another machine's.
-    if (boot === "" && !isLocal) return false;
+    if ((boot === "" || mark.boot === "") && !isLocal) return false;
     return mark.network === network || (mark.isLocked && this.#isLocked);
   }
 
@@ -183,26 +200,48 @@ function placeOf(directory: string): Place | undefined {
   }
 }
 
-async function hold(directory: string, place: Place): Promise<(() => void) | "taken" | undefined> {
+type Held = (() => void) | "taken" | undefined;
+
+async function hold(directory: string, place: Place): Promise<Held> {
   const name = `titan-directory-${place.directory}`;
-  if (process.platform === "darwin") return openLocked(directory);
-  if (process.platform !== "linux" && process.platform !== "win32") return undefined;
-  const path =
-    process.platform === "linux"
-      ? `\0${name.padEnd(ABSTRACT_NAME_BYTES, "-")}`
-      : `\\\\.\\pipe\\${name}`;
+  const { O_RDONLY, O_NONBLOCK } = fs.constants;
+  if (process.platform === "darwin")
+    return holdOpen(directory, O_RDONLY | O_NONBLOCK | OPEN_LOCKED, "EAGAIN");
+  if (process.platform === "linux") return holdName(`\0${name.padEnd(ABSTRACT_NAME_BYTES, "-")}`);
+  return process.platform === "win32" ? holdOnWindows(directory, name) : undefined;
+}
+
+/** The pipe alone is not enough: Wine lets two processes have one, and each container has its own. */
+async function holdOnWindows(directory: string, name: string): Promise<Held> {
+  const flags = fs.constants.O_RDWR | fs.constants.O_CREAT | OPEN_UNSHARED_TEMPORARY;
+  const file = holdOpen(join(directory, UNSHARED_FILE), flags, "EBUSY");
+  if (file === "taken") return file;
+  const pipe = await holdName(`\\\\.\\pipe\\${name}`);
+  if (typeof pipe !== "function") {
+    file?.();
+    return pipe;
+  }
+  return () => {
+    pipe();
+    file?.();
+  };
+}
+
+async function holdName(path: string): Promise<Held> {
   const server = await listen(path);
   if (typeof server !== "string") return server;
   return server === "EADDRINUSE" ? "taken" : undefined;
 }
 
-function openLocked(directory: string): (() => void) | "taken" | undefined {
+function holdOpen(path: string, flags: number, codeIfTaken: string): Held {
   try {
-    const flags = fs.constants.O_RDONLY | fs.constants.O_NONBLOCK | OPEN_LOCKED;
-    const descriptor = fs.openSync(directory, flags);
-    return () => fs.closeSync(descriptor);
+    let descriptor: number | undefined = fs.openSync(path, flags);
+    return () => {
+      if (descriptor !== undefined) fs.closeSync(descriptor);
+      descriptor = undefined;
+    };
   } catch (error) {
-    return posixCode(error) === "EAGAIN" ? "taken" : undefined;
+    return posixCode(error) === codeIfTaken ? "taken" : undefined;
   }
 }
 

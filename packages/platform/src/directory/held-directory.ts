@@ -98,15 +98,16 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (this.#isReleased && this.#callCount === 0) this.#hold?.release();
   }
 
-  readonly #toSystem = (argument: unknown): unknown => {
-    if (typeof argument !== "string") return argument;
-    const isInside = argument === this.path || argument.startsWith(this.path + sep);
-    return isInside ? this.systemPath + argument.slice(this.path.length) : argument;
-  };
+  #isInside(path: unknown): path is string {
+    return typeof path === "string" && (path === this.path || path.startsWith(this.path + sep));
+  }
+
+  readonly #toSystem = (argument: unknown): unknown =>
+    this.#isInside(argument) ? this.systemPath + argument.slice(this.path.length) : argument;
 
   /** Makes syncs fail once the directory is deleted: data in a nameless file is not durable. */
   #watched(file: BasicFileHandle, path: unknown): BasicFileHandle {
-    if (this.#toSystem(path) === path) return file;
+    if (!this.#isInside(path)) return file;
     const sync = file.sync.bind(file);
     const syncSync = file.syncSync.bind(file);
     const writeSync: FileHandle["writeSync"] = file.writeSync.bind(file);
@@ -148,7 +149,8 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 
   #deleted(): Error {
-    return failure("ENOENT", `${this.path} was deleted while it was open`);
+    const what = this.#hold?.isGoneIfMoved === true ? "moved or deleted" : "deleted";
+    return failure("ENOENT", `${this.path} was ${what} while it was open`);
   }
 
   #named(error: unknown): unknown {
@@ -180,6 +182,22 @@ function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | unde
   return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;
 }
 
+function leadsTo(path: string, held: fs.BigIntStats): boolean {
+  const found = fs.statSync(path, { bigint: true, throwIfNoEntry: false });
+  return found?.ino === held.ino && found.dev === held.dev;
+}
+
+/** Deno opens nothing under `/proc` without `--allow-all`. */
+function mayOpen(path: string): boolean {
+  if (!("deno" in process.versions)) return true;
+  try {
+    fs.closeSync(fs.openSync(path, "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /**
  * Holds a directory of this machine's disk.
  * @returns `undefined` where no path leads to a directory that was moved
@@ -189,15 +207,18 @@ export function holdOnDisk(directory: string): DirectoryHold | undefined {
   const descriptor = fs.openSync(directory, "r");
   const held = fs.fstatSync(descriptor, { bigint: true });
   const systemPath = pathOf(descriptor, held);
-  const found = systemPath && fs.statSync(systemPath, { bigint: true, throwIfNoEntry: false });
-  if (!systemPath || !found || found.ino !== held.ino || found.dev !== held.dev) {
+  if (systemPath === undefined || !leadsTo(systemPath, held)) {
     fs.closeSync(descriptor);
     return undefined;
   }
+  const isGoneIfMoved = !mayOpen(systemPath);
+  const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
+  const isMoved = (): boolean => isGoneIfMoved && !leadsTo(path, held);
   let isOpen = true;
   return {
-    systemPath,
-    isGone: () => isOpen && fs.fstatSync(descriptor).nlink === 0,
+    systemPath: path,
+    isGoneIfMoved,
+    isGone: () => isOpen && (fs.fstatSync(descriptor).nlink === 0 || isMoved()),
     release: () => {
       if (isOpen) fs.closeSync(descriptor);
       isOpen = false;

@@ -21,13 +21,21 @@ export async function listen(path: string): Promise<(() => void) | string> {
   });
   // Exclusive: workers of `node:cluster` would share one socket of their primary.
   server.listen({ path, exclusive: true });
-  if (server.listening) {
-    server.unref();
-    return () => server.close();
+  if (!server.listening) {
+    // Node's error comes in the next tick. Under fake timers it never does; assume the safest one.
+    // Some versions of Bun report success late too.
+    const likeliest = turnOfEventLoop().then(() => "EADDRINUSE");
+    const success = new Promise<undefined>((resolve) =>
+      server.once("listening", () => resolve(undefined)),
+    );
+    const code = await Promise.race([
+      failure,
+      process.versions["bun"] === undefined ? likeliest : success,
+    ]);
+    if (code !== undefined) return code;
   }
-  // The error comes in the next tick. Under fake timers it never does; assume the safest one.
-  const likeliest = turnOfEventLoop().then(() => "EADDRINUSE");
-  return Promise.race([failure, likeliest]);
+  server.unref();
+  return () => server.close();
 }
 
 /** Whether somebody listens at `path`. A process that is frozen still does. */
