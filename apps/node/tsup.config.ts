@@ -14,6 +14,8 @@ export default defineConfig(({ clean }) => {
     {
       entry: ["src/index.ts", "src/testing/index.ts"],
       format: ["esm", "cjs"],
+      // Deno resolves built-in modules only with their prefix.
+      removeNodeProtocol: false,
       // The console finds its files through `import.meta.url`.
       esbuildOptions: defineModuleUrl,
       onSuccess: () => cp("../console/dist", "dist/console", { recursive: true }),

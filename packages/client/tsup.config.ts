@@ -13,6 +13,7 @@ const forNode: Options = {
   ],
   format: ["esm", "cjs"],
   clean: ["!fetch/**"],
+  // Deno resolves built-in modules only with their prefix.
   removeNodeProtocol: false,
   publicDir: "static",
   esbuildPlugins: [
@@ -33,7 +34,6 @@ const forFetch: Options = {
   outDir: "dist/fetch",
   format: ["esm", "cjs"],
   platform: "neutral",
-  clean: true,
   esbuildPlugins: [portableBundle],
 };
 

@@ -9,10 +9,12 @@ const entry = [
   "src/testing/index.ts",
   "src/sim/index.ts",
 ];
+// Deno resolves built-in modules only with their prefix.
+const common = { entry, removeNodeProtocol: false };
 
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
-  { entry, format: "esm", clean: ["!**/*.cjs"] },
+  { ...common, format: "esm", clean: ["!**/*.cjs"] },
   // Entry points share one copy of the host, as in the store's configuration.
-  { entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+  { ...common, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
 ]);

@@ -15,6 +15,8 @@ import { runInNewContext } from "node:vm";
 import { loadProgram } from "@titan/platform/code-cache";
 import type * as Program from "./wiring/process.js";
 
+const isV8 = process.versions["bun"] === undefined;
+
 // V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
 // and each one drops code that has not run lately. The first two trade some memory for that time.
 // The third keeps V8 from taking the objects of calls for long-lived after a burst of them.
@@ -23,11 +25,12 @@ for (const [flag, isGiven] of [
   ["--no-flush-bytecode", /flush.bytecode/],
   ["--no-allocation-site-pretenuring", /pretenuring/],
 ] as const) {
-  if (!isGiven.test(process.execArgv.join(" "))) setFlagsFromString(flag);
+  if (isV8 && !isGiven.test(process.execArgv.join(" "))) setFlagsFromString(flag);
 }
 
 // Near --max-memory the node collects garbage itself. Only new contexts see this flag.
 globalThis.gc ??= (() => {
+  if (!isV8) return (globalThis as unknown as { Bun: { gc(isSync: boolean): void } }).Bun.gc(true);
   setFlagsFromString("--expose-gc");
   globalThis.gc = runInNewContext("gc") as NodeJS.GCFunction;
   globalThis.gc();

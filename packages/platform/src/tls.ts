@@ -106,7 +106,10 @@ export function parseKey({ text, source }: Pem): KeyObject {
     throw new RangeError(`${source} has a passphrase: remove it with "openssl pkey"`);
   }
   try {
-    return createPrivateKey(restoreLines(text));
+    // Deno reads a key only if nothing else surrounds it.
+    const [block = text] =
+      /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*-----END [A-Z ]+-----/.exec(text) ?? [];
+    return createPrivateKey(restoreLines(block).trim());
   } catch (cause) {
     const message = `${source} contains no private key: expected PEM ("BEGIN PRIVATE KEY")`;
     throw new RangeError(message + describeContent(text), { cause });

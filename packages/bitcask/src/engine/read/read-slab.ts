@@ -105,8 +105,12 @@ class Slab {
   constructor(bytes: number) {
     this.source = ByteView.allocate(bytes);
     const { buffer } = this.source;
-    // A transfer would empty every other value in it, and the room that is left.
-    markAsUntransferable(buffer);
+    try {
+      // A transfer would empty every other value in it, and the room that is left.
+      markAsUntransferable(buffer);
+    } catch {
+      // Bun 1.3 does not implement it.
+    }
     this.words = new Int32Array(buffer, 0, bytes >>> 2);
   }
 }
