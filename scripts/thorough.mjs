@@ -20,7 +20,7 @@ const FOREGROUND = [
   except("test:thorough", "node"),
   except("test:long", "node", "bitcask", "sim"),
   ...(process.argv.includes("--deployment")
-    ? [["//#test:kubernetes"], ["test:browser"], ["//#test:containers"]]
+    ? [["//#test:kubernetes"], ["test:browser"], ["//#test:containers"], ["//#test:runtimes"]]
     : []),
   ["//#install-check"],
   ["//#test:docs:long"],

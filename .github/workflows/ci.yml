@@ -19,9 +19,9 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        node: ["20.19", "24"]
+        node: ["20.19", "26"]
         include:
-          - { os: ubuntu-24.04-arm, node: "22" }
+          - { os: ubuntu-24.04-arm, node: "24" }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     defaults:

@@ -2,7 +2,7 @@
 #
 #   docker build -f deploy/docker/Dockerfile -t titan .
 #
-ARG BASE=docker.io/library/node:22-bookworm-slim
+ARG BASE=docker.io/library/node:26-bookworm-slim
 
 # The result is plain JavaScript, so one build serves all architectures.
 # Docker's legacy builder does not set BUILDPLATFORM.
