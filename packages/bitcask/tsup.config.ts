@@ -1,7 +1,7 @@
 import { defineConfig } from "tsup";
 import { builtIns } from "./built-ins.config.js";
 
-const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
+const entry = ["", "level/", "keyv/", "shared/", "testing/"].map((name) => `src/${name}index.ts`);
 
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([

@@ -17,7 +17,7 @@ export {
   spanOf,
   toLatin1,
 } from "./key-span.js";
-export { KeyTurns } from "./key-turns.js";
+export { KeyTurns, type Turn } from "./key-turns.js";
 export {
   fromEntry,
   fromRead,
@@ -52,6 +52,7 @@ export type {
   TransactionCoding,
   TransactionLimits,
 } from "./transaction/backend.js";
+export { Priority } from "./transaction/priority.js";
 export { TransactionRunner } from "./transaction/runner.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
 export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";

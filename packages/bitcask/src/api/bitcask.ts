@@ -47,6 +47,9 @@ import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 /** For adapters. `undefined` for a store from another copy of this package. */
 export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
 
+/** @internal For the owner of a shared store. */
+export let changesOf: (db: Bitcask) => Changes;
+
 /**
  * An embedded key-value store. Keys and values are bytes; strings stand for their UTF-8 form.
  *
@@ -61,9 +64,10 @@ export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
  * (`slice()`) first.
  */
 export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
-  /** Gives {@link queueOf} access to the queue without a public member. */
+  /** Gives these functions access without a public member. */
   static {
     queueOf = (db) => (#store in db ? db.#store.queue : undefined);
+    changesOf = (db) => db.#changes;
   }
 
   /** The directory, as given to {@link Bitcask.open}. */
@@ -381,7 +385,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 }
 
-function checkDirectory(directory: unknown): void {
+export function checkDirectory(directory: unknown): void {
   if (typeof directory !== "string" || directory === "") {
     throw new TypeError("directory must be a non-empty string");
   }

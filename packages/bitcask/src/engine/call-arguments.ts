@@ -58,10 +58,12 @@ export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMod
   return mode;
 }
 
+export type ExpiryTime = Pick<StoreTime, "now" | "fromWall">;
+
 /** The expiry of a write in the store's time, or 0 for never. @throws TypeError, RangeError */
 export function toExpiry(
   { ttlMs, expiresAtMs }: Pick<PutOptions, "ttlMs" | "expiresAtMs">,
-  time: StoreTime,
+  time: ExpiryTime,
 ): number {
   if (ttlMs === undefined && expiresAtMs === undefined) return 0;
   if (ttlMs !== undefined && expiresAtMs !== undefined) {
@@ -80,7 +82,7 @@ export function toExpiry(
 
 /** Checks the operations of a batch against the store's limits and turns them into records. */
 export function batchRecords(
-  { time, options }: Pick<StoreParts, "time" | "options">,
+  { time, options }: Pick<StoreParts, "options"> & { readonly time: ExpiryTime },
   operations: readonly BatchOperation[],
 ): QueuedRecord[] {
   const { maxKeyBytes, maxValueBytes, maxBatchBytes } = options;

@@ -14,6 +14,16 @@ export interface StoredChange {
   readonly expiresAt?: number;
   readonly value?: Uint8Array | undefined;
   readonly isCompressed?: boolean;
+  /** The sequence number of the record that has expired at `expiresAt`. */
+  readonly expiredSequence?: number;
+}
+
+export function expiryChange(
+  keyText: string,
+  revision: number,
+  { expiresAt, sequence }: { readonly expiresAt: number; readonly sequence: number },
+): StoredChange {
+  return { type: "expire", keyText, revision, expiresAt, expiredSequence: sequence };
 }
 
 export interface Interest extends TextSpan {
@@ -116,6 +126,6 @@ export class ChangeFeed {
   }
 }
 
-function sizeOf({ keyText, value }: StoredChange): number {
+export function sizeOf({ keyText, value }: StoredChange): number {
   return CHANGE_BYTES + keyText.length + (value?.length ?? 0);
 }

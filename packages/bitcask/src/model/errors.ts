@@ -15,6 +15,10 @@ export type BitcaskErrorCode =
   | "BITCASK_CORRUPT"
   /** The directory is in use; the message names the holder. */
   | "BITCASK_LOCKED"
+  /** The process that served a shared store ended during a write, whose outcome is "unknown". */
+  | "BITCASK_OWNER_LOST"
+  /** Another process shares the store with conflicting options, or another protocol version. */
+  | "BITCASK_INCOMPATIBLE"
   /** The directory was written by a newer release, or needs a feature this one does not know. */
   | "BITCASK_NEWER_FORMAT"
   /** A file is encrypted with a key that was not given; `keyId` names it. */
@@ -66,7 +70,7 @@ export type BitcaskErrorCode =
   | "BITCASK_DECODE_FAILED"
   /** `increment` found no decimal integer, or the sum is beyond ±(2^53 - 1). Nothing happened. */
   | "BITCASK_NOT_A_COUNTER"
-  /** `update` or `transaction` did not complete within `timeoutMs`. Nothing was written. */
+  /** A call exceeded `timeoutMs`. Nothing was written, unless a shared store reports "unknown". */
   | "BITCASK_TIMEOUT"
   /** The `signal` of a call fired. Nothing happened. */
   | "BITCASK_ABORTED"

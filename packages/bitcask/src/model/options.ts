@@ -59,6 +59,8 @@ export interface BitcaskOptions {
   readonly syncIntervalMs?: number | undefined;
   /** Creates directory and store when they are missing. @default true */
   readonly createIfMissing?: boolean | undefined;
+  /** How long opening waits for another process to close the store, in ms. @default 0 */
+  readonly lockTimeoutMs?: number | undefined;
   /** Opens without a lock and changes nothing; writes are refused with `BITCASK_READ_ONLY`. See
    *  {@link Bitcask.openReadOnly}. @default false */
   readonly readOnly?: boolean | undefined;
@@ -181,6 +183,8 @@ export interface InternalOptions extends BitcaskOptions {
   /** A disk index up to this size is counted while opening, which rebuilds it if that finds damage.
    *  @default 8 MiB */
   readonly countedIndexBytes?: number | undefined;
+  /** Called when a writable store is locked and its directory listed, before it is loaded. */
+  readonly onLocked?: (() => Promise<void>) | undefined;
   /** Stores that are given the same object share their `valueCacheBytes`. @default none */
   readonly cacheGroup?: object | undefined;
 }
@@ -276,6 +280,7 @@ const PUBLIC_DEFAULTS = {
   sync: "always" as SyncMode,
   syncIntervalMs: 100,
   createIfMissing: true,
+  lockTimeoutMs: 0,
   readOnly: false,
   dataFileMaxBytes: 256 * MIB,
   maxKeyBytes: 65_535,
@@ -316,6 +321,7 @@ const DEFAULTS = {
   memtableEntries: 32_768,
   deferCounts: true,
   countedIndexBytes: 8 * MIB,
+  onLocked: (): Promise<void> => Promise.resolve(),
 };
 
 /** Options with checks of their own. */
@@ -398,6 +404,8 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
     throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
   }
+  if (!(resolved.lockTimeoutMs >= 0))
+    throw outOfRange("lockTimeoutMs", "0 or more", resolved.lockTimeoutMs);
   if (!(resolved.mergeDeadFraction > 0 && resolved.mergeDeadFraction <= 1)) {
     throw outOfRange("mergeDeadFraction", "in (0, 1]", resolved.mergeDeadFraction);
   }

@@ -22,7 +22,7 @@ import { createSyncedFile, readSmallFile, unlinkIfPresent } from "../system/smal
 import { decodeRecord, encodeRecord, type LockRecord } from "./lock-record.js";
 
 const LOCK_NAME = "lock";
-const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket)?$/;
+const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket|\.shared)?$/;
 /** Rounds of losing a race before giving up; each needs another process to have come and gone. */
 const MAX_ATTEMPTS = 16;
 /** How file systems without hard links refuse one. */

@@ -11,6 +11,19 @@ import type { IncrementOptions, IncrementResult } from "./requests.js";
 
 const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
 
+/** @throws TypeError, RangeError */
+export function checkIncrement(delta: number, options: IncrementOptions): void {
+  if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
+  if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
+  checkOptions(options, OPTIONS, "increment()");
+  const { ttlMs, initialTtlMs } = options;
+  if (ttlMs !== undefined && initialTtlMs !== undefined) {
+    throw new TypeError("specify ttlMs or initialTtlMs, not both");
+  }
+  checkDuration(initialTtlMs, "initialTtlMs");
+  checkDuration(ttlMs, "ttlMs");
+}
+
 export function increment(
   state: LatestState,
   codec: ResolvedCodec<unknown>,
@@ -20,14 +33,8 @@ export function increment(
 ): Promise<IncrementResult> {
   const { time, options: settings } = state.store;
   const key = keyBytes(givenKey, settings.maxKeyBytes);
-  if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
-  if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
-  checkOptions(options, OPTIONS, "increment()");
+  checkIncrement(delta, options);
   const { ttlMs, initialTtlMs } = options;
-  if (ttlMs !== undefined && initialTtlMs !== undefined) {
-    throw new TypeError("specify ttlMs or initialTtlMs, not both");
-  }
-  checkDuration(initialTtlMs, "initialTtlMs");
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
   return changeKey(state, key, options, (old) => {
     const stored = old?.read();

@@ -27,6 +27,22 @@ const OPTIONS: OptionNames<TakeOptions> = {
 };
 const MAX_LIMIT = 1000;
 
+/** @throws TypeError, RangeError */
+export function checkTake(options: TakeOptions): BoundedRange {
+  checkOptions(options, OPTIONS, "take()");
+  const range = toBoundedRange(options, "take()");
+  const { limit = 1, holdMs, waitMs = 0, signal } = options;
+  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
+    throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);
+  }
+  checkDuration(holdMs, "holdMs");
+  if (typeof waitMs !== "number" || !(waitMs >= 0)) {
+    throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
+  }
+  checkSignal(signal);
+  return range;
+}
+
 export class Takes {
   readonly #state: LatestState;
   readonly #holds: Holds;
@@ -39,17 +55,8 @@ export class Takes {
   }
 
   take(options: TakeOptions): Promise<ByteEntry[]> {
-    checkOptions(options, OPTIONS, "take()");
-    const range = toBoundedRange(options, "take()");
+    const range = checkTake(options);
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
-    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
-      throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);
-    }
-    checkDuration(holdMs, "holdMs");
-    if (typeof waitMs !== "number" || !(waitMs >= 0)) {
-      throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
-    }
-    checkSignal(signal);
     const sync = toSyncMode(options, this.#state.store.options.sync);
     const decide = (): Decision<ByteEntry[]> => {
       if (signal?.aborted) throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
@@ -59,6 +66,17 @@ export class Takes {
     const attempt = () =>
       this.#state.change(0, sync, decide, warmRange(this.#state, range, extent));
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
+  }
+
+  /** Resolves once there is something to take, without taking it. */
+  async awaitEntry(range: BoundedRange, signal: AbortSignal): Promise<void> {
+    const peek = (): Decision<ByteEntry[]> => {
+      if (signal.aborted) throw notApplied("BITCASK_ABORTED", "take() was aborted");
+      const [first] = freeVersions(this.#state, range, this.#holds);
+      return { records: [], result: first ? [{ key: first.key, value: first.key }] : [] };
+    };
+    const attempt = () => this.#state.change(0, "never", peek);
+    await this.waiting.run(range, Number.POSITIVE_INFINITY, signal, attempt);
   }
 
   #decide(range: BoundedRange, limit: number, holdMs?: number): Decision<ByteEntry[]> {

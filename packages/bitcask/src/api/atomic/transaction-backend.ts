@@ -44,7 +44,7 @@ const MIN_READ_BYTES = 128 * 1024 * 1024;
 const PAGE_BYTES = 1024 * 1024;
 const NOT_APPLIED = { outcome: "not-applied" } as const;
 
-interface StoreRead extends KeyRead {
+export interface StoreRead extends KeyRead {
   readonly keyText: string;
   readonly expiresAt: number;
   readonly identity: unknown;
@@ -52,11 +52,14 @@ interface StoreRead extends KeyRead {
   readonly groupCount: number;
 }
 
-export function createRunner({ clock, random }: ResolvedOptions): TransactionRunner {
+export function createRunner(
+  { clock, random }: ResolvedOptions,
+  timeoutMs = DEFAULT_TIMEOUT_MS,
+): TransactionRunner {
   return new TransactionRunner({
     clock,
     random,
-    timeoutMs: DEFAULT_TIMEOUT_MS,
+    timeoutMs,
     error: (code, message, details) =>
       new BitcaskError({ ...details, ...NOT_APPLIED, code: `BITCASK_${code}`, message }),
   });
@@ -85,28 +88,31 @@ export function transactionCoding<V, K extends Key, W>(
   };
 }
 
+export function transactionLimits({ maxBatchBytes }: ResolvedOptions): TransactionLimits {
+  return {
+    maxReads: MAX_KEYS,
+    maxReadBytes: Math.max(MIN_READ_BYTES, maxBatchBytes),
+    maxWrites: MAX_KEYS,
+    maxWriteBytes: maxBatchBytes,
+  };
+}
+
 export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly keyspace = "";
   readonly isImmediate = true;
   readonly limits: TransactionLimits;
   readonly #state: LatestState;
-  readonly #runner: TransactionRunner;
+  readonly #runner: Pick<TransactionRunner, "size">;
   readonly #sync: SyncMode;
   /** What the attempt after a read-only conflict reads, so that writers cannot starve it. */
   #view: FrozenView | undefined;
   #isReleased = false;
 
-  constructor(state: LatestState, runner: TransactionRunner, sync: SyncMode) {
-    const { maxBatchBytes } = state.store.options;
+  constructor(state: LatestState, runner: Pick<TransactionRunner, "size">, sync: SyncMode) {
     this.#state = state;
     this.#runner = runner;
     this.#sync = sync;
-    this.limits = {
-      maxReads: MAX_KEYS,
-      maxReadBytes: Math.max(MIN_READ_BYTES, maxBatchBytes),
-      maxWrites: MAX_KEYS,
-      maxWriteBytes: maxBatchBytes,
-    };
+    this.limits = transactionLimits(state.store.options);
   }
 
   read(

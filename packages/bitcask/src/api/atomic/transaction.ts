@@ -16,7 +16,11 @@ import type { SyncMode } from "../../model/options.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type { CasRequest, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
 
-const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
+export const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
+  if: true,
+  then: true,
+  otherwise: true,
+};
 
 type Encode<W> = (value: W) => Uint8Array;
 type ByteResult = TxnResult<Uint8Array, Uint8Array>;

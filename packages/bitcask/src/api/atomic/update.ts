@@ -21,7 +21,7 @@ import type { SyncMode } from "../../model/options.js";
 import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
 import type { UpdateOptions } from "./requests.js";
 
-const OPTIONS: OptionNames<UpdateOptions> = {
+export const UPDATE_OPTIONS: OptionNames<UpdateOptions> = {
   ttlMs: true,
   timeoutMs: true,
   signal: true,
@@ -55,7 +55,7 @@ export class Update<V, W> {
     const settings = state.store.options;
     if (typeof change !== "function")
       throw new TypeError("update() requires a function: old => next");
-    checkOptions(options, OPTIONS, "update()");
+    checkOptions(options, UPDATE_OPTIONS, "update()");
     const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
     checkDuration(ttlMs, "ttlMs");
     checkDuration(timeoutMs, "timeoutMs");
@@ -163,7 +163,7 @@ function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
 }
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
-class UpdateDeadline extends Deadline {
+export class UpdateDeadline extends Deadline {
   #failure: BitcaskError | undefined;
   #isLifted = false;
 

@@ -1,7 +1,7 @@
 /** Turns the stored entries and the changes of a subscription into events. */
 import { AFTER_ALL_KEYS } from "@titan/kv-common";
 import { guardListener, onAbort } from "@titan/platform";
-import type { StoredChange, Subscription } from "../../engine/change-feed.js";
+import type { Interest, StoredChange, Subscription } from "../../engine/change-feed.js";
 import type { Store } from "../../engine/store.js";
 import { createLocation } from "../../index/key-index.js";
 import type { Coding } from "../../model/coding.js";
@@ -124,7 +124,7 @@ export class StoreWatch<V, K extends Key> implements Watch<Event<V, K>> {
   #toEvent(change: StoredChange, { keysOnly, onError }: WatchSettings): Event<V, K> | undefined {
     const { type, revision, expiresAt = 0 } = change;
     const bytes = fromKeyText(change.keyText);
-    const value = this.#valueOf(change);
+    const value = valueOfChange(this.#store, change);
     try {
       const key = this.#coding.key(bytes);
       if (type !== "put") return { type, shard: 0, key, revision };
@@ -145,21 +145,24 @@ export class StoreWatch<V, K extends Key> implements Watch<Event<V, K>> {
       return undefined;
     }
   }
-
-  /** Returns a copy, because watches share a change. */
-  #valueOf({ value, isCompressed }: StoredChange): Uint8Array {
-    const copy = new Uint8Array(value ?? []);
-    if (value === undefined || !isCompressed) return copy;
-    const plain = this.#store.options.unpacker.unpack(copy, { file: "a watch", offset: 0 });
-    if (typeof plain !== "string") return plain;
-    throw new BitcaskError({
-      code: "BITCASK_READ_FAILED",
-      message: `cannot read a change: ${plain}`,
-    });
-  }
 }
 
-async function* storedEntries(store: Store, settings: WatchSettings): AsyncGenerator<StoredChange> {
+/** Returns a copy, because watches share a change. */
+export function valueOfChange(store: Store, { value, isCompressed }: StoredChange): Uint8Array {
+  const copy = new Uint8Array(value ?? []);
+  if (value === undefined || !isCompressed) return copy;
+  const plain = store.options.unpacker.unpack(copy, { file: "a watch", offset: 0 });
+  if (typeof plain !== "string") return plain;
+  throw new BitcaskError({
+    code: "BITCASK_READ_FAILED",
+    message: `cannot read a change: ${plain}`,
+  });
+}
+
+export async function* storedEntries(
+  store: Store,
+  settings: Interest,
+): AsyncGenerator<StoredChange> {
   const { from, to, keysOnly } = settings;
   const gte = fromKeyText(from);
   if (from !== "" && to === `${from}\0`) {
@@ -182,7 +185,7 @@ async function* storedEntries(store: Store, settings: WatchSettings): AsyncGener
   }
 }
 
-function aborted({ reason }: AbortSignal): BitcaskError {
+export function aborted({ reason }: AbortSignal): BitcaskError {
   return new BitcaskError({
     code: "BITCASK_ABORTED",
     message: "the watch was aborted",

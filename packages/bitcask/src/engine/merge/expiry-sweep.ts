@@ -7,6 +7,7 @@ import { toLatin1 } from "@titan/kv-common";
 import { type Clock, turnOfEventLoop } from "@titan/platform";
 import { bytesOfWords } from "../../index/keys/key-words.js";
 import { WorkSlices } from "../../model/work-slices.js";
+import { expiryChange } from "../change-feed.js";
 import type { MergeParts } from "./merge-step.js";
 
 /** The minimum pause between two sweeps, since each one visits every expiry. */
@@ -41,6 +42,8 @@ export class ExpirySweep {
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
+  /** The keys that were written up to `sequence` and expired up to `atMs` have been removed. */
+  swept = { atMs: 0, sequence: 0 };
 
   constructor(parts: MergeParts, onSwept: () => void) {
     this.#parts = parts;
@@ -90,19 +93,21 @@ export class ExpirySweep {
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
     const { keydir, files, time, feed } = this.#parts;
-    const steps = keydir.expiries.forget(time.certainNow(), (from, key = keydir.probe) => {
+    const sweeping = { atMs: time.certainNow(), sequence: keydir.highestSequence };
+    const steps = keydir.expiries.forget(sweeping.atMs, (from, key = keydir.probe) => {
       count += 1;
       files.get(from.fileId).liveBytes -= from.size;
       // Reads now find the key absent, and it must stay so after a crash.
       time.judge(from.expiresAt);
       if (!feed.isWatched) return;
       const keyText = toLatin1(bytesOfWords(key));
-      feed.publish({ type: "expire", keyText, revision: keydir.highestSequence });
+      feed.publish(expiryChange(keyText, keydir.highestSequence, from));
     });
     // After a failure, the keys are still due.
     let earliest = 0;
     try {
       earliest = await this.#runSteps(steps);
+      if (!this.#isStopped) this.swept = sweeping;
     } finally {
       steps.return(0);
       this.#earliest = Math.min(this.#earliest, earliest);

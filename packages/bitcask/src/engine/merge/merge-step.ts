@@ -45,7 +45,7 @@ import { corruption, storeClosed } from "../../model/errors.js";
 import { notify } from "../../model/events.js";
 import { isOutOfSpace } from "../../model/system/io-errors.js";
 import { WorkSlices } from "../../model/work-slices.js";
-import type { ChangeFeed } from "../change-feed.js";
+import { type ChangeFeed, expiryChange } from "../change-feed.js";
 import type { StoreParts } from "../store-parts.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { WriteThrottle } from "../write/write-throttle.js";
@@ -341,7 +341,7 @@ export class MergeStep implements ScanPauses {
     if (isSame && keydir.forget(key, this.#found, this.#found)) {
       files.get(this.#found.fileId).liveBytes -= this.#found.size;
       if (!feed.isWatched) return;
-      feed.publish({ type: "expire", keyText: toLatin1(key), revision: keydir.highestSequence });
+      feed.publish(expiryChange(toLatin1(key), keydir.highestSequence, this.#found));
     }
   }
 

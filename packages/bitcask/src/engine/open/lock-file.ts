@@ -1,8 +1,20 @@
 /** The directory of a store, held and locked for the one process that writes there. */
-import { DirectoryInUse, DirectoryLock, type FileSystem, HeldDirectory } from "@titan/platform";
-import { BitcaskError } from "../../model/errors.js";
-import type { BitcaskPorts } from "../../model/options.js";
+import {
+  backoffMs,
+  DirectoryInUse,
+  DirectoryLock,
+  type FileSystem,
+  HeldDirectory,
+  waitFor,
+} from "@titan/platform";
+import { BitcaskError, isBitcaskError } from "../../model/errors.js";
+import type { BitcaskPorts, ResolvedOptions } from "../../model/options.js";
 import { writeFailure } from "../../model/system/io-errors.js";
+
+const LOCK_POLLS = { baseMs: 2, maxMs: 100 };
+const WAYS_OUT =
+  "To use the store from several processes or modules, open it everywhere with openShared() of " +
+  "@titan/bitcask/shared. To wait until it is closed, set lockTimeoutMs";
 
 export interface StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */
@@ -33,6 +45,38 @@ export async function lockStore(ports: BitcaskPorts, directory: string): Promise
     held?.release();
     throw lockFailure(error, "lock", directory);
   }
+}
+
+/** Repeats `tryLock` until `lockTimeoutMs` is over. The process stays alive meanwhile. */
+export async function waitForLock(
+  { clock, lockTimeoutMs }: Pick<ResolvedOptions, "clock" | "lockTimeoutMs">,
+  tryLock: () => Promise<StoreLock>,
+): Promise<StoreLock> {
+  const endMs = lockTimeoutMs === 0 ? 0 : clock.monotonicMs() + lockTimeoutMs;
+  for (let failures = 1; ; failures++) {
+    try {
+      return await tryLock();
+    } catch (error) {
+      // An unreadable lock file does not go away by itself.
+      if (!isHeldByOther(error)) throw error;
+      const leftMs = lockTimeoutMs === 0 ? 0 : Math.ceil(endMs - clock.monotonicMs());
+      if (leftMs <= 0) {
+        const message = `${error.message}. ${WAYS_OUT}`;
+        throw new BitcaskError({ code: error.code, message });
+      }
+      const delayMs = Math.min(leftMs, backoffMs(failures, LOCK_POLLS));
+      await waitFor(clock, delayMs, undefined, undefined, true);
+    }
+  }
+}
+
+export function isHeldByOther(error: unknown): error is BitcaskError {
+  return isBitcaskError(error) && error.code === "BITCASK_LOCKED" && error.file === undefined;
+}
+
+/** The message of `BITCASK_LOCKED` for callers to whom the options of `open` are of no use. */
+export function withoutWaysOut({ message }: Error): string {
+  return message.replace(`. ${WAYS_OUT}`, "");
 }
 
 function lockFailure(error: unknown, action: string, file: string): BitcaskError {

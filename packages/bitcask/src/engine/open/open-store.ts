@@ -28,7 +28,7 @@ import {
   removeLeftovers,
 } from "./directory.js";
 import { IndexImageFile } from "./index-image-file.js";
-import { lockStore, type StoreLock } from "./lock-file.js";
+import { lockStore, type StoreLock, waitForLock } from "./lock-file.js";
 import { type RecoveredState, Recovery } from "./recovery.js";
 
 /** How often a read-only opening starts over because a writer's merge removed a file under it. */
@@ -41,7 +41,8 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
     if (options.readOnly) return await openReadOnly(directory, options);
     await createDirectory(options.fileSystem, directory, options.createIfMissing);
     const spare = new SpareSpace(options.fileSystem, directory);
-    const lock = await spare.spend(() => lockStore(options, directory)).catch(adviseIfFull);
+    const tryLock = () => spare.spend(() => lockStore(options, directory)).catch(adviseIfFull);
+    const lock = await waitForLock(options, tryLock);
     const files = new FileSet(new Descriptors(lock.fileSystem, options.maxOpenFiles));
     const { fileSystem } = files.descriptors;
     try {
@@ -73,6 +74,7 @@ async function openLocked(
   const context = { fileSystem: options.fileSystem, directory };
   const keys = await KeyRing.open(options.encryption, options.random);
   const { manifest: found, names } = await prepareDirectory(context, lock, options);
+  await options.onLocked();
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();
   const { disk } = state;

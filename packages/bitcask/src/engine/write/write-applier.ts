@@ -19,7 +19,7 @@ import {
   type ExpiryCorrection,
   withCorrection,
 } from "../../model/time/time-record.js";
-import type { ChangeFeed } from "../change-feed.js";
+import { type ChangeFeed, expiryChange } from "../change-feed.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store-parts.js";
 import type { RecordBuffer } from "./record-buffer.js";
@@ -170,11 +170,12 @@ export class WriteApplier {
     this.#discount();
     const existed = !this.#time.hasExpired(this.#displaced.expiresAt);
     if (this.#feed.isWatched) {
-      this.#feed.publish({
-        type: existed ? "delete" : "expire",
-        keyText: textOf(key),
-        revision: sequence,
-      });
+      const keyText = textOf(key);
+      this.#feed.publish(
+        existed
+          ? { type: "delete", keyText, revision: sequence }
+          : expiryChange(keyText, sequence, this.#displaced),
+      );
     }
     return existed;
   }
@@ -184,7 +185,7 @@ export class WriteApplier {
     const keyText = textOf(key);
     // The old value may have expired without having been swept yet.
     if (isOverwrite && this.#time.hasExpired(this.#displaced.expiresAt)) {
-      this.#feed.publish({ type: "expire", keyText, revision });
+      this.#feed.publish(expiryChange(keyText, revision, this.#displaced));
     }
     const value = records.viewOf(key.start + key.length, valueSize);
     const isCompressed = (flags & COMPRESSED) !== 0;

@@ -1,0 +1,67 @@
+import type { Socket } from "node:net";
+import { type Clock, randomHex, SystemRandom } from "@titan/platform";
+import { writeFailure } from "../../model/system/io-errors.js";
+import { Channel } from "../wire/channel.js";
+import { listenAt } from "../wire/endpoint.js";
+import { greetAsBusy } from "../wire/handshake.js";
+
+/** Further connections displace the oldest one that has not proved its access. */
+const MAX_STRANGERS = 256;
+const HANDSHAKE_MS = 30_000;
+
+/** Accepts connections from the moment the store is locked until it is unlocked. */
+export class Listener {
+  readonly id = randomHex(new SystemRandom(), 16);
+  readonly #clock: Clock;
+  readonly #channels = new Set<Channel>();
+  readonly #strangers = new Map<Channel, () => void>();
+  #stop: (() => void) | undefined;
+  /** Absent while the store is being opened or closed. */
+  onChannel: ((channel: Channel) => boolean) | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async start(directory: string, heldPath: string): Promise<void> {
+    try {
+      this.#stop = await listenAt(directory, heldPath, this.id, (socket) => this.#accept(socket));
+    } catch (error) {
+      throw writeFailure(error, "listen for other processes in", directory);
+    }
+  }
+
+  /** Ends the deadline of a connection's handshake. */
+  admit(channel: Channel): void {
+    this.#strangers.get(channel)?.();
+    this.#strangers.delete(channel);
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#stop = undefined;
+  }
+
+  closeConnections(): void {
+    for (const channel of this.#channels) channel.close();
+  }
+
+  #accept(socket: Socket): void {
+    const [oldest] = this.#strangers.keys();
+    if (oldest !== undefined && this.#strangers.size >= MAX_STRANGERS) {
+      this.admit(oldest);
+      oldest.close();
+    }
+    const channel = new Channel(socket, false);
+    this.#channels.add(channel);
+    this.#strangers.set(
+      channel,
+      this.#clock.schedule(HANDSHAKE_MS, () => channel.close()),
+    );
+    socket.on("close", () => {
+      this.admit(channel);
+      this.#channels.delete(channel);
+    });
+    if (this.onChannel?.(channel) !== true) greetAsBusy(channel);
+  }
+}
