@@ -19,6 +19,7 @@
 import { posixCode } from "../any-realm.js";
 import type { BasicFileSystem, DirectoryGuard, Liveness, ProcessTable, Random } from "../ports.js";
 import { createSyncedFile, readSmallFile, unlinkIfPresent } from "../system/small-file.js";
+import { UNSHARED_FILE } from "./directory-guard.js";
 import { decodeRecord, encodeRecord, type LockRecord } from "./lock-record.js";
 
 const LOCK_NAME = "lock";
@@ -123,7 +124,7 @@ export class DirectoryLock {
   /** Removes what crashed openers left beside the record. */
   async removeLeftovers(names: readonly string[]): Promise<void> {
     const { nonce } = this.#acquired;
-    const ours = new Set([LOCK_NAME, `lock.takeover-${nonce}`, socketName(nonce)]);
+    const ours = new Set([LOCK_NAME, UNSHARED_FILE, `lock.takeover-${nonce}`, socketName(nonce)]);
     for (const name of names) {
       // This is safe for rivals: one that loses its temporary file makes another, and a takeover
       // claim on any lock but ours is a claim on one that is gone.
