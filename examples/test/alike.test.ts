@@ -1,34 +1,24 @@
 /** The library and the SDK mean the same by the same words. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { Bitcask } from "@titan/bitcask";
 import { REMOVE, type StandardSchema } from "@titan/client";
-import { createTestServer } from "@titan/client/testing";
 import { type } from "arktype";
 import * as v from "valibot";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
+import { BACKENDS } from "./backends.js";
 
-/** Each gives a function that makes views of one new store. */
-const STORES = {
-  async library() {
-    const directory = await mkdtemp(join(tmpdir(), "titan-alike-"));
-    const db = await Bitcask.open(directory);
-    onTestFinished(() => db.close().then(() => rm(directory, { recursive: true })));
-    return (values: StandardSchema = z.any()) => db.view({ values });
-  },
-  async sdk() {
-    const server = createTestServer();
-    onTestFinished(() => server.close());
-    const client = server.client({ timeoutMs: 120_000 });
-    return (values: StandardSchema = z.any()) => client.view({ values });
-  },
-};
+/** A new node for each case would take too long. */
+const { node: _, ...IN_PROCESS } = BACKENDS;
 const PATIENT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 
-describe.each(Object.entries(STORES))("in the %s", (_, open) => {
+describe.each(Object.entries(IN_PROCESS))("on the %s", (_, start) => {
+  /** Gives a function that makes views of one new store. */
+  async function open() {
+    const backend = await start();
+    onTestFinished(async () => void (await backend.close()));
+    return (values: StandardSchema = z.any()) => backend.view(values);
+  }
+
   test("putMany takes a Map, pairs and other iterables", async () => {
     const db = (await open())();
     await db.putMany(new Map([["a", 1]]));

@@ -29,7 +29,7 @@ async function keysOf(entries: AsyncIterable<{ key: string }>): Promise<string[]
 
 describe.each(Object.entries(TARGETS))("on the %s", (name, start) => {
   const refusal = (reason: string) =>
-    name === "store" ? failure(reason) : { reason, outcome: "not-applied" };
+    name.endsWith("store") ? failure(reason) : { reason, outcome: "not-applied" };
   let view: ViewOf;
   let db: TitanClient<number>;
   const stored = (...keys: string[]) => db.getMany(keys, { consistent: true });
