@@ -12,6 +12,7 @@ const SUITES = [
   "chart",
   "demos",
   "elastic",
+  "growth",
   "histories",
   "kubernetes",
   "lifecycle",

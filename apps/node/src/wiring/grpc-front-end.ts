@@ -223,7 +223,7 @@ export class GrpcFrontEnd {
     const read: PageReader = (request, scope) =>
       request.quorum === undefined
         ? localPins.read(request)
-        : readQuorumPage({ view, router, clock }, request, scope);
+        : readQuorumPage({ view, router, clock, localPins }, request, scope);
     servePins(parts.calls, localPins, read);
     const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
     const cuts = new BackupCuts({ view, clock, random, ...routing });

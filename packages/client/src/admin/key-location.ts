@@ -34,7 +34,7 @@ export async function locateKey(
   const { answer: map } = await caller.call("getClusterMap", WITHOUT_WAITING, options);
   const { endpoint, answer } = await caller.call("getStatus", {}, options);
   const { cluster } = nodeStatus(endpoint, answer);
-  const shard = shardRangesOf(map).rangeOfToken(token);
+  const shard = map.shards[shardRangesOf(map).rangeOfToken(token)]?.shard ?? 0;
   const { leader, replicas = [] } = cluster?.shards.find((one) => one.shard === shard) ?? {};
   return {
     token: token.toString(16).padStart(16, "0"),

@@ -114,11 +114,13 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
   checkSame(base, { clusterId, selection }, "the base");
   checkSame(plan, wanted, "the unfinished backup");
   const backupId = plan?.id ?? randomBytes(16).toString("hex");
-  const pins = new Pins(calls, { backupId, shardCount: shards.length, stale, allowMissingShards });
+  const begun = writer.tally.shards.find(({ pin }) => pin !== undefined)?.pin;
+  const shardCount = begun?.shardCount ?? shards.length;
+  const pins = new Pins(calls, { backupId, shardCount, stale, allowMissingShards });
   try {
     if (plan === undefined) {
       const startedAt = new Date(calls.wallMs()).toISOString();
-      const keyspaces = selectKeyspaces(await pins.take(), selection, "cluster");
+      const keyspaces = selectKeyspaces(await pins.takeAll(), selection, "cluster");
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
@@ -132,9 +134,9 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
       await pins.recover({ begun: writer.tally.shards.at(-1)?.pin });
-    } else pins.current = shards.length;
+    } else pins.current = shardCount;
     const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
-    for (; pins.current < shards.length; pins.current += 1) await copyShard(copy);
+    for (; pins.current < pins.shardCount; pins.current += 1) await copyShard(copy);
     for (const name of writer.tally.incomplete) {
       if (!copy.partlyRead.has(name)) await options.onWarning?.(incompleteWarning(name));
     }
@@ -235,6 +237,8 @@ async function warnOfUnreadReplicas(copy: Copy, name: string): Promise<void> {
 /** The revision up to which the base has the values. A stale replica may be behind the base. */
 function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceId: number): number {
   if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
+  // A stale node may not know of a split, and then this shard has keys of a later one of the base.
+  if (base.shards.length + base.missingShards.length > (pin.shardCount ?? Infinity)) return 0;
   const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;
   return revision <= pin.revision ? revision : 0;
 }

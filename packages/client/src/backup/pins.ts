@@ -1,6 +1,6 @@
 /** The snapshots that the nodes hold for one backup. */
 
-import type { ShardPin } from "@titan/proto";
+import type { PinShardsRequest, ShardPin } from "@titan/proto";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { BackupError } from "./errors.js";
@@ -8,6 +8,8 @@ import type { BackupKeyspace } from "./manifest.js";
 
 const RENEW_MS = 10_000;
 const RELEASE_MS = 2_000;
+/** A call that failed may have pinned shards that this client has not heard of. */
+const PAST_ALL_SHARDS = 2 ** 32 - 1;
 
 interface PinsInit {
   readonly backupId: string;
@@ -20,7 +22,8 @@ interface PinsInit {
 export class Pins {
   /** The shard that is being read. Those below it are done. */
   current = 0;
-  readonly shardCount: number;
+  /** The first pins settle it, and later splits do not change it. */
+  shardCount: number;
   readonly #calls: ClusterCalls;
   readonly #init: PinsInit;
   readonly #pins = new Map<number, ShardPin>();
@@ -38,15 +41,27 @@ export class Pins {
     return this.#pins.get(this.current);
   }
 
-  /** Pins the remaining shards that have no pin, in one call. @returns all keyspaces */
-  async take(avoidNode = 0): Promise<readonly BackupKeyspace[]> {
-    const { backupId, stale, allowMissingShards } = this.#init;
+  /** Pins all shards that the cluster has by now. @returns all keyspaces */
+  takeAll(): Promise<readonly BackupKeyspace[]> {
+    return this.#take({ avoidNode: 0, allShards: true });
+  }
+
+  #unpinned(): number[] {
     const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
-    const shards = all.slice(this.current).filter((shard) => !this.#pins.has(shard));
-    const request = { backupId, shards: shards.map((shard) => ({ shard })), stale, avoidNode };
-    const answer = await this.#calls.read("pinShards", { ...request, allowUnrecorded: true });
+    return all.slice(this.current).filter((shard) => !this.#pins.has(shard));
+  }
+
+  /** Pins the remaining shards that have no pin, in one call. */
+  async #take(
+    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount">,
+  ): Promise<readonly BackupKeyspace[]> {
+    const { backupId, stale, allowMissingShards } = this.#init;
+    const shards = this.#unpinned().map((shard) => ({ shard }));
+    const request = { backupId, shards, stale, allowUnrecorded: true, ...how };
+    const answer = await this.#calls.read("pinShards", request);
+    if (how.allShards === true) this.shardCount = answer.pins[0]?.shardCount ?? this.shardCount;
     for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
-    const missing = shards.filter((shard) => !this.#pins.has(shard));
+    const missing = this.#unpinned();
     if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
     const message =
       `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
@@ -72,9 +87,10 @@ export class Pins {
     const isBegun = ({ shard, node }: ShardPin): number =>
       Number(shard === begun?.shard && node === begun.node);
     for (const pin of pins.sort((a, b) => isBegun(a) - isBegun(b) || a.revision - b.revision)) {
-      if (pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
+      const isOwn = (pin.shardCount ?? this.shardCount) === this.shardCount;
+      if (isOwn && pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
     }
-    await this.take(lost?.node);
+    await this.#take({ avoidNode: lost?.node ?? 0, shardCount: this.shardCount });
   }
 
   /** Leaves the pins to expire, so that a resumed backup can still use them. */
@@ -84,7 +100,7 @@ export class Pins {
 
   /** Never rejects, since pins also expire by themselves. */
   async release(): Promise<void> {
-    const request = { backupId: this.#init.backupId, fromShard: this.shardCount };
+    const request = { backupId: this.#init.backupId, fromShard: PAST_ALL_SHARDS };
     await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
   }
 

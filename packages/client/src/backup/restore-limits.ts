@@ -6,6 +6,7 @@ import type {
   KeyspaceQuota,
   NodeCapacity,
   RestoreEntriesRequest,
+  ShardStatus,
 } from "@titan/proto";
 import { sizeOf } from "./entries.js";
 import { mismatch } from "./errors.js";
@@ -179,7 +180,17 @@ function* quotaProblems(demand: Demand, quotas: readonly KeyspaceQuota[]): Gener
   }
 }
 
-/** Assumes that keys spread evenly over the shards. */
+/** Each shard's width, where a founding shard begins with 1. A split halves its parent's. */
+function widthsOf(shards: readonly ShardStatus[]): number[] {
+  const widths: number[] = [];
+  for (const { shard, origin } of shards) {
+    widths[shard] = origin === undefined ? 1 : (widths[origin.parent] ?? 0) / 2;
+    if (origin !== undefined) widths[origin.parent] = widths[shard];
+  }
+  return widths;
+}
+
+/** Assumes that keys spread evenly over the tokens. */
 function* spaceProblems(
   demand: Demand,
   { cluster }: GetStatusResponse,
@@ -193,7 +204,10 @@ function* spaceProblems(
     replicas.some(({ nodeNumber }) => nodeNumber === node),
   );
   if (own.length === 0) return;
-  const share = own.length / cluster.shards.length;
+  const widths = widthsOf(cluster.shards);
+  const widthOf = (some: readonly ShardStatus[]): number =>
+    some.reduce((sum, { shard }) => sum + (widths[shard] ?? 0), 0);
+  const share = widthOf(own) / widthOf(cluster.shards);
   const memory = store.keyMemoryBytes + Math.ceil(demand.indexBytes * share);
   if (store.index === undefined && memory > store.maxKeyMemoryBytes) {
     yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes}, add nodes or use --index disk`;

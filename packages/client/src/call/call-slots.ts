@@ -31,11 +31,18 @@ export class CallSlots {
   readonly #max: number;
   readonly #common: CallLimiter;
   #ranges: TokenRanges | undefined;
-  /** By shard, and one more for calls without a shard. */
-  #shares: readonly Share[] = [];
+  /** The shards' numbers, in token order. */
+  #numbers: readonly number[] = [];
+  /** One for calls without a shard, and then by shard. */
+  readonly #shares: Share[] = [];
+  #reserve = 0;
+  #size = 0;
   /** The slots of the reserve that are not in use. */
   #free = 0;
-  /** The shares that hold no slot. Invariant: they are no more than the free slots. */
+  /**
+   * The shares that hold no slot. Invariant: they are no more than the free slots,
+   * except for a while after a split.
+   */
   #unused = 0;
 
   constructor(maxRunning: number, maxWaiting: number) {
@@ -43,17 +50,22 @@ export class CallSlots {
     this.#common = new CallLimiter(maxRunning, maxWaiting);
   }
 
-  /** Only the first map counts, since a cluster's shards never change. */
+  /** The first map with several shards fixes the reserve, and later ones divide it anew. */
   learn(map: GetClusterMapResponse): void {
-    if (this.#ranges !== undefined || map.shards.length < 2) return;
+    if (map.shards.length < Math.max(2, this.#numbers.length + 1)) return;
     const length = map.shards.length + 1;
-    const each = Math.floor((RESERVED_SHARE * this.#max) / length);
+    const each = Math.floor((this.#reserve || RESERVED_SHARE * this.#max) / length);
     if (each === 0) return;
     this.#ranges = shardRangesOf(map);
-    this.#shares = Array.from({ length }, () => this.#createShare(each));
-    this.#free = each * length;
-    this.#unused = length;
-    this.#common.shrink(this.#free);
+    this.#numbers = map.shards.map(({ shard }) => shard);
+    this.#size = each;
+    for (const share of this.#shares) share.limit = each;
+    this.#unused += length - this.#shares.length;
+    while (this.#shares.length < length) this.#shares.push(this.#createShare());
+    if (this.#reserve > 0) return;
+    this.#reserve = each * length;
+    this.#free = this.#reserve;
+    this.#common.shrink(this.#reserve);
   }
 
   tryAcquire(key: Uint8Array | undefined): Slot | undefined {
@@ -76,18 +88,20 @@ export class CallSlots {
   }
 
   #shareOf(key: Uint8Array | undefined): Share | undefined {
-    return this.#shares.at((key && this.#ranges?.rangeOf(key)) ?? -1);
+    const position = key && this.#ranges?.rangeOf(key);
+    return this.#shares[position === undefined ? 0 : 1 + (this.#numbers[position] ?? position)];
   }
 
-  #createShare(size: number): Share {
+  #createShare(): Share {
     const release = (isAnswered: boolean): void => {
-      share.limit = isAnswered ? 2 * size : size;
+      share.limit = isAnswered ? 2 * this.#size : this.#size;
       share.held -= 1;
       if (share.held === 0) this.#unused += 1;
       this.#free += 1;
       this.#grant();
     };
-    const share: Share = { line: new CallLimiter(0, Infinity), held: 0, limit: size, release };
+    const line = new CallLimiter(0, Infinity);
+    const share: Share = { line, held: 0, limit: this.#size, release };
     return share;
   }
 

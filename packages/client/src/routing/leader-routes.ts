@@ -201,7 +201,8 @@ export class LeaderRoutes {
 
 /**
  * Knows which node leads the shard of a key, from the cluster map and from later hints. Any node
- * takes any call, so knowledge that is out of date only costs a detour.
+ * takes any call, so knowledge that is out of date only costs a detour. Shards are named here
+ * by their position in token order, as in hints.
  */
 export class Topology {
   #epoch = -1;
@@ -221,6 +222,7 @@ export class Topology {
   /** Adopts a map unless a later one is known. @throws RangeError, SyntaxError if it is invalid */
   learn(map: GetClusterMapResponse): void {
     if (map.epoch < this.#epoch) return;
+    const former = this.#ranges;
     const ranges = shardRangesOf(map);
     const nodes = map.nodes.flatMap(({ number, grpcAddr }) => {
       const endpoint = reachable(grpcAddr);
@@ -233,8 +235,9 @@ export class Topology {
       replicas.flatMap(({ nodeNumber }) => this.#nodes.get(nodeNumber)?.address ?? []),
     );
     // If the answering node does not know a leader, the one known here stays.
-    this.#leaders = map.shards.map(({ leader }, shard) => {
-      const before = this.#leaders[shard] ?? 0;
+    const known = ranges.starts.map((start) => this.#leaders[former.rangeOfToken(start)] ?? 0);
+    this.#leaders = map.shards.map(({ leader }, position) => {
+      const before = known[position] ?? 0;
       return leader === 0 && this.#nodes.has(before) ? before : leader;
     });
   }
@@ -275,6 +278,7 @@ export class Topology {
   }
 }
 
+/** The ranges by position, which after a split is not the shard's number. */
 export function shardRangesOf({
   shards,
 }: {

@@ -14,12 +14,11 @@
  * part, so a position and the next key are enough to resume.
  */
 import { type Change, ChangeKind, type KeyValue, type ShardRevision } from "@titan/proto";
-import { hashTagOfRange, type TokenRanges } from "@titan/ring";
 import { NO_BYTES, toLatin1 } from "../keys.js";
 import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
-import { shardRangesOf } from "../routing/leader-routes.js";
 import type { Shared } from "../view.js";
 import type { HistoryPlaces } from "./history-places.js";
+import { WatchedShards } from "./watched-shards.js";
 import { isTransient, type WatchBounds, type WatchSpec } from "./watcher.js";
 
 /** The shortest progress interval that servers grant, for streams that wait for a position. */
@@ -51,18 +50,17 @@ export async function* initialChanges(
   watched: WatchSpec,
   places: HistoryPlaces,
   bounds: WatchBounds,
-  onShards?: (shards: TokenRanges) => void,
+  shards: WatchedShards = new WatchedShards(watched),
 ): AsyncGenerator<InitialStep, void> {
   const { watcher } = shared;
   const request = { ...watched, progressIntervalMs: CATCH_UP_PROGRESS_MS };
   if (places.nextKey === undefined) places.reach(await watcher.now(request, places, bounds));
-  const shards = await retrying(shared, bounds, () => shardRanges(shared, bounds));
-  onShards?.(shards);
+  await readMap(shared, bounds, shards);
   let next: Uint8Array | undefined = places.nextKey ?? request.range?.start ?? NO_BYTES;
   while (next !== undefined) {
     const start: Uint8Array = next;
     const part = await retrying(shared, bounds, () => scanPart(shared, request, start, bounds));
-    const afterScan = ofOwnShards(await watcher.now(request, places, bounds), request, shards);
+    const afterScan = await ownRevisions(shared, request, places, bounds, shards);
     if (!places.includes(afterScan)) {
       for await (const { changes, progress } of watcher.groups(request, places, bounds)) {
         yield { type: "history", changes: part.merge(changes), all: changes, progress };
@@ -71,25 +69,23 @@ export async function* initialChanges(
     }
     const changes = part
       .sorted()
-      .map((entry) => ({ kind: ChangeKind.PUT, entry, shard: shards.rangeOf(entry.key) }));
+      .map((entry) => ({ kind: ChangeKind.PUT, entry, shard: shards.shardOf(entry.key) }));
     yield { type: "entries", changes, end: part.end };
     next = part.end;
   }
 }
 
-/** Leaves out the shards that have none of the watched keys, since they may fail at any time. */
-export function ofOwnShards(
-  revisions: readonly ShardRevision[],
-  { range }: WatchSpec,
-  shards: TokenRanges | undefined,
-): readonly ShardRevision[] {
-  if (range === undefined || shards === undefined) return revisions;
-  const { start, end } = range;
-  const isOneKey = start.length > 0 && toLatin1(end) === `${toLatin1(start)}\0`;
-  const key = isOneKey ? start : hashTagOfRange(range);
-  return key === undefined
-    ? revisions
-    : revisions.filter(({ shard }) => shard === shards.rangeOf(key));
+/** The current revisions of the shards that hold watched keys. It keeps `shards` up to date. */
+export async function ownRevisions(
+  shared: Shared,
+  request: WatchSpec,
+  places: HistoryPlaces,
+  bounds: WatchBounds,
+  shards: WatchedShards,
+): Promise<readonly ShardRevision[]> {
+  const now = await shared.watcher.now(request, places, bounds);
+  if (shards.isOutdated(now)) await readMap(shared, bounds, shards);
+  return shards.own(now);
 }
 
 async function scanPart(
@@ -117,8 +113,10 @@ async function scanPart(
 }
 
 /** Events name their shard, which the entries of a scan do not. */
-async function shardRanges({ caller }: Shared, { signal }: WatchBounds): Promise<TokenRanges> {
-  return shardRangesOf((await caller.call("getClusterMap", WITHOUT_WAITING, { signal })).answer);
+async function readMap(shared: Shared, bounds: WatchBounds, shards: WatchedShards): Promise<void> {
+  const { signal } = bounds;
+  const read = () => shared.caller.call("getClusterMap", WITHOUT_WAITING, { signal });
+  shards.learn((await retrying(shared, bounds, read)).answer);
 }
 
 /** Repeats a read for as long as the watch would try to reconnect. */

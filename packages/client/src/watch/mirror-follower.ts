@@ -9,12 +9,12 @@
 
 import { onAbort } from "@titan/platform";
 import type { Change, ShardRevision } from "@titan/proto";
-import type { TokenRanges } from "@titan/ring";
 import { isClientError } from "../errors.js";
 import type { Shared } from "../view.js";
 import { HistoryPlaces } from "./history-places.js";
-import { CATCH_UP_PROGRESS_MS, initialChanges, ofOwnShards } from "./initial-changes.js";
+import { CATCH_UP_PROGRESS_MS, initialChanges, ownRevisions } from "./initial-changes.js";
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";
+import { WatchedShards } from "./watched-shards.js";
 import type { WatchBounds, WatchSpec } from "./watcher.js";
 
 export interface MirrorFollowerDeps<V> extends Shared {
@@ -39,13 +39,14 @@ export class MirrorFollower<V> {
   #applied = new HistoryPlaces([], "");
   /** What the running check waits for. */
   #target: readonly ShardRevision[] | undefined;
-  #shards: TokenRanges | undefined;
+  readonly #shards: WatchedShards;
   #stream = new AbortController();
   #mostLoaded = 0;
   readonly #waiters = new Set<() => void>();
 
   constructor(deps: MirrorFollowerDeps<V>) {
     this.#deps = deps;
+    this.#shards = new WatchedShards(deps.request);
   }
 
   get isCurrent(): boolean {
@@ -93,9 +94,7 @@ export class MirrorFollower<V> {
   ): AsyncGenerator<readonly Change[], void> {
     const { request, bounds, onLoading } = this.#deps;
     let loaded = 0;
-    const parts = initialChanges(this.#deps, request, places, { ...bounds, signal }, (shards) => {
-      this.#shards = shards;
-    });
+    const parts = initialChanges(this.#deps, request, places, { ...bounds, signal }, this.#shards);
     for await (const { changes } of parts) {
       loaded += changes.length;
       if (loaded > this.#mostLoaded) onLoading();
@@ -149,7 +148,7 @@ export class MirrorFollower<V> {
   }
 
   async #check(signal: AbortSignal): Promise<void> {
-    const { watcher, caller, request } = this.#deps;
+    const { caller, request } = this.#deps;
     while (!signal.aborted) {
       const cancel = caller.context.clock.schedule(CHECK_INTERVAL_MS, () => this.#requestCheck());
       await this.#until(() => this.#requested > this.#passed, signal);
@@ -157,8 +156,8 @@ export class MirrorFollower<V> {
       if (signal.aborted) return;
       const check = this.#requested;
       const probe = { ...request, keysOnly: true };
-      const now = await watcher.now(probe, this.#applied, this.#boundsWith(signal));
-      const target = ofOwnShards(now, request, this.#shards);
+      const bounds = this.#boundsWith(signal);
+      const target = await ownRevisions(this.#deps, probe, this.#applied, bounds, this.#shards);
       if (!this.#applied.includes(target)) await this.#catchUp(target, signal);
       if (!signal.aborted) this.#pass(check);
     }

@@ -2,6 +2,7 @@
 
 import { equalJitterMs } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { Reservation } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
@@ -11,6 +12,7 @@ import type { ShardHistory, ShardRange } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
+import { lastSplitOf } from "./lineage.js";
 
 /** What a call takes beside its wait. */
 const CALL_MS = 2_000;
@@ -34,9 +36,22 @@ export class HistoryReader {
   readonly #deps: RoutingDeps;
   readonly #probes = new Map<number, Probe>();
   readonly #silentSinceMs = new Map<number, number>();
+  readonly #splitListeners = new Set<() => void>();
+  #shardCount = 0;
 
   constructor(deps: RoutingDeps) {
     this.#deps = deps;
+  }
+
+  /** It has every child of the shards whose answers have been returned. */
+  get map(): ClusterMap {
+    return this.#deps.view.map;
+  }
+
+  /** Calls `listener` when there may be new shards. @returns a function that ends the calls */
+  onSplit(listener: () => void): () => void {
+    this.#splitListeners.add(listener);
+    return () => this.#splitListeners.delete(listener);
   }
 
   /** Since when a shard has left the question for its revision unanswered, if it has. */
@@ -45,7 +60,8 @@ export class HistoryReader {
   }
 
   /**
-   * A revision that includes whatever was acknowledged in `range` before the call.
+   * A revision that includes whatever was acknowledged in `range` before the call, and every
+   * split that the map shows.
    * @returns undefined when `signal` has fired
    */
   async now(shard: number, range: ShardRange, signal: AbortSignal): Promise<number | undefined> {
@@ -55,7 +71,7 @@ export class HistoryReader {
       const mayLag = featureLevelOf(this.#deps.view.map) < FEATURE_LEVELS.corrections;
       const awaited = { shard, range: mayLag ? range : { ...range, ...NO_KEYS } };
       const revision = shared === "locked" ? await this.#askNow(awaited, signal) : shared;
-      if (typeof revision === "number") return revision;
+      if (typeof revision === "number" && revision >= lastSplitOf(this.map, shard)) return revision;
       await this.#pause(round, signal);
     }
     return undefined;
@@ -80,7 +96,10 @@ export class HistoryReader {
         await this.#pause(round, signal);
         continue;
       }
-      const answer = await this.#ask({ shard, from, waitMs }, limits);
+      // A split is no change, so a wait would not end at it, and its child waits for this answer.
+      const isBeforeSplit = from < lastSplitOf(this.map, shard);
+      const call = { shard, from, waitMs: isBeforeSplit ? 0 : waitMs };
+      const answer = await this.#ask(call, limits, isBeforeSplit ? from + 1 : from);
       if (answer !== undefined) return answer;
       memory?.resize(0);
       await this.#pause(round, signal);
@@ -121,8 +140,16 @@ export class HistoryReader {
     }
   }
 
-  /** Asks one replica after the other, each once. @returns undefined when none has answered */
-  async #ask(call: ChangesCall, limits: RequestScope): Promise<ShardHistory | undefined> {
+  /**
+   * Asks one replica after the other, each once.
+   * @param atLeast the progress below which a replica lags, and has no news
+   * @returns undefined when none has answered
+   */
+  async #ask(
+    call: ChangesCall,
+    limits: RequestScope,
+    atLeast = 0,
+  ): Promise<ShardHistory | undefined> {
     const { routes, access } = this.#deps;
     const tried: Tried = { nodes: new Set(), hint: undefined };
     let compacted: Compacted | undefined;
@@ -135,15 +162,28 @@ export class HistoryReader {
         if (answer.type === "compacted") {
           // Another replica may remember more than one that was just started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
-        } else if (call.from === "now" || answer.progress >= call.from) {
-          return answer;
+        } else if (answer.progress >= atLeast) {
+          const { generation = 0 } = answer;
+          if (generation >= this.map.shards.length) await this.#fetchMap(node, limits);
+          this.#noteSplits();
+          if (generation < this.map.shards.length) return answer;
         }
-        // Otherwise the replica lags behind what was told already, and has no news.
       } catch (error) {
         if (limits.signal?.aborted === true) return undefined;
         if (!(error instanceof KvError) || isLockTimeout(error)) throw error;
       }
     }
+  }
+
+  async #fetchMap(node: number, { signal }: RequestScope): Promise<void> {
+    await this.#deps.view.fetchMap?.(node, { timeoutMs: CALL_MS, ...(signal && { signal }) });
+  }
+
+  #noteSplits(): void {
+    const { length } = this.map.shards;
+    if (length === this.#shardCount) return;
+    this.#shardCount = length;
+    for (const listener of this.#splitListeners) listener();
   }
 
   #pause(round: number, signal: AbortSignal): Promise<void> {

@@ -14,7 +14,7 @@ import {
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
 
-interface ShardFollowerDeps {
+export interface ShardFollowerDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
   readonly range: ShardRange;
@@ -22,8 +22,6 @@ interface ShardFollowerDeps {
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
   readonly memory?: Reservation | undefined;
-  /** The shard holds none of the watch's keys, and is followed only to keep its position current. */
-  readonly isBystander: boolean;
   /** Called when there is something to take, or the follower has begun. */
   readonly onNews: (follower: ShardFollower) => void;
 }
@@ -35,6 +33,12 @@ const LAG_WAIT_MS = 20;
 
 export class ShardFollower implements FeedMember {
   readonly shard: number;
+  /** Whether the watch's position has no revision for the shard. */
+  readonly beginsNow: boolean;
+  /** The revision after which it begins; undefined until "now" is known. */
+  start: number | undefined;
+  /** Up to this revision the shard has held some of the watch's keys. */
+  ownUntil = Infinity;
   readonly #deps: ShardFollowerDeps;
   /** The revision up to which all is read and taken; undefined until "now" is known. */
   #at: number | undefined;
@@ -49,13 +53,16 @@ export class ShardFollower implements FeedMember {
   /** @param from undefined means from now on */
   constructor(shard: number, from: number | undefined, deps: ShardFollowerDeps) {
     this.shard = shard;
+    this.beginsNow = from === undefined;
+    this.start = from;
     this.#at = from;
     this.#deps = deps;
     this.#memory = deps.memory?.part();
   }
 
+  /** The shard has no more changes for the watch, and is followed only to keep its position current. */
   get isBystander(): boolean {
-    return this.#deps.isBystander;
+    return this.ownUntil <= (this.progress ?? Number.MAX_SAFE_INTEGER);
   }
 
   /** Whether every change after `progress` will be reported, or else reported as gone. */
@@ -92,6 +99,7 @@ export class ShardFollower implements FeedMember {
     const { reader } = this.#deps;
     const now = await reader.now(this.shard, this.#deps.range, signal);
     if (now === undefined) return;
+    this.start ??= now;
     if (this.isBystander) this.#at = now;
     this.#at ??= now;
     if (this.#at > now) {

@@ -1,7 +1,8 @@
 /**
  * Reports the changes of a range of keys over all shards. Each shard is followed at whichever
  * replica answers, and each answer begins where the last one ended, so nothing is missed or comes
- * twice, whoever leads. If a slow reader needs history that is gone, it is told so.
+ * twice, whoever leads. If a slow reader needs history that is gone, it is told so. A shard that is
+ * split off is followed from its split (`lineage.ts`).
  */
 
 import { isWithin, type KeyBounds } from "@titan/kv-common";
@@ -13,12 +14,16 @@ import { toKeySpan } from "../scan-range.js";
 import type { ShardTable } from "../shard-table.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import { type HistoryReader, NO_KEYS } from "./history-reader.js";
+import { childStart, lastSplitOf, ownershipOf } from "./lineage.js";
 import type { Polled } from "./polled.js";
-import { ShardFollower } from "./shard-follower.js";
+import { ShardFollower, type ShardFollowerDeps } from "./shard-follower.js";
 
 export interface WatchRequest extends KeyBounds {
   readonly keyspace: number;
-  /** Changes after these revisions, by shard; a shard not named starts now. */
+  /**
+   * Changes after these revisions, by shard. A shard that is not named starts at its split from one
+   * that is, and otherwise now.
+   */
   readonly from: ReadonlyMap<number, number>;
   /** The longest time between two progress events; 0 means the default. */
   readonly progressIntervalMs: number;
@@ -28,7 +33,7 @@ export interface WatchRequest extends KeyBounds {
   readonly memory?: Reservation | undefined;
 }
 
-/** Events are in order within each shard. */
+/** Events are in order within each shard, and for each key. */
 export type WatchEvent =
   /** Everything of that shard up to `progress` has been reported with this event. */
   | {
@@ -56,6 +61,14 @@ const MIN_PROGRESS_MS = 100;
 const MAX_BEGIN_MS = 2_000;
 /** A watch does not wait for a shard without any of its keys once that is silent for this long. */
 const BYSTANDER_MS = 1_000;
+/** Progress without changes wakes nobody, so a child looks at its parent's at these intervals. */
+const PARENT_CHECK_MS = { min: 5, max: 500 } as const;
+
+/** A child that is not read until its parent has been delivered up to their split. */
+interface Waiting {
+  readonly parent: ShardFollower;
+  readonly splitAt: number;
+}
 
 export class ShardWatch implements Watch {
   onNews: () => void = () => undefined;
@@ -63,7 +76,16 @@ export class ShardWatch implements Watch {
   readonly #deps: WatchDeps;
   readonly #intervalMs: number;
   readonly #subscription: FeedSubscription;
-  readonly #followers: readonly ShardFollower[];
+  readonly #request: WatchRequest;
+  readonly #table: ShardTable;
+  readonly #each: ShardFollowerDeps;
+  /** By shard. */
+  readonly #followers: ShardFollower[] = [];
+  /** By shard, a revision from before the watch began there. */
+  readonly #floors: number[] = [];
+  /** Parents come before their children. */
+  readonly #waiting = new Map<ShardFollower, Waiting>();
+  #parentCheckMs: number = PARENT_CHECK_MS.min;
   /** The followers that have something to take, the earliest first. */
   readonly #ready: ShardFollower[] = [];
   #failure: { readonly error: unknown } | undefined;
@@ -72,16 +94,18 @@ export class ShardWatch implements Watch {
   /** Undefined until the first progress, which says that the watch has begun. */
   #progressAtMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
+  #forgetSplits: (() => void) | undefined;
 
   /** @throws KvError `FIELD_INVALID` */
   constructor(deps: WatchDeps, request: WatchRequest, table: ShardTable) {
     const span = toKeySpan(request);
-    const { from, keyspace, keysOnly = false, progressIntervalMs: asked } = request;
+    const { keyspace, keysOnly = false, progressIntervalMs: asked } = request;
     this.#deps = deps;
+    this.#request = request;
+    this.#table = table;
     this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(MIN_PROGRESS_MS, asked);
     const range = { keyspace, ...(span ?? NO_KEYS), afterFrom: false, reverse: false };
-    const own = new Set(table.shardsOf(request));
-    const each = {
+    this.#each = {
       reader: deps.reader,
       feeds: deps.feeds,
       range,
@@ -95,17 +119,14 @@ export class ShardWatch implements Watch {
         this.onNews();
       },
     };
-    this.#followers = Array.from(
-      { length: table.count },
-      (_, shard) =>
-        new ShardFollower(shard, from.get(shard), { ...each, isBystander: !own.has(shard) }),
-    );
     this.#subscription = { span: span && spanOf(range), members: this.#followers };
   }
 
   poll(): WatchEvent | undefined {
     const nowMs = this.#deps.clock.monotonicMs();
     const startedMs = this.#startedMs ?? this.#start(nowMs);
+    if (this.#followers.length < this.#table.count) this.#addFollowers();
+    if (this.#waiting.size > 0) this.#startChildren(nowMs);
     if (this.#failure !== undefined) throw this.#failure.error;
     const oldest = this.#compacted();
     if (oldest !== undefined) {
@@ -121,7 +142,8 @@ export class ShardWatch implements Watch {
     }
     const event = dueMs === undefined ? undefined : this.#next();
     if (event === undefined && this.#cancelTimer === undefined) {
-      this.#arm((dueMs ?? nextBeginMs(nowMs, startedMs)) - nowMs);
+      const delayMs = (dueMs ?? nextBeginMs(nowMs, startedMs)) - nowMs;
+      this.#arm(this.#waiting.size > 0 ? Math.min(delayMs, this.#nextParentCheckMs()) : delayMs);
     }
     return event;
   }
@@ -131,6 +153,7 @@ export class ShardWatch implements Watch {
     this.#end.abort();
     this.#disarm();
     if (this.#startedMs === undefined) return;
+    this.#forgetSplits?.();
     this.#deps.feeds.unsubscribe(this.#subscription);
     for (const follower of this.#followers) follower.stop();
   }
@@ -138,26 +161,78 @@ export class ShardWatch implements Watch {
   #start(nowMs: number): number {
     this.#startedMs = nowMs;
     this.#deps.feeds.subscribe(this.#subscription);
-    const fail = (error: unknown): void => {
-      this.#failure ??= { error };
-      this.onNews();
-    };
-    for (const follower of this.#followers) follower.run(this.#end.signal).catch(fail);
+    this.#forgetSplits = this.#deps.reader.onSplit(() => {
+      if (this.#followers.length < this.#table.count) this.onNews();
+    });
     return nowMs;
   }
 
+  /** Follows the shards that are new to this watch. */
+  #addFollowers(): void {
+    const { map } = this.#deps.reader;
+    const ownership = ownershipOf(map, this.#table.shardsOf(this.#request));
+    for (const one of this.#followers) one.ownUntil = ownership.get(one.shard) ?? 0;
+    for (const { shard, origin } of map.shards.slice(this.#followers.length)) {
+      const named = this.#request.from.get(shard);
+      const ownUntil = ownership.get(shard) ?? 0;
+      const parent = origin && ownUntil > 0 ? this.#followers[origin.parent] : undefined;
+      const splitAt = origin?.revision ?? 0;
+      const from = parent === undefined ? named : childStart(named, parent, splitAt);
+      const follower = new ShardFollower(shard, from, this.#each);
+      follower.ownUntil = ownUntil;
+      this.#followers.push(follower);
+      this.#floors.push(lastSplitOf(map, shard));
+      if (parent?.start !== undefined && from === splitAt) {
+        this.#waiting.set(follower, { parent, splitAt });
+      } else this.#run(follower);
+    }
+    this.#parentCheckMs = PARENT_CHECK_MS.min;
+    this.#disarm();
+  }
+
+  #startChildren(nowMs: number): void {
+    for (const [child, { parent, splitAt }] of this.#waiting) {
+      if (this.#waiting.has(parent) || (parent.progress ?? 0) < splitAt) continue;
+      this.#waiting.delete(child);
+      this.#run(child);
+      this.#parentCheckMs = PARENT_CHECK_MS.min;
+      // A position that names the child does not need the parent's history any more.
+      if (this.#progressAtMs !== undefined) this.#progressAtMs = nowMs;
+    }
+  }
+
+  #nextParentCheckMs(): number {
+    const delayMs = this.#parentCheckMs;
+    this.#parentCheckMs = Math.min(PARENT_CHECK_MS.max, 2 * delayMs);
+    return delayMs;
+  }
+
+  #run(follower: ShardFollower): void {
+    follower.run(this.#end.signal).catch((error: unknown) => {
+      this.#failure ??= { error };
+      this.onNews();
+    });
+  }
+
+  #running(): readonly ShardFollower[] {
+    return this.#followers.filter((follower) => !this.#waiting.has(follower));
+  }
+
   #begins(nowMs: number, startedMs: number): boolean {
-    return this.#followers.every(({ shard, hasBegun, isBystander, progress }) => {
-      if (hasBegun) return true;
+    return this.#followers.every((follower) => {
+      const { shard, hasBegun, isBystander, progress } = follower;
+      if (hasBegun || this.#waiting.has(follower)) return true;
       if (!isBystander) return nowMs - startedMs >= MAX_BEGIN_MS && progress !== undefined;
       const silentSinceMs = this.#deps.reader.silentSinceMs(shard) ?? startedMs;
       return nowMs - Math.min(startedMs, silentSinceMs) >= BYSTANDER_MS;
     });
   }
 
-  /** A silent bystander is at 0, so that a watch of other keys from there misses nothing. */
+  /** A silent bystander is at its floor, so that a watch of other keys from there misses nothing. */
   #progress(): ReadonlyMap<number, number> {
-    return new Map(this.#followers.map(({ shard, progress = 0 }) => [shard, progress]));
+    return new Map(
+      this.#running().map(({ shard, progress }) => [shard, progress ?? this.#floors[shard] ?? 0]),
+    );
   }
 
   #compacted(): ReadonlyMap<number, number> | undefined {

@@ -5,6 +5,9 @@
  * nothing prepared. A transaction in that cut was decided before the second round began, so all its
  * parts are applied. The gate only lets this happen under load: safety depends on no timeout.
  *
+ * A cut is of one layout. Gates carry its generations, and sealing a shard for a split counts as a
+ * commit, so no cut has a shard that has given keys to one outside the cut.
+ *
  * Gates and the record of a cut are log entries. On full disks the shards are only read instead,
  * which succeeds because they then accept few transactions.
  */
@@ -12,6 +15,7 @@
 import { randomHex } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { RoutingDeps } from "../../routing/attempts.js";
 import { ShardRequests } from "../../routing/shard-requests.js";
@@ -24,6 +28,11 @@ type PinAll = (cut: Cut, limits: RequestScope) => Promise<void>;
 
 /** Reads a shard's state linearizably. */
 type Probe = (shard: number, limits: RequestScope) => Promise<ShardPin>;
+
+interface Gates {
+  readonly id: Uint8Array;
+  readonly layout: ShardLayout;
+}
 
 /** Stores the cuts of recent backups, so that any node can replace a lost pin. */
 const REGISTER_SHARD = 0;
@@ -52,31 +61,40 @@ export class BackupCuts {
   }
 
   /** Writes nothing. @returns undefined if transactions are in progress */
-  async observe(probe: Probe, limits: RequestScope): Promise<Cut | undefined> {
+  async observe(layout: ShardLayout, probe: Probe, limits: RequestScope): Promise<Cut | undefined> {
     const deadline = new Deadline(this.#deps.clock, limits);
     const round = () =>
-      Promise.all(this.#deps.view.map.shards.map(({ shard }) => probe(shard, deadline.limits())));
+      Promise.all(shardsOf(layout).map((shard) => probe(shard, deadline.limits())));
     const cut = (await round()).map(({ lastCommit = 0 }) => lastCommit);
     const isQuiet = (one: ShardPin) =>
       one.hasPrepared === false && one.lastCommit === cut[one.shard];
     return (await round()).every(isQuiet) ? cut : undefined;
   }
 
-  /** @returns the recorded cut, which is another one if a retry of this call was faster */
-  async take(backupId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
+  /**
+   * @returns the recorded cut, which is another one if a retry of this call was faster
+   * @throws KvError as {@link shardsChanged} if the layout is outdated
+   */
+  async take(
+    backupId: string,
+    layout: ShardLayout,
+    pinAll: PinAll,
+    limits: RequestScope,
+  ): Promise<Cut> {
     const deadline = new Deadline(this.#deps.clock, limits);
     // A retry of this call must not open its gates.
-    const gateId = randomHex(this.#deps.random, 32);
+    const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), layout };
     let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#deps.view.electionMs ?? 0));
     for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
-      await Promise.all(this.#setGates(gateId, 0, deadline.limits()));
+      await Promise.all(this.#setGates(gates, 0, deadline.limits()));
       const recorded = await this.#record(backupId, [], deadline.limits());
       if (recorded.length > 0) return recorded;
       try {
-        const cut = await this.#pinBehindGates(gateId, pinAll, deadline.limits(holdMs));
+        const cut = await this.#pinBehindGates(gates, pinAll, deadline.limits(holdMs));
         return await this.#record(backupId, cut, deadline.limits());
       } catch (error) {
+        if (this.#deps.view.map.shards.length > layout.count) throw shardsChanged();
         if (!isTemporary(error)) throw error;
         // The transactions that have waited get their turn.
         if (attempt === MAX_ATTEMPTS || !(await deadline.pause(holdMs / 2))) {
@@ -87,22 +105,22 @@ export class BackupCuts {
     }
   }
 
-  async #pinBehindGates(gateId: string, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
+  async #pinBehindGates(gates: Gates, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
     const hold = new Deadline(this.#deps.clock, limits);
     try {
-      const cut = await this.#drain(gateId, hold);
+      const cut = await this.#drain(gates, hold);
       await pinAll(cut, hold.limits());
       return cut;
     } finally {
-      await Promise.allSettled(this.#setGates(gateId, 0, hold.limits()));
+      await Promise.allSettled(this.#setGates(gates, 0, hold.limits()));
     }
   }
 
-  async #drain(gateId: string, hold: Deadline): Promise<Cut> {
+  async #drain(gates: Gates, hold: Deadline): Promise<Cut> {
     let cut: Cut = [];
     for (let round = 0; ; round += 1) {
       const holdMs = Math.max(1, Math.ceil(hold.leftMs));
-      const shards = await Promise.all(this.#setGates(gateId, holdMs, hold.limits()));
+      const shards = await Promise.all(this.#setGates(gates, holdMs, hold.limits()));
       const busy = shards.find((one) => one.prepared > 0 || one.lastCommit !== cut[one.shard]);
       if (busy === undefined) return cut;
       cut = shards.map(({ lastCommit }) => lastCommit);
@@ -113,14 +131,12 @@ export class BackupCuts {
   }
 
   /** A `holdMs` of 0 opens the gates, unless another backup holds them. */
-  #setGates(gateId: string, holdMs: number, limits: RequestScope) {
-    const body = {
-      type: "gate",
-      id: Buffer.from(gateId, "hex"),
-      closeMs: Math.min(holdMs, MAX_CLOSE_MS),
-    } as const;
-    const { shards } = this.#deps.view.map;
-    return shards.map(({ shard }) => this.#requests.write(shard, body, undefined, limits));
+  #setGates({ id, layout }: Gates, holdMs: number, limits: RequestScope) {
+    const body = { type: "gate", id, closeMs: Math.min(holdMs, MAX_CLOSE_MS) } as const;
+    return shardsOf(layout).map((shard) => {
+      const generation = holdMs === 0 ? undefined : layout.generationOf(shard);
+      return this.#requests.write(shard, body, undefined, limits, generation);
+    });
   }
 
   async #record(backupId: string, commits: Cut, limits: RequestScope): Promise<Cut> {
@@ -137,8 +153,21 @@ export function cutLost(): KvError {
   });
 }
 
-export function isCutLost(error: KvError): boolean {
-  return error.metadata["snapshot"] === "lost";
+export function shardsChanged(): KvError {
+  return new KvError({
+    code: "CLUSTER_STATE",
+    message: "a shard has split since the backup began: start a new backup",
+    metadata: { snapshot: "lost" },
+  });
+}
+
+/** By number. */
+export function shardsOf({ count }: ShardLayout): number[] {
+  return Array.from({ length: count }, (_, shard) => shard);
+}
+
+export function isCutLost(error: unknown): boolean {
+  return error instanceof KvError && error.metadata["snapshot"] === "lost";
 }
 
 function isTemporary(error: unknown): error is KvError {

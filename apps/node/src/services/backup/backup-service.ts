@@ -56,10 +56,15 @@ export function createBackupService(
     pinShards: read(0, async (request: PinShardsRequest, limits) => {
       const { pins, map, meta, router } = parts();
       const { timeoutMs } = limits;
+      const { shards, shardCount } = request;
+      if (shardCount === 0) throw invalidField("shard_count", "must be at least 1");
+      const last = shardCount === undefined ? [] : [shardCount - 1];
+      await router.awaitShards([...shards, ...last.map((shard) => ({ shard }))], limits);
       router.checkShards(
         "shards",
-        request.shards.map(({ shard }) => shard),
+        shards.map(({ shard }) => shard),
       );
+      router.checkShards("shard_count", last);
       // An outdated map may not show that the cluster has cross-shard transactions.
       if (!request.stale) await meta.refresh({ timeoutMs });
       const taken = await pins.pin(request, limits, () =>

@@ -11,13 +11,14 @@ import {
 } from "@titan/proto";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
-import { holdersOf } from "../../model/map/cluster-map.js";
+import { holdersOf, presentNodes } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { formatToken, layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { type Timers, waitFor } from "../../model/waiting.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
-import { type BackupCuts, type Cut, isCutLost } from "./backup-cuts.js";
+import { type BackupCuts, type Cut, isCutLost, shardsChanged, shardsOf } from "./backup-cuts.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
 /** Reads a page on the node that holds its pin. */
@@ -78,48 +79,31 @@ export class ClusterPins {
     limits: RequestScope,
     areDisksFull: () => Promise<boolean>,
   ): Promise<ShardPin[]> {
-    const shards = [...new Set(request.shards.map(({ shard }) => shard))];
-    if (request.stale) {
-      const pins = shards.map((shard) => this.#pinNewest(shard, request, limits.timeoutMs));
-      return (await Promise.all(pins)).filter((pin) => pin !== undefined);
+    const { view, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    for (;;) {
+      const layout = layoutOf(view.map);
+      const named = request.shards.map(({ shard }) => shard);
+      const shards = request.allShards === true ? shardsOf(layout) : [...new Set(named)];
+      try {
+        if (request.stale) return await this.#pinStale(shards, request, deadline);
+        return await this.#pinCut(shards, request, deadline, areDisksFull);
+      } catch (error) {
+        const hasSplit = view.map.shards.length > layout.count && isCutLost(error);
+        if (request.allShards !== true || !hasSplit) throw error;
+      }
     }
-    const deadline = new Deadline(this.#deps.clock, limits);
-    const pinAt = (cut: Cut): Promise<ShardPin[]> =>
-      Promise.all(
-        shards.map((shard) =>
-          this.#pinCurrent({ shard, lastCommit: cut[shard] }, request, deadline.leftMs),
-        ),
-      );
-    if (!this.#hasTransactions || shards.length < this.#deps.view.map.shards.length) {
-      return pinAt(await this.#findCut(request.backupId, limits));
-    }
-    const canProbe = featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.corrections;
-    if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
-      const probe = (shard: number, { timeoutMs }: RequestScope) =>
-        this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
-      const cut = await this.#deps.cuts.observe(probe, deadline.limits());
-      if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
-    }
-    return pinAt(await this.#takeCut(request, deadline.limits()));
   }
 
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
-    const { map, peers, nodeNumber } = this.#deps.view;
-    const limits = { timeoutMs: Math.min(timeoutMs / 2, RENEW_MS) };
-    const body = RenewPinsRequest.encode(request).finish();
-    const own = this.#deps.local.renew(request.backupId, request.fromShard);
-    const others = map.nodes.filter((node) => node.number !== nodeNumber && node.state !== "left");
-    const answers = await Promise.allSettled(
-      others.map(({ number }) => peers.call(number, "renewPins", body, limits)),
-    );
-    const theirs = answers.flatMap((answer) =>
-      answer.status === "fulfilled" ? RenewPinsResponse.decode(answer.value).pins : [],
-    );
-    const pins = [...own, ...theirs];
+    const pins = await this.#renewAll(request, timeoutMs / 2, () => true);
     if (pins.every(({ stale }) => stale === true)) return pins;
     // An attempt that failed may have left pins of another cut.
     const cut = await this.#findCut(request.backupId, { timeoutMs: timeoutMs / 2 });
-    return pins.filter(({ shard, lastCommit = 0 }) => lastCommit === (cut[shard] ?? 0));
+    return pins.filter(
+      ({ shard, lastCommit = 0, shardCount = cut.length }) =>
+        lastCommit === (cut[shard] ?? 0) && (cut.length === 0 || shardCount === cut.length),
+    );
   }
 
   async read(request: ReadPinRequest, timeoutMs: number): Promise<ReadPinResponse> {
@@ -136,6 +120,85 @@ export class ClusterPins {
     }
   }
 
+  async #renewAll(
+    request: RenewPinsRequest,
+    timeoutMs: number,
+    isAsked: (node: number) => boolean,
+  ): Promise<ShardPin[]> {
+    const { map, peers, nodeNumber } = this.#deps.view;
+    const limits = { timeoutMs: Math.min(timeoutMs, RENEW_MS) };
+    const body = RenewPinsRequest.encode(request).finish();
+    const own = this.#deps.local.renew(request.backupId, request.fromShard);
+    const others = presentNodes(map).filter(
+      ({ number }) => number !== nodeNumber && isAsked(number),
+    );
+    const answers = await Promise.allSettled(
+      others.map(({ number }) => peers.call(number, "renewPins", body, limits)),
+    );
+    const theirs = answers.flatMap((answer) =>
+      answer.status === "fulfilled" ? RenewPinsResponse.decode(answer.value).pins : [],
+    );
+    return [...own, ...theirs];
+  }
+
+  async #pinCut(
+    shards: readonly number[],
+    request: PinShardsRequest,
+    deadline: Deadline,
+    areDisksFull: () => Promise<boolean>,
+  ): Promise<ShardPin[]> {
+    const { map } = this.#deps.view;
+    const layout = layoutOf(map);
+    const pinAt = (cut: Cut): Promise<ShardPin[]> => {
+      const shardCount = cut.length || (request.shardCount ?? layout.count);
+      const wanted = request.allShards === true && cut.length > 0 ? [...cut.keys()] : shards;
+      if (wanted.some((shard) => shard >= shardCount)) throw shardsChanged();
+      return Promise.all(
+        wanted.map((shard) =>
+          this.#pinCurrent({ shard, lastCommit: cut[shard], shardCount }, request, deadline.leftMs),
+        ),
+      );
+    };
+    if (!this.#hasTransactions || shards.length < layout.count) {
+      return pinAt(await this.#findCut(request.backupId, deadline.limits()));
+    }
+    const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.corrections;
+    if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
+      const probe = (shard: number, { timeoutMs }: RequestScope) =>
+        this.#pinCurrent({ shard, probe: true }, request, timeoutMs);
+      const cut = await this.#deps.cuts.observe(layout, probe, deadline.limits());
+      if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
+    }
+    return pinAt(await this.#takeCut(layout, request, deadline.limits()));
+  }
+
+  async #pinStale(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
+    const count = request.shardCount ?? (await this.#staleCount(shards, request, deadline));
+    if (shards.some((shard) => shard >= count)) throw shardsChanged();
+    const layout = layoutAt(this.#deps.view.map, count);
+    const pins = shards.map((shard) => {
+      const isSplit = layout.generationOf(shard) > 0;
+      const endToken = isSplit ? formatToken(layout.rangeOf(shard).end) : undefined;
+      return this.#pinNewest({ shard, shardCount: count, endToken }, request, deadline.leftMs);
+    });
+    return (await Promise.all(pins)).filter((pin) => pin !== undefined);
+  }
+
+  /**
+   * How many shards a stale backup has whose client does not say. It asks for all that have no pin,
+   * so either other pins tell, or the last shard is among those that it asks for.
+   */
+  async #staleCount(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
+    const { map, peers } = this.#deps.view;
+    const { count, foundingCount } = layoutOf(map);
+    if (request.allShards === true || count === foundingCount) return count;
+    const all = { backupId: request.backupId, fromShard: 0 };
+    const [held] = await this.#renewAll(all, deadline.leftMs / 4, (node) =>
+      peers.isReachable(node),
+    );
+    return held?.shardCount ?? Math.max(foundingCount, ...shards.map((shard) => shard + 1));
+  }
+
   get #hasTransactions(): boolean {
     return featureLevelOf(this.#deps.view.map) >= FEATURE_LEVELS.transactions;
   }
@@ -146,7 +209,11 @@ export class ClusterPins {
   }
 
   /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
-  async #takeCut(request: PinShardsRequest, limits: RequestScope): Promise<Cut> {
+  async #takeCut(
+    layout: ShardLayout,
+    request: PinShardsRequest,
+    limits: RequestScope,
+  ): Promise<Cut> {
     const started: Promise<ShardPin>[] = [];
     const pinReplicas = async (wanted: ShardToPin, left: RequestScope): Promise<void> => {
       const pins = this.#holders(wanted.shard, 0)
@@ -161,10 +228,15 @@ export class ClusterPins {
       });
     };
     const pinAll = async (cut: Cut, left: RequestScope): Promise<void> => {
-      await Promise.all(cut.map((lastCommit, shard) => pinReplicas({ shard, lastCommit }, left)));
+      const wanted = cut.map((lastCommit, shard) => ({
+        shard,
+        lastCommit,
+        shardCount: cut.length,
+      }));
+      await Promise.all(wanted.map((one) => pinReplicas(one, left)));
     };
     try {
-      return await this.#deps.cuts.take(request.backupId, pinAll, limits);
+      return await this.#deps.cuts.take(request.backupId, layout, pinAll, limits);
     } finally {
       // A pin that arrived after the backup's release would stay until its lease ends.
       await Promise.allSettled(started);
@@ -187,18 +259,25 @@ export class ClusterPins {
     throw pinFailure(wanted.shard, errors);
   }
 
-  async #pinNewest(shard: number, request: PinShardsRequest, timeoutMs: number) {
+  async #pinNewest(wanted: ShardToPin, request: PinShardsRequest, timeoutMs: number) {
+    const { view } = this.#deps;
+    const { shard, shardCount = 0 } = wanted;
     const limits = { timeoutMs: timeoutMs / 2 };
     const asked = this.#holders(shard, request.avoidNode).map((node) =>
-      this.#pinAt(node, { shard }, request, limits).catch(
-        (error: unknown) => void goneOrThrow(error),
-      ),
+      this.#pinAt(node, wanted, request, limits).catch(async (error: unknown) => {
+        if (!isCutLost(error)) return void goneOrThrow(error);
+        // The replica has split. While no map says so, it cannot cover the shard and counts as gone.
+        await view.fetchMap?.(node, { timeoutMs: timeoutMs / 4 });
+        if (view.map.shards.length > shardCount) throw error;
+        return undefined;
+      }),
     );
     // A replica that was just being added must not pass for an empty shard.
-    const added = this.#deps.view.map.shards[shard]?.move?.add;
+    const { move, origin } = view.map.shards[shard] ?? {};
     const pins = (await Promise.all(asked))
       .filter((pin) => pin !== undefined)
-      .filter(({ node, revision }) => node !== added || revision > 0);
+      .filter(({ node, revision }) => node !== move?.add || revision > 0)
+      .filter(({ revision }) => revision >= (origin?.revision ?? 0));
     pins.sort((a, b) => b.revision - a.revision);
     return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }

@@ -2,8 +2,10 @@
 
 import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin, ShardToPin } from "@titan/proto";
+import { tokenOf } from "@titan/ring";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import { parseToken } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { noReplica } from "../../routing/shard-access.js";
@@ -13,7 +15,7 @@ import { decodeStoredRecord } from "../../shard/state/stored-record.js";
 import { PREPARED_PREFIX, readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
-import { cutLost } from "./backup-cuts.js";
+import { cutLost, shardsChanged } from "./backup-cuts.js";
 
 interface LocalPinsDeps {
   readonly self: number;
@@ -28,6 +30,8 @@ interface Pinned {
   readonly nowMs: number;
   /** The time of the last command, which decides what has expired. */
   readonly logMs: number;
+  /** Set if the replica is behind a split: keys from this token on belong to other pins. */
+  readonly endToken: bigint | undefined;
 }
 
 interface Lease {
@@ -46,6 +50,7 @@ const PAGE_SLICES = 64;
 /** Other work gets a turn after each slice. Every record is charged for its read as well. */
 const SLICE_BYTES = 512 * 1024;
 const READ_COST_BYTES = 1024;
+export const NOT_HELD = "the node no longer holds its snapshot";
 const NOTHING = new Uint8Array(0);
 const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
 
@@ -59,7 +64,7 @@ export class LocalPins {
 
   /**
    * @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running, or the replica
-   *   is past `lastCommit`
+   *   is past `lastCommit` or `shardCount`
    */
   async pin(
     id: string,
@@ -68,13 +73,14 @@ export class LocalPins {
     limits: RequestScope,
   ): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
-    const { shard } = wanted;
+    const { shard, shardCount } = wanted;
     if (wanted.probe === true) return this.#probe(shard, limits);
     const fits = (lastCommit = 0): boolean => stale || lastCommit === (wanted.lastCommit ?? 0);
     const held = (): ShardPin | undefined => {
-      const earlier = this.#pinsOf(id, shard).find(
-        ({ pin, view }) => view.isOpen && fits(pin.lastCommit),
-      );
+      // Nodes of earlier releases give no count.
+      const earlier = this.#pinsOf(id, shard)
+        .filter(({ pin }) => (pin.shardCount ?? shardCount) === (shardCount ?? pin.shardCount))
+        .find(({ pin, view }) => view.isOpen && fits(pin.lastCommit));
       if (earlier === undefined) return undefined;
       this.#extend(id);
       return earlier.pin;
@@ -83,7 +89,8 @@ export class LocalPins {
     if (spare !== undefined) return spare;
     const replica = this.#deps.replica(shard);
     if (replica === undefined) throw noReplica(shard);
-    const { view, nowMs } = await replica.pin(stale ? ANY_AGE : { type: "linearizable" }, limits);
+    const freshness: Freshness = stale ? ANY_AGE : { type: "linearizable" };
+    const { view, nowMs, layout } = await replica.pin(freshness, limits);
     try {
       const concurrent = held();
       if (concurrent !== undefined) {
@@ -93,13 +100,17 @@ export class LocalPins {
       const head = readShardHead(view);
       const lastCommit = lastCommitOf(view);
       if (!fits(lastCommit)) throw cutLost();
+      if (layout !== undefined && layout.generation >= (shardCount ?? 1)) throw shardsChanged();
       const pins = this.#extend(id);
       const pinnedAtMs = Math.floor(clock.wallMs());
       const revision = head.index + (head.revisionOffset ?? 0);
       const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
       if (lastCommit > 0) pin.lastCommit = lastCommit;
       if (stale) pin.stale = true;
-      pins.add({ pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });
+      if (shardCount !== undefined) pin.shardCount = shardCount;
+      const end = wanted.endToken === undefined ? undefined : parseToken(wanted.endToken);
+      const endToken = end === layout?.end ? undefined : end;
+      pins.add({ pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs, endToken });
       for (const oldest of this.#pinsOf(id, shard).slice(0, -MAX_PINS_PER_SHARD)) {
         oldest.view.release();
         pins.delete(oldest);
@@ -125,18 +136,20 @@ export class LocalPins {
 
   /** @throws what reading the store throws */
   async read(request: ReadPinRequest): Promise<ReadPinResponse> {
-    const { backupId, pin } = request;
-    const held = this.#pinsOf(backupId, pin?.shard).find(
-      (one) => one.pin.revision === pin?.revision && one.pin.pinnedAtMs === pin.pinnedAtMs,
-    );
-    if (held === undefined) return lostPin("the node no longer holds its snapshot");
-    this.#extend(backupId);
+    const held = this.#find(request);
+    if (held === undefined) return lostPin(NOT_HELD);
+    this.#extend(request.backupId);
     try {
       return await readPage(held, request, this.#deps.clock);
     } catch (error) {
       if (held.view.isOpen) throw error;
       return lostPin("the replica was closed or released its snapshot");
     }
+  }
+
+  /** Released clients do not send a pin's `shardCount` back. */
+  shardCountOf(request: ReadPinRequest): number | undefined {
+    return request.pin?.shardCount ?? this.#find(request)?.pin.shardCount;
   }
 
   releaseAll(): void {
@@ -154,6 +167,15 @@ export class LocalPins {
     } finally {
       view.release();
     }
+  }
+
+  #find({ backupId, pin }: ReadPinRequest): Pinned | undefined {
+    return this.#pinsOf(backupId, pin?.shard).findLast(
+      ({ pin: { revision, pinnedAtMs, shardCount } }) =>
+        revision === pin?.revision &&
+        pinnedAtMs === pin.pinnedAtMs &&
+        shardCount === (pin.shardCount ?? shardCount),
+    );
   }
 
   #pinsOf(id: string, shard: number | undefined): Pinned[] {
@@ -189,7 +211,7 @@ export function lostPin(why: string): ReadPinResponse {
 }
 
 async function readPage(
-  { view, nowMs, logMs }: Pinned,
+  { view, nowMs, logMs, endToken }: Pinned,
   { keyspaceId, prefix, after, sinceRevision }: ReadPinRequest,
   clock: Clock,
 ): Promise<ReadPinResponse> {
@@ -200,8 +222,9 @@ async function readPage(
   let sliceBytes = 0;
   for (const record of view.entriesSync(range)) {
     const { value: stored, revision, expiresAtMs } = decodeStoredRecord(record.value);
-    if (expiresAtMs === undefined || expiresAtMs > logMs) {
-      const key = fromStoreKey(record.key);
+    const key = fromStoreKey(record.key);
+    const isOwn = endToken === undefined || tokenOf(key) < endToken;
+    if (isOwn && (expiresAtMs === undefined || expiresAtMs > logMs)) {
       const value = revision > sinceRevision ? stored : NOTHING;
       bytes += key.length + value.length;
       const isFull = bytes > PAGE_BYTES || entries.length >= PAGE_KEYS || slices >= PAGE_SLICES;

@@ -3,13 +3,14 @@
 import type { KeyValue, ReadPinRequest, ReadPinResponse } from "@titan/proto";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { type ClusterMap, holdersOf, type MapKeyspace } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { withUnknownOutcome } from "../../routing/attempts.js";
 import type { Router } from "../../routing/router.js";
 import { behind, toShardRange } from "../../routing/scan-range.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import type { Cluster } from "../admin/cluster.js";
-import { PAGE_BYTES } from "./local-pins.js";
+import { type LocalPins, lostPin, NOT_HELD, PAGE_BYTES } from "./local-pins.js";
 
 const PAGE = { maxKeys: 1024, maxBytes: PAGE_BYTES, keysOnly: false };
 const CONCURRENT_WRITES = 256;
@@ -20,6 +21,7 @@ interface ReaderDeps {
   readonly view: Pick<ClusterView, "map" | "peers">;
   readonly router: Pick<Router, "quorum">;
   readonly clock: Pick<Cluster["clock"], "wallMs">;
+  readonly localPins: Pick<LocalPins, "shardCountOf">;
 }
 
 /** A client that does not know quorum keyspaces would save them as empty. @throws KvError */
@@ -37,22 +39,39 @@ export function checkReader(map: ClusterMap, { keyspaceId, quorum }: ReadPinRequ
  * the node that holds the pin, by whose clock the times to live count.
  */
 export async function readQuorumPage(
-  { view: { map, peers }, router, clock }: ReaderDeps,
-  { keyspaceId, pin, prefix, after, quorum }: ReadPinRequest,
+  { view: { map, peers }, router, clock, localPins }: ReaderDeps,
+  request: ReadPinRequest,
   scope: RequestScope,
 ): Promise<ReadPinResponse> {
+  const { keyspaceId, pin, prefix, after, quorum } = request;
   const keyspace = keyspaceOf(map, keyspaceId);
-  const place = pin && map.shards[pin.shard];
-  if (pin === undefined || place === undefined) throw invalidField("pin", "does not name a shard");
+  const pinned = localPins.shardCountOf(request);
+  const shardCount = pinned ?? map.shards.length;
+  if (shardCount > map.shards.length) {
+    throw new KvError({ code: "NOT_SERVING", message: "the node does not know all shards yet" });
+  }
+  if (pin === undefined || pin.shard >= shardCount)
+    throw invalidField("pin", "does not name a shard");
+  const { shard } = pin;
+  const layout = layoutOf(map);
+  if (pinned === undefined && layout.generationOf(shard) > 0) return lostPin(NOT_HELD);
   const whole = toShardRange({ ...FORWARD, keyspace: keyspaceId, prefix });
   const range = whole && after.length > 0 ? behind(whole, after) : whole;
   if (range === undefined) return { entries: [], more: false, lost: "" };
-  const unreadReplicas = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
-  const reachable = place.replicas.length - unreadReplicas;
-  const isEnough = quorum?.stale === true || 2 * reachable > place.replicas.length;
+  // The shards that were split off since the pin hold a part of its range.
+  const owners = new Set([shard, ...layout.descendantsOf(shard, shardCount - 1)]);
+  const places = map.shards
+    .filter((place) => owners.has(place.shard))
+    .map((place) => {
+      const unread = holdersOf(place).filter((node) => !peers.isReachable(node)).length;
+      return { unread, reachable: place.replicas.length - unread };
+    });
+  const unreadReplicas = Math.max(...places.map(({ unread }) => unread));
+  const reachable = Math.min(...places.map((place) => place.reachable));
+  const isEnough = quorum?.stale === true || places.every((one) => one.reachable > one.unread);
   const r = unreadReplicas === 0 ? "all" : isEnough ? Math.max(1, reachable) : "quorum";
   const strict = { ...keyspace, quorum: { r, w: 1, sloppy: false } } as const;
-  const page = await router.quorum.list(strict, { range, page: PAGE, shard: pin.shard }, scope);
+  const page = await router.quorum.list(strict, { range, page: PAGE, shard, shardCount }, scope);
   const pinAgeMs = Math.floor(clock.wallMs()) - pin.pinnedAtMs;
   const entries = page.entries.map(({ key, siblings: values, nowMs }): KeyValue => {
     const siblings = values.map(({ value, writtenAtMs, expiresAtMs }) => ({

@@ -30,7 +30,7 @@ function rig(
       },
     },
   } as unknown as KvCalls;
-  const router = { leaderElsewhere: () => state.leader };
+  const router = { leaderElsewhere: () => state.leader, positionOf: (shard: number) => shard + 1 };
   const current = () => (state.isOpen ? { kvCalls, router } : undefined);
   const service = createPipelineService(current, unrestrictedCalls(admission), 1_000);
   const client = new AbortController();
@@ -177,7 +177,7 @@ describe("a pipeline", () => {
     state.leader = 3;
     send(ask(2), ask(3));
     const { leaders } = (await frames.next()).value as PipelineResponse;
-    expect(leaders).toEqual([{ shard: 4, nodeNumber: 3 }]);
+    expect(leaders).toEqual([{ shard: 5, nodeNumber: 3 }]);
   });
 
   test("fails with its client, and frees what it holds", async () => {

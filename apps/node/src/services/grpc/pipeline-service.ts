@@ -48,7 +48,7 @@ const FRAME_ANSWERS = 1024;
 
 export interface PipelinedShards {
   readonly kvCalls: KvCallTable & Pick<KvCalls, "firstPage">;
-  readonly router: Pick<Router, "leaderElsewhere">;
+  readonly router: Pick<Router, "leaderElsewhere" | "positionOf">;
 }
 
 /** @param current what serves the calls, once the node is part of a cluster */
@@ -79,7 +79,7 @@ class PipelineStream {
   /** For the answers that are not in a frame yet. */
   readonly #memory: Reservation | undefined;
   #answers: PipelineAnswer[] = [];
-  /** The leaders to report with the next answers, by shard. */
+  /** The leaders to report with the next answers, by the shard's position in token order. */
   #leaders = new Map<number, number>();
   #waitingBytes = 0;
   #calls = 0;
@@ -198,7 +198,8 @@ class PipelineStream {
 
   #tellLeader(shard: number | undefined, { router }: PipelinedShards): void {
     const leader = shard === undefined ? undefined : router.leaderElsewhere(shard);
-    if (shard !== undefined && leader !== undefined) this.#leaders.set(shard, leader);
+    if (shard !== undefined && leader !== undefined)
+      this.#leaders.set(router.positionOf(shard), leader);
   }
 
   #takeLeaders(): ShardLeader[] {

@@ -35,11 +35,12 @@ import { toKeyspaceMessage } from "./quorum-codec.js";
 export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
   const map = cluster.map.current;
   const { clusterId, epoch } = map;
+  const inTokenOrder = map.shards.toSorted((a, b) => (a.start < b.start ? -1 : 1));
   return {
     clusterId,
     epoch,
     nodes: presentNodes(map).map(toNode),
-    shards: map.shards.map(({ shard, start, replicas }) => ({
+    shards: inTokenOrder.map(({ shard, start, replicas }) => ({
       shard,
       start,
       leader: cluster.replicas.replica(shard)?.leader ?? 0,

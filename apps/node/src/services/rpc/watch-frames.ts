@@ -30,6 +30,7 @@ const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
   expire: ChangeKind.EXPIRE,
 };
 const MAX_PROGRESS_MS = 3_600_000;
+const MAP_LIMITS = { timeoutMs: 2_000 };
 const NOTHING = new Uint8Array(0);
 /** How many different frames that begin with the same change are remembered. */
 const MAX_VARIANTS = 8;
@@ -42,10 +43,13 @@ export class WatchFrames implements Polled<WatchFrame> {
   readonly #request: WatchRequest;
   readonly #frameBytes: number;
   readonly #keyspaceNumber: number;
-  readonly #watch: Watch;
+  /** Undefined while this node learns of shards that the position names. */
+  #watch: Watch | undefined;
+  #failure: { readonly error: unknown } | undefined;
+  #isStopped = false;
   /** Holds the memory of an event until the poll after its last frame. */
   readonly #taken: Reservation | undefined;
-  #told: ReadonlyMap<number, number>;
+  #told: ReadonlyMap<number, number> = new Map();
   /** An event that takes several frames, and the first change that is left of it. */
   #rest: { readonly event: Changes; readonly from: number } | undefined;
 
@@ -56,7 +60,7 @@ export class WatchFrames implements Polled<WatchFrame> {
     frameBytes: number,
     memory: Reservation | undefined,
   ) {
-    const { progressIntervalMs, keysOnly } = request;
+    const { from, progressIntervalMs } = request;
     if (progressIntervalMs > MAX_PROGRESS_MS) {
       throw invalidField("progress_interval_ms", `is more than ${MAX_PROGRESS_MS}`);
     }
@@ -66,24 +70,22 @@ export class WatchFrames implements Polled<WatchFrame> {
     this.#frameBytes = frameBytes;
     this.#keyspaceNumber = request.keyspaceNumber ?? keyspace;
     this.#taken = memory?.part();
-    const from = toPositions("from", request.from, router);
-    this.#told = from;
-    const bounds = toBounds(request.range);
-    this.#watch = router.polledWatch({
-      keyspace,
-      ...bounds,
-      from,
-      progressIntervalMs,
-      keysOnly,
-      memory,
-    });
-    this.#watch.onNews = () => this.onNews();
+    const open = (): void => this.#open(keyspace, memory);
+    const learning = from.length > 0 ? router.awaitShards(from, MAP_LIMITS) : undefined;
+    if (learning === undefined) open();
+    else {
+      void learning
+        .then(open)
+        .catch((error: unknown) => (this.#failure = { error }))
+        .then(() => this.onNews());
+    }
   }
 
   poll(): WatchFrame | undefined {
     if (this.#rest !== undefined) return this.#frameOf(this.#rest.event, this.#rest.from);
     this.#taken?.resize(0);
-    const event = this.#watch.poll();
+    if (this.#failure !== undefined) throw this.#failure.error;
+    const event = this.#watch?.poll();
     if (event === undefined) return undefined;
     const keyspaceNumber = this.#keyspaceNumber;
     if (this.#router.keyspace(this.#request.keyspace).number !== keyspaceNumber) {
@@ -105,7 +107,18 @@ export class WatchFrames implements Polled<WatchFrame> {
   }
 
   stop(): void {
-    this.#watch.stop();
+    this.#isStopped = true;
+    this.#watch?.stop();
+  }
+
+  #open(keyspace: number, memory: Reservation | undefined): void {
+    if (this.#isStopped) return;
+    const { range, progressIntervalMs, keysOnly } = this.#request;
+    const from = toPositions("from", this.#request.from, this.#router);
+    this.#told = from;
+    const wanted = { keyspace, ...toBounds(range), from, progressIntervalMs, keysOnly, memory };
+    this.#watch = this.#router.polledWatch(wanted);
+    this.#watch.onNews = () => this.onNews();
   }
 
   #compactedTo(oldest: ReadonlyMap<number, number>): WatchResponse {

@@ -37,7 +37,11 @@ export interface ShardPin {
     | boolean
     | undefined;
   /** Answers a probe: whether the shard has a prepared transaction. */
-  hasPrepared?: boolean | undefined;
+  hasPrepared?:
+    | boolean
+    | undefined;
+  /** How many shards the backup has. The pin covers what its shard owned when there were that many. */
+  shardCount?: number | undefined;
 }
 
 /** A keyspace at the time of a backup. */
@@ -61,7 +65,15 @@ export interface ShardToPin {
     | number
     | undefined;
   /** Between nodes, from feature level 7: reports the shard's state, and keeps no snapshot. */
-  probe?: boolean | undefined;
+  probe?:
+    | boolean
+    | undefined;
+  /** Between nodes: the `shard_count` of the pin. */
+  shardCount?:
+    | number
+    | undefined;
+  /** Between nodes, for a shard that was split: the token at which the pin ends, in hexadecimal. */
+  endToken?: string | undefined;
 }
 
 /** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
@@ -75,7 +87,15 @@ export interface PinShardsRequest {
   /** A node to use only if no other will do, or 0. */
   avoidNode: number;
   /** Accepts `unrecorded` pins, so that the call also succeeds when disks are full. */
-  allowUnrecorded?: boolean | undefined;
+  allowUnrecorded?:
+    | boolean
+    | undefined;
+  /** For a first call: pins all shards, also those that a split has added to `shards`. */
+  allShards?:
+    | boolean
+    | undefined;
+  /** For a later call: the `shard_count` of the backup's pins. */
+  shardCount?: number | undefined;
 }
 
 /** The pins that were taken. */
@@ -214,7 +234,7 @@ export interface BackupServiceImplementation<CallContextExt = {}> {
    *
    * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
    * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`.
+   * metadata `snapshot: lost`. So does a call whose shards have split and no longer cover all keys.
    */
   pinShards(request: PinShardsRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PinShardsResponse>>;
   /** Renews the pins that a backup still needs and releases the others. */
@@ -235,7 +255,7 @@ export interface BackupServiceClient<CallOptionsExt = {}> {
    *
    * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
    * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`.
+   * metadata `snapshot: lost`. So does a call whose shards have split and no longer cover all keys.
    */
   pinShards(request: DeepPartial<PinShardsRequest>, options?: CallOptions & CallOptionsExt): Promise<PinShardsResponse>;
   /** Renews the pins that a backup still needs and releases the others. */

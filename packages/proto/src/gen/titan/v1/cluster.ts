@@ -462,7 +462,7 @@ export interface GetClusterMapResponse {
   epoch: number;
   /** All nodes that have not left, by number. */
   nodes: ClusterNode[];
-  /** All shards, by number. */
+  /** All shards, in token order. After a split, that is not the order of their numbers. */
   shards: ClusterShard[];
   /** The keyspaces, in order of name. */
   keyspaces: Keyspace[];

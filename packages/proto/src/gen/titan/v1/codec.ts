@@ -6443,6 +6443,7 @@ function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>):
   if ($m.stale != null) { $w.bool(56, $m.stale); }
   if ($m.unrecorded != null) { $w.bool(64, $m.unrecorded); }
   if ($m.hasPrepared != null) { $w.bool(72, $m.hasPrepared); }
+  if ($m.shardCount != null) { $w.uint32(80, $m.shardCount); }
 }
 
 function readShardPin($r: WireReader, $end: number): backup.ShardPin {
@@ -6455,6 +6456,7 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
   let stale: backup.ShardPin["stale"] = undefined;
   let unrecorded: backup.ShardPin["unrecorded"] = undefined;
   let hasPrepared: backup.ShardPin["hasPrepared"] = undefined;
+  let shardCount: backup.ShardPin["shardCount"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6485,12 +6487,15 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
       case 72:
         hasPrepared = $r.bool();
         break;
+      case 80:
+        shardCount = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale, unrecorded, hasPrepared };
+  return { shard, node, revision, pinnedAtMs, keys, lastCommit, stale, unrecorded, hasPrepared, shardCount };
 }
 
 function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.ShardPin {
@@ -6504,6 +6509,7 @@ function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.Shard
     stale: $m.stale ?? undefined,
     unrecorded: $m.unrecorded ?? undefined,
     hasPrepared: $m.hasPrepared ?? undefined,
+    shardCount: $m.shardCount ?? undefined,
   };
 }
 
@@ -6569,12 +6575,16 @@ function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPi
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
   if ($m.lastCommit != null) { $w.uint64(16, $m.lastCommit); }
   if ($m.probe != null) { $w.bool(24, $m.probe); }
+  if ($m.shardCount != null) { $w.uint32(32, $m.shardCount); }
+  if ($m.endToken != null) { $w.string(42, $m.endToken); }
 }
 
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let shard: backup.ShardToPin["shard"] = 0;
   let lastCommit: backup.ShardToPin["lastCommit"] = undefined;
   let probe: backup.ShardToPin["probe"] = undefined;
+  let shardCount: backup.ShardToPin["shardCount"] = undefined;
+  let endToken: backup.ShardToPin["endToken"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6587,12 +6597,18 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
       case 24:
         probe = $r.bool();
         break;
+      case 32:
+        shardCount = $r.uint32();
+        break;
+      case 42:
+        endToken = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, lastCommit, probe };
+  return { shard, lastCommit, probe, shardCount, endToken };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
@@ -6600,6 +6616,8 @@ function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.S
     shard: $m.shard ?? 0,
     lastCommit: $m.lastCommit ?? undefined,
     probe: $m.probe ?? undefined,
+    shardCount: $m.shardCount ?? undefined,
+    endToken: $m.endToken ?? undefined,
   };
 }
 
@@ -6619,6 +6637,8 @@ function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.Pin
   if ($m.stale != null && !($m.stale === false)) $w.bool(24, $m.stale);
   if ($m.avoidNode != null && !($m.avoidNode === 0)) $w.uint32(32, $m.avoidNode);
   if ($m.allowUnrecorded != null) { $w.bool(40, $m.allowUnrecorded); }
+  if ($m.allShards != null) { $w.bool(48, $m.allShards); }
+  if ($m.shardCount != null) { $w.uint32(56, $m.shardCount); }
 }
 
 function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsRequest {
@@ -6627,6 +6647,8 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
   let stale: backup.PinShardsRequest["stale"] = false;
   let avoidNode: backup.PinShardsRequest["avoidNode"] = 0;
   let allowUnrecorded: backup.PinShardsRequest["allowUnrecorded"] = undefined;
+  let allShards: backup.PinShardsRequest["allShards"] = undefined;
+  let shardCount: backup.PinShardsRequest["shardCount"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6645,12 +6667,18 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
       case 40:
         allowUnrecorded = $r.bool();
         break;
+      case 48:
+        allShards = $r.bool();
+        break;
+      case 56:
+        shardCount = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { backupId, shards, stale, avoidNode, allowUnrecorded };
+  return { backupId, shards, stale, avoidNode, allowUnrecorded, allShards, shardCount };
 }
 
 function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest>): backup.PinShardsRequest {
@@ -6660,6 +6688,8 @@ function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest
     stale: $m.stale ?? false,
     avoidNode: $m.avoidNode ?? 0,
     allowUnrecorded: $m.allowUnrecorded ?? undefined,
+    allShards: $m.allShards ?? undefined,
+    shardCount: $m.shardCount ?? undefined,
   };
 }
 

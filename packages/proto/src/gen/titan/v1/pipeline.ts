@@ -99,7 +99,7 @@ export interface PipelineResponse {
 
 /** The node that leads a shard, as far as the answering one knows. */
 export interface ShardLeader {
-  /** The shard's number in the cluster map. */
+  /** The shard's index in GetClusterMapResponse.shards. After a split, that is not its number. */
   shard: number;
   /** The node's number there. */
   nodeNumber: number;

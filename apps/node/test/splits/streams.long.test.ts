@@ -1,0 +1,253 @@
+/** Watches, mirrors, routing and backups across splits, with the SDK of every release. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PassThrough } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { TitanClient, type WatchPosition } from "@titan/client";
+import { backup, readBackup, restore } from "@titan/client/backup";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { installRelease } from "../releases/install-release.mjs";
+import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
+
+vi.setConfig({ testTimeout: 180_000 });
+
+const directory = await mkdtemp(join(tmpdir(), "titan-splits-"));
+const at = (name: string) => join(directory, name);
+afterAll(() => rm(directory, { recursive: true }));
+
+const today = { TitanClient, backup };
+type Sdk = typeof today;
+
+async function load(release: string, hasBackups = true): Promise<Sdk> {
+  const { sdk } = installRelease(release, at(release));
+  const backups = hasBackups ? await import(join(sdk, "../backup/index.js")) : {};
+  return { ...(await import(sdk)), ...backups } as Sdk;
+}
+
+const [first, second, third] = [
+  await load("e77ed7d", false),
+  await load("2b353c36"),
+  await load("9eb556e5"),
+];
+const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
+
+function start(nodes = 3): Promise<TestCluster> {
+  return TestCluster.start({ nodes, shards: 1, waitTimeoutMs: 120_000 });
+}
+
+function connect(cluster: TestCluster, sdk = today): TitanClient {
+  const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
+  const client = new sdk.TitanClient({ endpoints, timeoutMs: 60_000 });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function grow(cluster: TestCluster, count: number): Promise<void> {
+  const client = connect(cluster);
+  const isAccepted = () =>
+    client.alter.growShards(count).then(
+      () => true,
+      () => false,
+    );
+  await cluster.until("the growth is accepted", isAccepted);
+  const isDone = async () => (await client.status()).cluster?.shards.length === count;
+  await cluster.until(`there are ${count} shards`, isDone);
+}
+
+function putAll(client: TitanClient, value: string): Promise<unknown> {
+  return Promise.all(KEYS.map((key) => client.put(key, value)));
+}
+
+/** Writes 1, 2, 3 and so on to every key. @returns the last value */
+async function countDuring(client: TitanClient, work: Promise<unknown>): Promise<number> {
+  const state = { round: 0, isOver: false };
+  const count = async (): Promise<void> => {
+    while (!state.isOver) await putAll(client, String(++state.round));
+    await putAll(client, String(++state.round));
+  };
+  await Promise.all([work.finally(() => (state.isOver = true)), count()]);
+  await putAll(client, "end");
+  return state.round;
+}
+
+/** The values of each key up to "end", which must come for `keys` keys. */
+async function valuesOf(watch: ReturnType<TitanClient["watch"]>, keys = KEYS.length) {
+  const values = new Map<string, string[]>();
+  let left = keys;
+  for await (const event of watch as AsyncIterable<{ type: string; key: string; value: string }>) {
+    if (event.type === "progress") continue;
+    expect(event.type).toBe("put");
+    if (event.value !== "end")
+      values.set(event.key, [...(values.get(event.key) ?? []), event.value]);
+    else if (--left === 0) break;
+  }
+  return [...values.values()];
+}
+
+test("live and resumed watches of every release see each change of a key once and in order", async () => {
+  await using cluster = await start();
+  const clients = [today, first, second, third].map((sdk) => connect(cluster, sdk));
+  const [client = connect(cluster)] = clients;
+  const watches = clients.map((one) => one.watch({ prefix: "key/" }));
+  const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
+  await Promise.all([...watches, ...single].map((watch) => watch.next()));
+  const saved = watches.map(
+    ({ position }) => JSON.parse(JSON.stringify(position)) as WatchPosition,
+  );
+  const live = Promise.all([
+    ...watches.map((watch) => valuesOf(watch)),
+    ...single.map((watch) => valuesOf(watch, 1)),
+  ]);
+
+  const rounds = await countDuring(client, grow(cluster, 6));
+
+  const resumed = await Promise.all([
+    ...clients.map((one, index) => valuesOf(one.watch({ prefix: "key/", from: saved[index] }))),
+    ...KEYS.slice(0, 8).map((key) => valuesOf(client.watch({ key, from: saved[0] }), 1)),
+  ]);
+  const all = Array.from({ length: rounds }, (_, round) => String(round + 1));
+  const seen = [...(await live), ...resumed].flat();
+  expect(seen).toHaveLength(2 * (4 * KEYS.length + 8));
+  for (const values of seen) expect(values).toEqual(all);
+});
+
+test("mirrors stay current, and entries and locations name the shard that has the key", async () => {
+  await using cluster = await start();
+  const [client, old] = [connect(cluster), connect(cluster, third)];
+  await putAll(client, "before");
+  const whole = await Promise.all([client, old].map((one) => one.mirror({ prefix: "key/" })));
+  const single = await Promise.all(
+    KEYS.slice(0, 8).map((key) => client.mirror({ gte: key, lte: key })),
+  );
+  await grow(cluster, 5);
+
+  for (const [index, mirror] of single.entries()) {
+    await old.put(KEYS[index]!, "after");
+    for (const one of [mirror, ...whole]) {
+      await one.sync();
+      expect(one.get(KEYS[index]!)).toBe("after");
+    }
+  }
+  await Promise.all([...whole, ...single].map((mirror) => mirror.close()));
+  await cluster.settled();
+  const shards: [string, number][] = [];
+  for await (const event of client.watch({ prefix: "key/", initial: true })) {
+    if (event.type === "progress") break;
+    shards.push([event.key, event.shard]);
+    expect((await client.locate(event.key)).shard).toBe(event.shard);
+  }
+  expect(shards).toEqual(KEYS.map((key) => [key, cluster.shardOf(key)]));
+  expect(new Set(shards.map(([, shard]) => shard)).size).toBe(5);
+});
+
+test("a position from before a split outlives a crash of every replica", async () => {
+  await using cluster = await start(1);
+  const client = connect(cluster);
+  await using watch = client.watch({ prefix: "key/" });
+  await watch.next();
+  const from = watch.position;
+  await putAll(client, "1");
+  await grow(cluster, 3);
+  await putAll(client, "2");
+  await cluster.crash("n1");
+  await cluster.start("n1");
+  await putAll(client, "end");
+  expect(await valuesOf(client.watch({ prefix: "key/", from }))).toEqual(
+    KEYS.map(() => ["1", "2"]),
+  );
+});
+
+async function contentsOf(sources: Parameters<typeof readBackup>[0]): Promise<string[]> {
+  const lines: string[] = [];
+  for await (const { keyspace, key, value } of readBackup(sources)) {
+    lines.push(`${keyspace}:${Buffer.from(key).toString()}=${Buffer.from(value).toString()}`);
+  }
+  return lines.sort();
+}
+
+function linesOf(keyspaces: readonly string[], value: string): string[] {
+  return keyspaces.flatMap((keyspace) => KEYS.map((key) => `${keyspace}:${key}=${value}`));
+}
+
+test("a backup has every key once when its shards split while it is copied", async () => {
+  await using cluster = await start();
+  const client = connect(cluster);
+  await client.admin.createKeyspace("loose", { quorum: true });
+  await cluster.settled();
+  await putAll(client, "v");
+  await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
+  let count = 1;
+  for (const [sdk, stale] of [
+    [today, false],
+    [third, false],
+    [today, true],
+    [third, true],
+  ] as const) {
+    await cluster.caughtUp();
+    const [path, before] = [at(`copied-${count}`), count];
+    let pages = 0;
+    const onProgress = () => (++pages === 1 ? grow(cluster, (count += 2)) : undefined);
+    const manifest = await sdk.backup(connect(cluster, sdk), path, { stale, onProgress });
+    expect(manifest.shards).toHaveLength(before);
+    expect(await contentsOf(path)).toEqual(linesOf(["default", "loose"], "v"));
+  }
+});
+
+test("an interrupted backup resumes after a split, and an earlier release starts it over", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: 120_000 });
+  await putAll(connect(cluster), "v");
+  let count = 2;
+  for (const [sdk, stale] of [
+    [today, false],
+    [today, true],
+    [third, false],
+    [third, true],
+  ] as const) {
+    const [client, path, before] = [connect(cluster, sdk), at(`resumed-${count}`), count];
+    const onProgress = () => Promise.reject(new Error("interrupted"));
+    await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
+    await grow(cluster, (count += 1));
+    const manifest = await sdk.backup(client, path, { stale, resume: true });
+    expect(manifest.shards).toHaveLength(sdk === today ? before : count);
+    expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
+  }
+});
+
+test("backups during splits and transfers are consistent, and restore into a cluster that splits", async () => {
+  await using cluster = await start();
+  const client = new TitanClient({
+    endpoints: [cluster.endpoint("n2")],
+    exactlyOnce: true,
+    timeoutMs: 60_000,
+  });
+  onTestFinished(() => client.close());
+  await openAccounts(client);
+  const chain: string[] = [];
+  const state = { isGrown: false };
+  const backUp = async (): Promise<void> => {
+    for (let isLast = false; !isLast; ) {
+      isLast = state.isGrown;
+      const [next, stream] = [at(`chain-${chain.length}`), new PassThrough()];
+      const streamed = buffer(stream);
+      await Promise.all([backup(client, next, { base: chain.at(-1) }), backup(client, stream)]);
+      stream.end();
+      chain.push(next);
+      expect(await totalOf(readBackup(chain))).toBe(TOTAL);
+      expect(await totalOf(readBackup(PassThrough.from([await streamed])))).toBe(TOTAL);
+    }
+  };
+  await duringTransfers(client, () =>
+    Promise.all([backUp(), grow(cluster, 8).finally(() => (state.isGrown = true))]),
+  );
+  await second.backup(connect(cluster, second), at("second"));
+  expect(await totalOf(readBackup(at("second")))).toBe(TOTAL);
+
+  await using target = await start(1);
+  const restored = connect(target);
+  const [{ manifest }] = await Promise.all([restore(restored, chain), grow(target, 4)]);
+  expect(await totalOf(restored.scan({ prefix: "account/" }))).toBe(TOTAL);
+  const highest = Math.max(...manifest.shards.map(({ revision }) => revision));
+  for (const key of KEYS) expect((await restored.put(key, "")).revision).toBeGreaterThan(highest);
+});
