@@ -8,6 +8,7 @@ import { type HistoryLoaderDeps, prepareHistory } from "./history/history-loader
 import { installSnapshot, type ReceivedSnapshot } from "./install-snapshot.js";
 import { lostStore } from "./replica-errors.js";
 import { storeOptions } from "./shard-options.js";
+import { adoptClone } from "./split/adopt-clone.js";
 import { BufferedStore } from "./state/buffered-store.js";
 import type { ChangeHistory } from "./state/change-history.js";
 import type { ShardState } from "./state/shard-state.js";
@@ -17,6 +18,8 @@ import type { ShardStore } from "./store/shard-store.js";
 import { isLoss } from "./store/store-errors.js";
 
 export interface LifecycleDeps extends HistoryLoaderDeps {
+  /** A store that was cloned for this shard becomes its first state. */
+  readonly shard?: number;
   /** The replica's own directory, created if missing. */
   readonly directory: string;
   /** Whether this is the only replica. @default false */
@@ -206,6 +209,7 @@ export class StoreLifecycle {
         await this.directory.takeHistory(0);
         return this.#attach(db);
       }
+      await adoptClone(db, this.#deps.shard);
       this.#loadHistory = await prepareHistory(
         this.#deps,
         this.#owner.history,

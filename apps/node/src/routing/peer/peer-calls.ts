@@ -25,6 +25,7 @@ export const PEER_METHODS = {
   inspect: 14,
   validate: 15,
   scanGroup: 21,
+  splitClone: 22,
   activity: 19,
   usage: 30,
   syncMap: 20,

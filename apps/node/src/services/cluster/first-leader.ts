@@ -22,11 +22,17 @@ interface FirstLeaderDeps {
   readonly clock: Pick<Clock, "schedule">;
 }
 
+/** @param parent of a child that a split has just founded. Its leader is known to be up. */
 export function leadWhenPreferred(
   replica: OpenShardReplica,
   deps: FirstLeaderDeps & { readonly map: MapView; readonly placement: LeaderPlacement },
+  parent?: Pick<OpenShardReplica, "leader">,
 ): void {
-  const voters = () => campaignOrder(deps.map.current, replica.shard, deps.placement);
+  const first = parent?.leader;
+  const voters = () =>
+    campaignOrder(deps.map.current, replica.shard, deps.placement).toSorted(
+      (a, b) => Number(b === first) - Number(a === first),
+    );
   campaignEarly(replica.group, () => (replica.hasState ? voters() : []), deps);
 }
 

@@ -6,6 +6,7 @@
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { ShardClones } from "../split/shard-clones.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
@@ -13,6 +14,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
   readonly random: Random;
   /** After a failed write or sync the node ends, and nothing is tried again. */
   readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
+  readonly clones: Pick<ShardClones, "awaitsParent" | "claim">;
   /** @param founders the group's founders, if this node is one of them */
   readonly open: (
     shard: number,
@@ -85,6 +87,14 @@ export class ReplicaReconciler {
   get canAllLead(): boolean {
     const works = (one: OpenShardReplica) => one.hasState && one.group.state === "running";
     return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
+  }
+
+  /** Looks at a shard of the map again without waiting for its next retry. */
+  nudge(shard: number): void {
+    if (shard >= this.#deps.map.current.shards.length) return;
+    const turn = this.#slots.get(shard)?.turn;
+    if (turn === undefined) this.#wake(shard);
+    else void turn.then(() => this.#wake(shard));
   }
 
   /** Opens a replica that has stopped for a transient reason again, after a pause. */
@@ -169,10 +179,14 @@ export class ReplicaReconciler {
 
   /** @returns false to come back later */
   async #work(shard: number, slot: Slot): Promise<boolean> {
-    const { self, map, open, isExpelled, onOpened, logger } = this.#deps;
+    const { self, map, open, isExpelled, onOpened, clones, logger } = this.#deps;
     if (slot.replica === undefined) {
-      const { founders, replicas } = this.#place(shard);
-      const isFounder = replicas.includes(self) && founders.includes(self);
+      const { founders, replicas, origin } = this.#place(shard);
+      if (origin && clones.awaitsParent(shard, (parent) => this.replica(parent))) return false;
+      // A child that was founded without a clone would lack its parent's keys.
+      const isFounder = origin
+        ? await clones.claim(shard)
+        : replicas.includes(self) && founders.includes(self);
       const replica = await this.#semaphore.run(async () =>
         this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
       );

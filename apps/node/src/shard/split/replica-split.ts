@@ -38,6 +38,12 @@ export class ReplicaSplit {
     };
     reclaimIfTrimmed();
     machine.onChange(reclaimIfTrimmed);
+    if (machine.isSealed) machine.clone().catch(() => undefined);
+  }
+
+  /** Whether this replica has yet to apply, and so to clone, the seal at `revision`. */
+  isBefore(revision: number): boolean {
+    return this.#machine.revision < revision;
   }
 
   /** By the shard's clock; Infinity if there is nothing to trim now. */

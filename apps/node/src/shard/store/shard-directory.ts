@@ -10,6 +10,8 @@ import { DamagedDirectory, synced } from "./store-errors.js";
 
 const CURRENT = "current";
 const HISTORY = "history";
+const CLONE_NOTE = "clone";
+const MAX_NOTE_BYTES = 256;
 const STORE = /^store-([1-9][0-9]*)$/u;
 const CRC_BYTES = 4;
 /** No name of a store is longer. */
@@ -39,7 +41,7 @@ export class ShardDirectory {
     const bytes = await this.#read(CURRENT, MAX_CURRENT_BYTES);
     const number = bytes === undefined ? 0 : parseCurrent(bytes, this.path);
     this.#number = number;
-    const keep = new Set([CURRENT, HISTORY, `store-${number}`]);
+    const keep = new Set([CURRENT, HISTORY, CLONE_NOTE, `store-${number}`]);
     const leftovers = names.filter((name) => !keep.has(name));
     // Until the name `current` is durable, a power cut could bring back one that names a leftover.
     if (leftovers.length > 0) await synced(syncNames(this.#fileSystem, this.path), this.path);
@@ -51,6 +53,21 @@ export class ShardDirectory {
   async findStore(): Promise<string | undefined> {
     const bytes = await this.#read(CURRENT, MAX_CURRENT_BYTES);
     return bytes && this.#join(`store-${parseCurrent(bytes, this.path)}`);
+  }
+
+  async hasStore(): Promise<boolean> {
+    return (await this.#fileSystem.stat(this.#join(CURRENT))) !== undefined;
+  }
+
+  /** Says which seal the store is a clone of. It must precede {@link ShardDirectory.take}. */
+  async saveCloneNote(bytes: Uint8Array): Promise<void> {
+    await this.#replace(CLONE_NOTE, bytes);
+  }
+
+  /** Undefined if there is none or it is damaged. */
+  async readCloneNote(): Promise<Uint8Array | undefined> {
+    const bytes = await this.#read(CLONE_NOTE, MAX_NOTE_BYTES);
+    return bytes && checked(bytes);
   }
 
   /** A fresh directory for a store, which is not the shard's yet. */

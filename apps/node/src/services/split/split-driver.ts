@@ -1,0 +1,232 @@
+/**
+ * Carries out the splits of the shards that this node leads (docs/internals/shard-splits.md). Each
+ * step follows from the map and the replica's state alone, so a new leader goes on where another
+ * stopped. The map decides how a split ends: it accepts either its finish or its cancellation.
+ */
+
+import { reasonOf } from "@titan/platform";
+import { z } from "zod";
+import { decodeCall, encodeJson } from "../../model/json.js";
+import type { MapShard } from "../../model/map/cluster-map.js";
+import { layoutOf, parseToken } from "../../model/map/shard-layout.js";
+import { splittingShard } from "../../model/map/splits.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { BackgroundLoop, sharedController, waitFor } from "../../model/waiting.js";
+import type { PeerCalls } from "../../routing/peer/peer-calls.js";
+import {
+  type CommandBody,
+  decodeResult,
+  encodeCommand,
+  type ShardAnswer,
+} from "../../shard/commands/command-codec.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { Seal } from "../../shard/state/layout-record.js";
+import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
+
+type Intent = NonNullable<MapShard["split"]>;
+
+const POLL_MS = 100;
+const STEP_MS = 5_000;
+/** Transactions wait while the gate is closed, so it is given up well before their deadlines. */
+const DRAIN = { maxMs: 2_000, gateMs: 3_000, pollMs: 2 };
+const GATE_ID = Buffer.from("split");
+/** The shard is paused meanwhile, so a split whose clones fail or take long is cancelled. */
+const CLONE = { maxMs: 15_000, rounds: 3 };
+/** The meta group's leader cancels an older intent, as when the shard has no majority. */
+const ABANDON_MS = 60_000;
+
+const cloneCall = z.object({ shard: z.int().min(0), revision: z.int().min(1) });
+
+/** Registers the peers' call. It must be called before the transport starts. */
+export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void {
+  calls.serve("splitClone", async (_from, body, limits) => {
+    const { shard, revision } = decodeCall(cloneCall, body, "malformed request for a clone");
+    const replica = replicas.replica(shard);
+    if (replica === undefined) throw notLeader(undefined);
+    await replica.split.cloned(revision, limits).catch((error: unknown) => {
+      throw toShardError(error, replica.leader);
+    });
+    return new Uint8Array(0);
+  });
+}
+
+export class SplitDriver {
+  readonly #deps: WorkerDeps;
+  readonly #loop: BackgroundLoop<void>;
+  readonly #stopping = sharedController();
+  /** The intent that was seen last, and since when by the monotonic clock. */
+  #seen = { epoch: 0, sinceMs: 0 };
+  #endListening: () => void = () => undefined;
+
+  constructor(deps: WorkerDeps) {
+    this.#deps = deps;
+    const pauseAfter = () => (this.#hasWork ? POLL_MS : undefined);
+    this.#loop = new BackgroundLoop(deps.clock, () => this.#round(), pauseAfter);
+  }
+
+  start(): void {
+    this.#endListening = this.#deps.map.onChange(() => this.nudge());
+    this.nudge();
+  }
+
+  stop(): Promise<void> {
+    this.#endListening();
+    this.#stopping.abort();
+    return this.#loop.stop();
+  }
+
+  /** Must be called when a replica finds itself sealed. */
+  nudge(): void {
+    if (this.#hasWork) this.#loop.runIn(0);
+  }
+
+  get #hasWork(): boolean {
+    const { map, replicas } = this.#deps;
+    const isSealed = replicas.replicas().some((replica) => replica.isSealed);
+    return isSealed || splittingShard(map.current) !== undefined;
+  }
+
+  /** Never rejects. */
+  async #round(): Promise<void> {
+    const drive = async (replica: OpenShardReplica): Promise<void> => {
+      try {
+        if (replica.isLeader && replica.hasState) await this.#drive(replica);
+        replica.split.problem = undefined;
+      } catch (error) {
+        replica.split.problem = reasonOf(error);
+      }
+    };
+    const { replicas } = this.#deps;
+    await Promise.all([this.#cancelIfAbandoned(), ...replicas.replicas().map(drive)]);
+  }
+
+  async #cancelIfAbandoned(): Promise<void> {
+    const { map, meta, clock } = this.#deps;
+    const { shard = 0, split } = splittingShard(map.current) ?? {};
+    if (split === undefined) return;
+    const nowMs = clock.monotonicMs();
+    if (split.epoch !== this.#seen.epoch) this.#seen = { epoch: split.epoch, sinceMs: nowMs };
+    if (!meta.isLeader || nowMs - this.#seen.sinceMs < ABANDON_MS) return;
+    // The next round tries again.
+    await this.#cancel(shard, split, "the shard's leader did not finish it").catch(() => undefined);
+  }
+
+  async #drive(replica: OpenShardReplica): Promise<void> {
+    const { map, logger } = this.#deps;
+    const { shard } = replica;
+    const intentNow = () => map.current.shards[shard]?.split;
+    const intent = intentNow();
+    if (intent !== undefined && !replica.isSealed) await this.#seal(replica, intent);
+    const seal = replica.layout?.seal;
+    if (seal === undefined) return;
+    if (intent?.epoch === seal.epoch) await this.#publish(replica, intent, seal);
+    if (map.current.epoch < seal.epoch || intentNow()?.epoch === seal.epoch) {
+      throw new Error("waiting for the cluster map");
+    }
+    const { child, revision, nowMs } = seal;
+    const origin = map.current.shards[child]?.origin;
+    const isPublished = origin?.parent === shard && origin.revision === revision;
+    await this.#propose(replica, { type: "unseal", revision, isPublished });
+    if (!isPublished) return;
+    const sealedMs = (replica.layout?.splitAtMs ?? nowMs) - nowMs;
+    logger.info({ shard, child, sealedMs }, "split a shard");
+  }
+
+  async #seal(replica: OpenShardReplica, intent: Intent): Promise<void> {
+    const { map, clock } = this.#deps;
+    const { shard } = replica;
+    // Both come from the map that has the intent, so a replica that is ahead of it refuses them.
+    const layout = layoutOf(map.current);
+    const propose = (body: CommandBody) => this.#propose(replica, body, layout.generationOf(shard));
+    const { child, epoch } = intent;
+    const range = { ...layout.rangeOf(shard), middle: parseToken(intent.start) };
+    replica.split.problem = "waiting for prepared transactions";
+    await propose({ type: "gate", id: GATE_ID, closeMs: DRAIN.gateMs });
+    const endMs = clock.monotonicMs() + DRAIN.maxMs;
+    do {
+      if (replica.lockStats().prepared > 0) await this.#pause(DRAIN.pollMs);
+      else {
+        const answer = await propose({ type: "seal", child, epoch, ...range });
+        if (answer.type === "seal" && answer.isSealed) return;
+      }
+    } while (clock.monotonicMs() < endMs && !this.#loop.isStopped);
+    await propose({ type: "gate", id: GATE_ID, closeMs: 0 });
+    await this.#cancel(shard, intent, "prepared transactions did not finish");
+  }
+
+  async #publish(replica: OpenShardReplica, intent: Intent, seal: Seal): Promise<void> {
+    const { map, meta, clock } = this.#deps;
+    const { shard } = replica;
+    const { epoch, index, revision } = seal;
+    const founders = map.current.shards[shard]?.replicas ?? [];
+    const endMs = clock.monotonicMs() + CLONE.maxMs;
+    replica.split.problem = "waiting for a majority of the replicas to clone their stores";
+    for (let round = 1; ; round += 1) {
+      const failure = await this.#cloneMajority(replica, founders, seal, endMs - clock.monotonicMs());
+      if (failure === undefined) break;
+      if (!replica.isLeader || this.#loop.isStopped) throw notLeader(replica.leader);
+      if (round >= CLONE.rounds || clock.monotonicMs() >= endMs) {
+        return this.#cancel(shard, intent, `no majority could clone its store: ${failure}`);
+      }
+      await this.#pause(POLL_MS);
+    }
+    replica.split.problem = "waiting for the cluster map to accept the new shard";
+    const finish = { type: "finish-split", shard, epoch, index, revision } as const;
+    await meta.change({ ...finish, founders: [...founders] }, this.#limits());
+  }
+
+  /** @returns why no majority of `founders` has a clone; undefined as soon as one has */
+  async #cloneMajority(
+    { shard, split }: OpenShardReplica,
+    founders: readonly number[],
+    { revision }: Seal,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
+    const { self, calls, clock } = this.#deps;
+    const limits = this.#limits(timeoutMs);
+    const body = encodeJson({ shard, revision });
+    const majority = Math.floor(founders.length / 2) + 1;
+    const count = { cloned: 0, failed: 0 };
+    let failure = "it took too long";
+    await waitFor(clock, timeoutMs, limits.signal, (wake) => {
+      for (const node of founders) {
+        const asked =
+          node === self ? split.cloned(revision, limits) : calls.call(node, "splitClone", body, limits);
+        const onFailure = (error: unknown): void => {
+          failure = `node ${node}: ${reasonOf(error)}`;
+          count.failed += 1;
+          if (founders.length - count.failed < majority) wake();
+        };
+        asked.then(() => (count.cloned += 1) === majority && wake(), onFailure);
+      }
+    });
+    return count.cloned >= majority ? undefined : failure;
+  }
+
+  async #cancel(shard: number, { epoch }: Intent, reason: string): Promise<void> {
+    const { meta, logger } = this.#deps;
+    await meta.change({ type: "cancel-split", shard, epoch }, this.#limits());
+    logger.warn({ shard, reason }, "cancelled the split of a shard; it will be tried again");
+  }
+
+  async #propose(
+    replica: OpenShardReplica,
+    body: CommandBody,
+    generation?: number,
+  ): Promise<ShardAnswer> {
+    // A proposal would wait for an unseal that only this driver sends.
+    if (replica.isSealed && body.type !== "unseal") throw new Error("the shard is sealed");
+    const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
+    return decodeResult(await replica.propose(command, this.#limits()));
+  }
+
+  #limits(timeoutMs = STEP_MS): RequestScope {
+    return { timeoutMs, signal: this.#stopping.signal };
+  }
+
+  #pause(pauseMs: number): Promise<void> {
+    return waitFor(this.#deps.clock, pauseMs, this.#stopping.signal);
+  }
+}
