@@ -46,11 +46,11 @@ export class Store {
   readonly feed = new ChangeFeed();
   readonly queue: WriteQueue;
   readonly merger: Merger;
+  readonly saver: ImageSaver;
   /** Present in a writable store with a disk index. */
   readonly flusher: Flusher | undefined;
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
-  readonly #saver: ImageSaver;
   /** The sequence number of the first record written since the store was opened. */
   readonly #firstSequence: number;
   #isClosing = false;
@@ -76,12 +76,12 @@ export class Store {
       flusher: this.flusher,
       feed: this.feed,
     });
-    this.#saver = new ImageSaver(parts, this.queue);
-    this.merger.onMerged = (created) => this.#saver.noteMerge(created);
+    this.saver = new ImageSaver(parts, this.queue);
+    this.merger.onMerged = (created) => this.saver.noteMerge(created);
     log.onAppend = (records, bytes) => {
       this.flusher?.noteAppend(bytes);
       parts.image.noteAppend(records, bytes, log.disk.freeBytes);
-      this.#saver.noteAppend(records, bytes);
+      this.saver.noteAppend(records, bytes);
     };
     applier.onExpiring = (expiresAt) => this.merger.sweep.expect(expiresAt);
     this.queue.onIndexFull = () => this.merger.sweep.hurry();
@@ -165,7 +165,7 @@ export class Store {
 
   async #stopWriting(): Promise<void> {
     try {
-      await Promise.all([this.#saver.stop(), this.merger.stop()]);
+      await Promise.all([this.saver.stop(), this.merger.stop()]);
       if (!this.health.isPoisoned) await this.queue.settleForGood();
     } finally {
       await this.flusher?.close();
@@ -180,7 +180,7 @@ export class Store {
     const upToMs = Number.MAX_SAFE_INTEGER;
     const correction = { fromSequence, beforeSequence, afterMs: 0, upToMs, byMs };
     this.#applier.correctExpiries(correction);
-    const withoutImages = this.#saver.invalidate();
+    const withoutImages = this.saver.invalidate();
     this.parts.manifest.amend((current) => ({
       ...current,
       ...withoutImages,

@@ -55,7 +55,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
       return () => repairCheckpoint(view, target, options).finally(() => view.release());
     },
     async clone(target) {
-      await db.checkpoint(target);
+      await db.checkpoint(target, { indexImage: true });
     },
     async reclaim() {
       await db.merge();

@@ -4,9 +4,11 @@
  * sealed when there is much of it.
  */
 
-import { checkOptions, createSyncedFile, posixCode } from "@titan/platform";
+import { checkOptions, createSyncedFile, posixCode, unlinkIfPresent } from "@titan/platform";
+import type { ImageCopy } from "../../engine/open/image-saver.js";
 import type { Store } from "../../engine/store.js";
 import { dataFileName, hintFileName } from "../../files/data-file.js";
+import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest } from "../../files/format/manifest.js";
 import { type BitcaskOptions, resolveOptions } from "../../model/options.js";
 import { linkOrCopy } from "../../model/system/file-system-limits.js";
@@ -20,6 +22,11 @@ const MAX_COPIED_BYTES = 1024 * 1024;
 export interface CheckpointOptions {
   /** The index of the copy. If it differs, the first opening builds it. @default the store's */
   readonly index?: BitcaskOptions["index"];
+  /**
+   * Also writes an image of a memory index, so that the copy opens without reading its keys. That
+   * takes about 70 bytes per key. The image is left out if it cannot be written. @default false
+   */
+  readonly indexImage?: boolean | undefined;
 }
 
 export interface CheckpointReport {
@@ -36,15 +43,29 @@ export async function makeCheckpoint(
   directory: string,
   options: CheckpointOptions,
 ): Promise<CheckpointReport> {
-  checkOptions(options, { index: true }, "checkpoint()");
+  checkOptions(options, { index: true, indexImage: true }, "checkpoint()");
   const mode = resolveOptions({ index: options.index }).index ?? store.parts.manifest.current.index;
   const index = mode === "disk" ? mode : undefined;
-  try {
-    return await CopyTarget.fill(store.options.fileSystem, directory, async (target) => {
-      const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk");
-      const manifest: Manifest = { ...frozen.manifest, index };
-      return fill(store, { ...frozen, manifest }, target).finally(() => frozen.release());
+  const { indexImage } = resolveOptions({ indexImage: options.indexImage ?? false });
+  const copy = async (target: CopyTarget, freezeIndex?: () => ImageCopy | undefined) => {
+    let image: ImageCopy | undefined;
+    const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk", () => {
+      image = freezeIndex?.();
     });
+    try {
+      const named = image && { imageCrc: await copyImage(image, target), nextImageCrc: undefined };
+      const manifest: Manifest = { ...frozen.manifest, ...named, index };
+      return await fill(store, { ...frozen, manifest }, target);
+    } finally {
+      frozen.release();
+    }
+  };
+  try {
+    return await CopyTarget.fill(store.options.fileSystem, directory, (target) =>
+      indexImage && index === undefined
+        ? store.saver.lend((freezeIndex) => copy(target, freezeIndex))
+        : copy(target),
+    );
   } catch (error) {
     throw writeFailure(error, "create a checkpoint in", directory);
   }
@@ -75,6 +96,19 @@ async function fill(
   await target.complete(manifest);
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
   return { files: files.length, bytes, copiedBytes };
+}
+
+/** An image is only a shortcut, so it is not synced. @returns its checksum, unless it failed */
+async function copyImage(image: ImageCopy, target: CopyTarget): Promise<number | undefined> {
+  const { fileSystem } = target;
+  const path = target.claim(IMAGE_NAME);
+  try {
+    const handle = await fileSystem.open(path, "create-exclusive");
+    return (await image(handle).finally(() => handle.close())).contentsCrc;
+  } catch {
+    await unlinkIfPresent(fileSystem, path);
+    return undefined;
+  }
 }
 
 async function linkHint(store: Store, fileId: number, target: CopyTarget): Promise<void> {

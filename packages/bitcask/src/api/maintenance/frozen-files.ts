@@ -31,11 +31,13 @@ export interface FrozenFiles {
  * Freezes the store between two groups of writes.
  * @param maxTailBytes an active file with more records than this is sealed first
  * @param keepsRuns whether the copy includes a disk index, rather than rebuilding it
+ * @param onFrozen called at the very moment, in a store that takes writes
  */
 export function freezeFiles(
   store: Store,
   maxTailBytes: number,
   keepsRuns = false,
+  onFrozen?: () => void,
 ): Promise<FrozenFiles> {
   const { files, manifest, log, time, keydir } = store.parts;
   if (store.isReadOnly) {
@@ -57,6 +59,7 @@ export function freezeFiles(
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
     const runs = keepsRuns ? keydir.persistent?.pinRuns() : undefined;
+    onFrozen?.();
     return freeze(files, listed, withProgress(manifest.current, time, log), runs);
   });
 }

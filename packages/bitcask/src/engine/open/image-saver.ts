@@ -9,7 +9,9 @@
  * So a crash at any point leaves a valid image, and no image refers to records that can be lost.
  */
 
+import { type FileHandle, sleep } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ImageHeader } from "../../files/format/image-format.js";
 import type { Manifest } from "../../files/format/manifest.js";
 import { withProgress } from "../../files/manifest-store.js";
@@ -38,6 +40,11 @@ const MIN_COPY_LIMIT_BYTES = 32 * MIB;
 /** A save needs free space for this many images, so that it does not cause a write to fail. */
 const FREE_IMAGES = 4;
 const MAX_BACKOFF_CHECKS = 64;
+/** A checkpoint waits this long for a merge to finish moving keys, and then has no image. */
+const MERGE_WAIT = { pauseMs: 5, pauses: 200 };
+
+/** Writes a frozen index to a file. It fails if too many writes have happened since. */
+export type ImageCopy = (handle: FileHandle) => Promise<ImageHeader>;
 
 interface SaverParts extends StoreParts {
   readonly image: IndexImageFile;
@@ -68,6 +75,7 @@ export class ImageSaver {
   #saving: Promise<void> | undefined;
   #capture: Capture | undefined;
   #hasCaptured = false;
+  #isLent = false;
   #isStopped: boolean;
 
   constructor(parts: SaverParts, queue: WriteQueue) {
@@ -104,6 +112,29 @@ export class ImageSaver {
     void this.#parts.image.remove();
     this.noteAppend(this.#parts.keydir.size, 0);
     return { imageCrc: undefined, nextImageCrc: undefined };
+  }
+
+  /**
+   * Runs a checkpoint in place of the store's own saves, since the index has only one frozen view.
+   * @param use may call `freeze` once, between two groups of writes
+   */
+  async lend<Result>(use: (freeze: () => ImageCopy | undefined) => Promise<Result>): Promise<Result> {
+    while (this.#saving !== undefined) {
+      if (!this.#isLent) this.#release();
+      await this.#saving;
+    }
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#isLent = true;
+    const used = this.#awaitWholeIndex().then(() => use(() => this.#freezeForCopy()));
+    const end = (): void => {
+      this.#release();
+      this.#isLent = false;
+      this.#saving = undefined;
+      this.#schedule();
+    };
+    this.#saving = used.then(end, end);
+    return used;
   }
 
   /** Cancels the save in flight. Never rejects. */
@@ -182,13 +213,39 @@ export class ImageSaver {
     this.#backoffChecks = 0;
   }
 
+  async #awaitWholeIndex(): Promise<void> {
+    const { image, options } = this.#parts;
+    if (this.#isStopped) return;
+    await image.readAll();
+    for (let pause = 0; pause < MERGE_WAIT.pauses && this.#isMovingKeys; pause++) {
+      await sleep(options.clock, MERGE_WAIT.pauseMs);
+    }
+  }
+
+  #freezeForCopy(): ImageCopy | undefined {
+    const { keydir, log } = this.#parts;
+    const capture = keydir.image && this.#freeze(keydir.image);
+    if (capture === undefined) return undefined;
+    // A checkpoint has no hint for the active file.
+    const files = capture.subject.files.map((file) =>
+      file.id === log.file.id ? { ...file, hintedBytes: DATA_HEADER_BYTES } : file,
+    );
+    const subject = { ...capture.subject, files };
+    return (handle) =>
+      this.#runSteps(writeImage(handle, subject, capture.tables, capture.frozen), capture);
+  }
+
+  /** While a merge moves keys to its output, an image would cover that file without all of them. */
+  get #isMovingKeys(): boolean {
+    const { manifest, files } = this.#parts;
+    const listed = new Set(manifest.current.files.map(({ id }) => id));
+    return files.list().some(({ id }) => !listed.has(id));
+  }
+
   #freeze(index: ImagedIndex): Capture | undefined {
     const { health, keydir, log } = this.#parts;
-    if (this.#isStopped || health.isPoisoned) return undefined;
+    if (this.#isStopped || health.isPoisoned || this.#isMovingKeys) return undefined;
     const subject = subjectOf(this.#parts);
-    const listed = new Set(subject.manifest.files.map(({ id }) => id));
-    // A merge is moving keys to its output. The image would cover that file without all its keys.
-    if (subject.files.some(({ id }) => !listed.has(id))) return undefined;
     const tables = new TableWriter();
     const maxCopiedBytes = Math.max(MIN_COPY_LIMIT_BYTES, keydir.allocatedBytes / 4);
     const frozen = index.freeze(tables, maxCopiedBytes);
