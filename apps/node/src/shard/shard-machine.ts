@@ -106,7 +106,7 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   get usage(): BufferedStore["usage"] | undefined {
-    return this.#lifecycle.opened?.store.usage;
+    return this.lacksClone ? undefined : this.#lifecycle.opened?.store.usage;
   }
 
   /** The keys on hold. @throws KvError `NOT_SERVING` when the machine is not open */

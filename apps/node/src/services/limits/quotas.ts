@@ -9,6 +9,7 @@ import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { MapKeyspace, MapShard, Quota } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { keyspaceOfRecord } from "../../routing/quorum/store-keys.js";
 import type { ReserveQuota } from "../../routing/quorum/write-quota.js";
@@ -28,7 +29,9 @@ interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replic
 }
 
 /** A replica's complete count as of an index of its log. */
-const sampleSchema = z.object({ shard: z.int(), index: z.int(), keys: z.int(), bytes: z.int() });
+const sampleSchema = z.object({ shard: z.int(), index: z.int(), keys: z.int(), bytes: z.int(),
+  /** The shard's generation, unless it is 0. A count of another one covers another range. */
+  generation: z.int().optional() });
 const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
 const reportSchema = z.array(
   z.object({
@@ -55,6 +58,8 @@ interface Limited {
   readonly peerSamples: Map<number, readonly Sample[]>;
   /** The calls per second at each peer that answers. */
   readonly demands: Map<number, number>;
+  /** The last complete total, and how many shards it covered. */
+  lastCounted?: Usage & { readonly shards: number };
 }
 
 const ROUND_MS = 1_000;
@@ -187,19 +192,25 @@ export class Quotas {
 
   /** This node's count for a shard. Quorum replicas have no log, so their index is always 0. */
   #ownCount({ number, isQuorum }: Limited, { shard, replicas: nodes }: MapShard) {
-    const { self, replicas, quorumUsage } = this.#deps;
+    const { self, map, replicas, quorumUsage } = this.#deps;
+    const generation = layoutOf(map.current).generationOf(shard);
     if (isQuorum) {
-      return { own: nodes.includes(self) ? quorumUsage.of(number, shard) : undefined, index: 0 };
+      const own = nodes.includes(self) ? quorumUsage.of(number, shard) : undefined;
+      return { own, index: 0, generation };
     }
     const replica = replicas.replica(shard);
-    return { own: replica?.usage?.of(number), index: replica?.appliedIndex ?? 0 };
+    const isSameRange = (replica?.layout?.generation ?? 0) === generation;
+    const own = isSameRange ? replica?.usage?.of(number) : undefined;
+    return { own, index: replica?.appliedIndex ?? 0, generation };
   }
 
   #usageOf(limited: Limited): Usage & { isCounted: boolean } {
     const total = { keys: 0, bytes: 0, isCounted: true };
-    for (const place of this.#deps.map.current.shards) {
-      const { own, index } = this.#ownCount(limited, place);
-      const told = limited.samples.get(place.shard);
+    const { shards } = this.#deps.map.current;
+    for (const place of shards) {
+      const { own, index, generation } = this.#ownCount(limited, place);
+      const sample = limited.samples.get(place.shard);
+      const told = (sample?.generation ?? 0) === generation ? sample : undefined;
       const isComplete = own !== undefined && own.cursor === undefined;
       const isCurrent = isComplete && index >= (told?.index ?? 0);
       const best = isCurrent ? own : (told ?? own);
@@ -207,7 +218,17 @@ export class Quotas {
       total.bytes += best?.bytes ?? 0;
       total.isCounted &&= isComplete || told !== undefined;
     }
-    return total;
+    const { keys, bytes, isCounted } = total;
+    const before = limited.lastCounted;
+    if (isCounted) limited.lastCounted = { keys, bytes, shards: shards.length };
+    if (isCounted || before === undefined || before.shards === shards.length) return total;
+    // The halves of a split are still being counted.
+    return { keys: Math.max(keys, before.keys), bytes: Math.max(bytes, before.bytes), isCounted };
+  }
+
+  /** Starts counting in a replica that has just been opened, or whose range has changed. */
+  recount(): void {
+    if (this.#isRunning && !this.isEmpty) this.#track();
   }
 
   #followMap(): void {
@@ -273,8 +294,9 @@ export class Quotas {
     const startedMs = clock.monotonicMs();
     void this.refresh();
     this.#cancel = clock.schedule(ROUND_MS, () => {
-      for (const { rate, demands } of this.#byNumber.values()) {
-        rate.endRound(clock.monotonicMs() - startedMs, [...demands.values()]);
+      for (const limited of this.#byNumber.values()) {
+        limited.rate.endRound(clock.monotonicMs() - startedMs, [...limited.demands.values()]);
+        this.#usageOf(limited);
       }
       this.#track();
       this.#round();
@@ -336,9 +358,9 @@ export class Quotas {
       demand: limited.rate.demand,
       claims: limited.gate.claims,
       samples: this.#deps.map.current.shards.flatMap((place) => {
-        const { own, index } = this.#ownCount(limited, place);
+        const { own, index, generation } = this.#ownCount(limited, place);
         if (own === undefined || own.cursor !== undefined) return [];
-        return [{ shard: place.shard, index, keys: own.keys, bytes: own.bytes }];
+        return [{ shard: place.shard, index, keys: own.keys, bytes: own.bytes, ...(generation > 0 && { generation }) }];
       }),
     }));
   }
@@ -348,7 +370,10 @@ export class Quotas {
 function largestSamples(byPeer: Limited["peerSamples"]): Iterable<Sample> {
   const largest = new Map<number, Sample>();
   for (const sample of [...byPeer.values()].flat()) {
-    const { keys, bytes } = largest.get(sample.shard) ?? sample;
+    const known = largest.get(sample.shard) ?? sample;
+    const age = (sample.generation ?? 0) - (known.generation ?? 0);
+    if (age < 0) continue;
+    const { keys, bytes } = age > 0 ? sample : known;
     const most = { keys: Math.max(keys, sample.keys), bytes: Math.max(bytes, sample.bytes) };
     largest.set(sample.shard, { ...sample, ...most });
   }

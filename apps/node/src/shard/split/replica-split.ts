@@ -41,6 +41,16 @@ export class ReplicaSplit {
     if (machine.isSealed) machine.clone().catch(() => undefined);
   }
 
+  /** Calls `listener` whenever the shard's range has narrowed. */
+  onNarrowed(listener: () => void): void {
+    let { generation } = this.#machine;
+    this.#machine.onChange(() => {
+      const before = generation;
+      generation = this.#machine.generation;
+      if (generation > before) listener();
+    });
+  }
+
   /** Whether this replica has yet to apply, and so to clone, the seal at `revision`. */
   isBefore(revision: number): boolean {
     return this.#machine.revision < revision;

@@ -126,7 +126,15 @@ export class ImageSaver {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     this.#isLent = true;
-    const used = this.#awaitWholeIndex().then(() => use(() => this.#freezeForCopy()));
+    let synced: Promise<void> | undefined;
+    const freeze = (): ImageCopy | undefined => {
+      const copy = this.#freezeForCopy();
+      synced = this.#capture?.synced;
+      return copy;
+    };
+    const used = this.#awaitWholeIndex()
+      .then(() => use(freeze))
+      .finally(() => synced);
     const end = (): void => {
       this.#release();
       this.#isLent = false;

@@ -1,0 +1,170 @@
+/** Wires up a node's replicas: their settings, their reconciler and the clones for splits. */
+
+import { type GroupLogs, latestCommands, type RaftHost } from "@titan/raft";
+import { type Logger, loggerOf } from "../model/logger.js";
+import { type ClusterMap, groupOfShard } from "../model/map/cluster-map.js";
+import { campaignOrder } from "../model/map/leader-order.js";
+import type { MapView } from "../model/map/map-source.js";
+import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import { leadWhenPreferred } from "../services/cluster/first-leader.js";
+import type { NodeReports } from "../services/cluster/node-reports.js";
+import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { Quotas } from "../services/limits/quotas.js";
+import { ShardClones } from "../services/split/shard-clones.js";
+import { openShardReplica } from "../shard/open-shard-replica.js";
+import type { KeepClone } from "../shard/split/store-cloner.js";
+import { progressLogger } from "./index-mode.js";
+import { followReplicaPlan, windowsOf } from "./node-memory.js";
+import type { NodeData } from "./open-data.js";
+
+interface ReplicaSetup {
+  readonly settings: Settings;
+  readonly data: NodeData;
+  readonly log: GroupLogs;
+  readonly logger: Logger;
+  readonly failure: StoreFailure;
+}
+
+type Shared = Pick<Cluster, "self" | "calls" | "clock" | "clusterClock"> & {
+  readonly map: MapView;
+  readonly placement: Settings["leaderPlacement"];
+};
+
+/** The parts that are made after the reconciler. */
+interface LaterParts {
+  host(): RaftHost;
+  reports(): NodeReports;
+  quotas(): Quotas;
+  isMemoryFull(shard: number): boolean;
+  onSealed(): void;
+}
+
+const MESSAGE_DELAYS = {
+  /** How much later a follower that nobody reads from or watches may apply a write. */
+  commitNoticeDelayMs: 50,
+  commitNoticeEntries: 16,
+  /** How much longer a read takes when the follower that was quickest so far stalls. */
+  readProbeDelayMs: 10,
+};
+
+export function layReplicas(
+  setup: ReplicaSetup,
+  shared: Shared,
+  later: LaterParts,
+): { readonly replicas: ReplicaReconciler; readonly clones: ShardClones } {
+  const { data, log, failure: storeFailure } = setup;
+  const { self, map } = shared;
+  const logger = loggerOf(setup.logger, "store");
+  const clones = new ShardClones({
+    ...shared,
+    logger,
+    storeFailure,
+    fileSystem: data.ports.fileSystem,
+    shardsPath: data.directory.shardsPath,
+    isInLog: (shard) => log.groupIds().includes(groupOfShard(shard)),
+  });
+  const keepCloneOf =
+    (shard: number): KeepClone =>
+    (seal, copy) => {
+      later.onSealed();
+      return clones.keep(shard, seal, copy).finally(() => replicas.nudge(seal.child));
+    };
+  const replicas: ReplicaReconciler = new ReplicaReconciler({
+    ...shared,
+    random: data.ports.random,
+    logger,
+    storeFailure,
+    clones,
+    open: (shard, founders) =>
+      openShardReplica(later.host(), {
+        ...replicaInit(setup, shared, shard),
+        ...(founders && { founders }),
+        isMemoryFull: () => later.isMemoryFull(shard),
+        refusalOf: (bytes) => later.reports().diskRefusalOf(shard, bytes),
+        quotas: later.quotas(),
+        keepClone: keepCloneOf(shard),
+      }),
+    isExpelled: (shard) => isExpelled(later.reports(), map.current, shard, self),
+    onOpened: (replica) => {
+      replica.group.setWindows(windowsOf(data.memory, map.current));
+      const origin = map.current.shards[replica.shard]?.origin;
+      const isNewChild = origin !== undefined && replica.group.term <= 1;
+      leadWhenPreferred(replica, shared, isNewChild ? replicas.replica(origin.parent) : undefined);
+      replica.split.onNarrowed(() => later.quotas().recount());
+      if (isNewChild) later.quotas().recount();
+      if (replica.isSealed) later.onSealed();
+    },
+  });
+  followReplicaPlan(data.memory, map, replicas);
+  return { replicas, clones };
+}
+
+function replicaInit(
+  { settings, data, log, logger }: ReplicaSetup,
+  { self, map, clusterClock }: Shared,
+  shard: number,
+) {
+  const { ports, directory } = data;
+  const group = groupOfShard(shard);
+  const windows = windowsOf(data.memory, map.current);
+  const onOpenProgress = progressLogger(ports.clock, loggerOf(logger, "store"), { shard });
+  return {
+    shard,
+    isChild: map.current.shards[shard]?.origin !== undefined,
+    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress } },
+    ports,
+    time: clusterClock,
+    directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
+    droppedKeyspaces: () => map.current.droppedKeyspaces,
+    successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
+    isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
+    syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),
+    committed: () => committedIn(log, group),
+    commands: (through: number) => latestCommands(log.storage(group), through),
+    group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
+    onStalled: (error: unknown) =>
+      logger.error({ error, shard }, "a replica is blocked by a full disk"),
+    onCloseFailed: (error: unknown) =>
+      logger.warn({ error, shard }, "a replica did not close cleanly"),
+    onReclaimFailed: (error: unknown) =>
+      logger.warn({ error, shard }, "could not free the disk space of keys that a split moved"),
+  };
+}
+
+/** The shards with entries or a snapshot in the log. A removed group leaves only its vote. */
+export function presentShards(log: GroupLogs, map: ClusterMap): readonly number[] {
+  const groups = new Set(log.groupIds());
+  return map.shards
+    .map(({ shard }) => shard)
+    .filter((shard) => groups.has(groupOfShard(shard)))
+    .filter((shard) => {
+      const storage = log.storage(groupOfShard(shard));
+      return storage.lastIndex() > 0 || storage.snapshot() !== undefined;
+    });
+}
+
+/** The commit index in a group's log. It is written lazily, so it may lag. */
+function committedIn(log: GroupLogs, group: number): number {
+  const storage = log.storage(group);
+  const { commit } = storage.initialState().hardState;
+  return Math.max(commit, storage.snapshot()?.meta.index ?? 0);
+}
+
+/** Whether the leader of a shard says that this node is no member of its group. */
+async function isExpelled(
+  reports: NodeReports,
+  map: ClusterMap,
+  shard: number,
+  self: number,
+): Promise<boolean> {
+  for (const node of map.shards[shard]?.replicas ?? []) {
+    const report = await reports.ask(node, "all");
+    const seen = report?.shards.find((one) => one.shard === shard);
+    if (seen?.role !== "leader") continue;
+    return ![...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self);
+  }
+  return false;
+}
+
