@@ -1,19 +1,12 @@
 /** Wires up a node's part in its cluster: Raft host, meta group, replicas and workers. */
 
-import { type GroupLogs, latestCommands, nodeHostPorts, RaftHost } from "@titan/raft";
+import { type GroupLogs, nodeHostPorts, RaftHost } from "@titan/raft";
 import { TcpTransport, type Transport } from "@titan/raft/transport";
 import { started } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf, loggingAs } from "../model/logger.js";
-import {
-  type ClusterMap,
-  groupOfShard,
-  META_GROUP,
-  nodeOf,
-  shardOfGroup,
-} from "../model/map/cluster-map.js";
+import { type ClusterMap, META_GROUP, nodeOf, shardOfGroup } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
 import type { Self } from "../model/map/genesis.js";
-import { campaignOrder } from "../model/map/leader-order.js";
 import { MapSource, type MapView } from "../model/map/map-source.js";
 import { isDiskError } from "../model/node-error.js";
 import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
@@ -31,15 +24,16 @@ import { BALANCER_DEFAULTS, Balancer } from "../services/balancer/balancer.js";
 import { ClusterPort, describeBalancer } from "../services/balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../services/balancer/replica-change.js";
 import { DroppedKeyspaces } from "../services/cluster/dropped-keyspaces.js";
-import { campaignEarly, leadWhenPreferred } from "../services/cluster/first-leader.js";
+import { campaignEarly } from "../services/cluster/first-leader.js";
 import { FailureDetector } from "../services/cluster/gossip/failure-detector.js";
 import { KeyMemory } from "../services/cluster/key-memory.js";
 import { LeaderReporter } from "../services/cluster/leader-report.js";
+import { restPolicy } from "../services/cluster/large-cluster.js";
 import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
 import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
 import { roomOf, troublesOf } from "../services/cluster/node-report.js";
 import { NodeReports } from "../services/cluster/node-reports.js";
-import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
+import type { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import { TransactionReporter } from "../services/cluster/transaction-report.js";
 import type { WorkerDeps } from "../services/cluster/worker-deps.js";
@@ -56,12 +50,13 @@ import { QuorumUsage } from "../services/limits/quorum-usage.js";
 import { Quotas } from "../services/limits/quotas.js";
 import type { Monitoring } from "../services/monitoring/monitoring.js";
 import { QuorumRepair } from "../services/repair/quorum-repair.js";
+import { SplitDriver, serveClones } from "../services/split/split-driver.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
-import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
-import { progressLogger } from "./index-mode.js";
-import { createGovernor, followReplicaPlan, windowsOf } from "./node-memory.js";
+import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import { createGovernor } from "./node-memory.js";
 import type { NodeData } from "./open-data.js";
 import { openQuorum, quorumReportOf } from "./open-quorum.js";
+import { layReplicas, presentShards } from "./open-replicas.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 
 interface ClusterSetup {
@@ -95,13 +90,6 @@ const MIN_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
 const META_STOPPED = "a disk error stopped the group that stores the cluster map";
-const MESSAGE_DELAYS = {
-  /** How much later a follower that nobody reads from or watches may apply a write. */
-  commitNoticeDelayMs: 50,
-  commitNoticeEntries: 16,
-  /** How much longer a read takes when the follower that was quickest so far stalls. */
-  readProbeDelayMs: 10,
-};
 /** How much later a follower outside the fastest majority may receive a write. */
 const MINORITY_APPEND_DELAY_MS = 20;
 
@@ -111,6 +99,7 @@ type Late = {
 } & {
   /** The host's latest measurement. */
   freeBytes?: number;
+  splits?: SplitDriver;
 };
 
 type Shared = Pick<
@@ -127,6 +116,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
   const { self, map, calls, clock, clusterClock, replicas, quorum } = foundation;
   calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
   serveReplicaChanges(calls, replicas);
+  serveClones(calls, replicas);
   serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
   const repair = new QuorumRepair({
     self,
@@ -160,14 +150,16 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
   const { clock, random } = data.ports;
   const self = setup.member.number;
   const map = new MapSource(setup.map);
-  const calls = new PeerNetwork({
+  const groups = () => late.host?.groups() ?? [];
+  const restMs = restPolicy({ map, groups, isAwaiting: (peer) => calls.isAwaiting(peer) });
+  const calls: PeerNetwork = new PeerNetwork({
     nodeNumber: self,
     clock,
     random,
     logger: loggerOf(logger, "peer"),
     monitor: setup.monitoring?.calls,
     mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
-    transport: tcpTransport(setup, (dialled) =>
+    transport: tcpTransport(setup, restMs, (dialled) =>
       dialled === undefined ? setup.onForeignCaller() : finder.contest(dialled),
     ),
   });
@@ -197,8 +189,8 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
 /** Makes the replicas, the quorum store, their limits, and the reports about them. */
 function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: PeerFinder) {
   const { settings, data, logger, onLeft } = setup;
-  const { self, map, clusterClock } = shared;
-  const { clock, random } = data.ports;
+  const { map } = shared;
+  const { clock } = data.ports;
   const isMemoryFull = (shard: number): boolean => keyMemory.isFull || reports.hasFullPeer(shard);
   const isDiskLow = (): boolean => late.host?.status().isShortOfSpace ?? false;
   const limits = quorumLimits({
@@ -209,27 +201,13 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
   });
   const onRequest = (shard: number): void => countRequest(replicas.replica(shard));
   const quorum: Cluster["quorum"] = openQuorum(setup, { ...shared, ...limits, onRequest });
-  const replicas: ReplicaReconciler = new ReplicaReconciler({
-    ...shared,
-    random,
-    logger: loggerOf(logger, "store"),
-    storeFailure: setup.failure,
-    open: (shard, founders) =>
-      openShardReplica(started(late.host), {
-        ...replicaInit(setup, map, shard),
-        ...(founders && { founders }),
-        time: clusterClock,
-        isMemoryFull: () => isMemoryFull(shard),
-        refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes),
-        quotas,
-      }),
-    isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
-    onOpened: (replica) => {
-      replica.group.setWindows(windowsOf(data.memory, map.current));
-      leadWhenPreferred(replica, shared);
-    },
+  const { replicas, clones } = layReplicas(setup, shared, {
+    host: () => started(late.host),
+    reports: () => reports,
+    quotas: () => quotas,
+    isMemoryFull,
+    onSealed: () => late.splits?.nudge(),
   });
-  followReplicaPlan(data.memory, map, replicas);
   const stores = () =>
     data.shard.store?.index === "disk"
       ? []
@@ -263,40 +241,11 @@ function layStorage(setup: ClusterSetup, shared: Shared, late: Late, finder: Pee
     onSilence: () => finder.look(),
   });
   const memory: Cluster["memory"] = createGovernor(data, reports, logger);
-  return { quorum, replicas, reports, leaders, keyMemory, memory, quotas, transactions };
+  return { quorum, replicas, clones, reports, leaders, keyMemory, memory, quotas, transactions };
 }
 
 function countRequest(replica: OpenShardReplica | undefined): void {
   if (replica !== undefined) replica.requests += 1;
-}
-
-function replicaInit(
-  { settings, data, log, member, logger }: ClusterSetup,
-  map: MapView,
-  shard: number,
-) {
-  const { ports, directory } = data;
-  const group = groupOfShard(shard);
-  const windows = windowsOf(data.memory, map.current);
-  const onOpenProgress = progressLogger(ports.clock, loggerOf(logger, "store"), { shard });
-  return {
-    shard,
-    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress } },
-    ports,
-    directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
-    droppedKeyspaces: () => map.current.droppedKeyspaces,
-    successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
-    isAlone: () =>
-      map.current.shards[shard]?.replicas.every((node) => node === member.number) ?? true,
-    syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),
-    committed: () => committedIn(log, group),
-    commands: (through: number) => latestCommands(log.storage(group), through),
-    group: { ...MESSAGE_DELAYS, ...windows, maxEntryBytes: maxEntryBytes(settings) },
-    onStalled: (error: unknown) =>
-      logger.error({ error, shard }, "a replica is blocked by a full disk"),
-    onCloseFailed: (error: unknown) =>
-      logger.warn({ error, shard }, "a replica did not close cleanly"),
-  };
 }
 
 /** What this node tells the others of its own state. */
@@ -394,6 +343,8 @@ async function startWork(
   const workers = new Workers();
   workers.start(new MetaReconciler({ ...deps, group, machine }));
   // The replicas and the quorum store serve until the cluster closes, so they are not workers.
+  workers.start(parts.clones);
+  late.splits = workers.start(new SplitDriver(loggingAs("balancer", deps)));
   replicas.start(presentShards(log, map.current));
   for (const worker of [parts.detector, reports, parts.quotas]) workers.start(worker);
   parts.quorum.start();
@@ -424,6 +375,7 @@ async function startWork(
 
 function tcpTransport(
   { settings, member, data, raftPort, logger, tls }: ClusterSetup,
+  restMs: ReturnType<typeof restPolicy>,
   onOtherCluster: (dialled: number | undefined) => void,
 ): Transport {
   const { clock, random } = data.ports;
@@ -433,6 +385,7 @@ function tcpTransport(
     { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },
     {
       listener: raftPort,
+      restMs,
       security: tls?.raftSecurity(),
       ...linkTimeoutsOf(settings.electionTimeout),
       observer: transportObserver(loggerOf(logger, "peer"), clock, onOtherCluster),
@@ -440,41 +393,6 @@ function tcpTransport(
       maxQueuedBytes: 2 * maxFrameBytes,
     },
   );
-}
-
-/** The shards with entries or a snapshot in the log. A removed group leaves only its vote. */
-function presentShards(log: GroupLogs, map: ClusterMap): readonly number[] {
-  const groups = new Set(log.groupIds());
-  return map.shards
-    .map(({ shard }) => shard)
-    .filter((shard) => groups.has(groupOfShard(shard)))
-    .filter((shard) => {
-      const storage = log.storage(groupOfShard(shard));
-      return storage.lastIndex() > 0 || storage.snapshot() !== undefined;
-    });
-}
-
-/** The commit index in a group's log. It is written lazily, so it may lag. */
-function committedIn(log: GroupLogs, group: number): number {
-  const storage = log.storage(group);
-  const { commit } = storage.initialState().hardState;
-  return Math.max(commit, storage.snapshot()?.meta.index ?? 0);
-}
-
-/** Whether the leader of a shard says that this node is no member of its group. */
-async function isExpelled(
-  reports: NodeReports,
-  map: ClusterMap,
-  shard: number,
-  self: number,
-): Promise<boolean> {
-  for (const node of map.shards[shard]?.replicas ?? []) {
-    const report = await reports.ask(node, "all");
-    const seen = report?.shards.find((one) => one.shard === shard);
-    if (seen?.role !== "leader") continue;
-    return ![...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self);
-  }
-  return false;
 }
 
 /** A store that cannot be asked may hold keys. */

@@ -167,4 +167,3 @@ async function isExpelled(
   }
   return false;
 }
-

@@ -29,9 +29,14 @@ interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replic
 }
 
 /** A replica's complete count as of an index of its log. */
-const sampleSchema = z.object({ shard: z.int(), index: z.int(), keys: z.int(), bytes: z.int(),
+const sampleSchema = z.object({
+  shard: z.int(),
+  index: z.int(),
+  keys: z.int(),
+  bytes: z.int(),
   /** The shard's generation, unless it is 0. A count of another one covers another range. */
-  generation: z.int().optional() });
+  generation: z.int().optional(),
+});
 const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
 const reportSchema = z.array(
   z.object({
@@ -360,7 +365,15 @@ export class Quotas {
       samples: this.#deps.map.current.shards.flatMap((place) => {
         const { own, index, generation } = this.#ownCount(limited, place);
         if (own === undefined || own.cursor !== undefined) return [];
-        return [{ shard: place.shard, index, keys: own.keys, bytes: own.bytes, ...(generation > 0 && { generation }) }];
+        return [
+          {
+            shard: place.shard,
+            index,
+            keys: own.keys,
+            bytes: own.bytes,
+            ...(generation > 0 && { generation }),
+          },
+        ];
       }),
     }));
   }

@@ -166,7 +166,8 @@ export class ShardClones {
   /** A seal that is newer than this node's map may still be published. */
   #isNeeded(child: number, note: Note): boolean {
     const map: ClusterMap = this.#deps.map.current;
-    const isUnderWay = map.epoch < note.epoch || map.shards[note.parent]?.split?.epoch === note.epoch;
+    const isUnderWay =
+      map.epoch < note.epoch || map.shards[note.parent]?.split?.epoch === note.epoch;
     return isUnderWay || this.#founds(child, note);
   }
 

@@ -164,7 +164,12 @@ export class SplitDriver {
     const endMs = clock.monotonicMs() + CLONE.maxMs;
     replica.split.problem = "waiting for a majority of the replicas to clone their stores";
     for (let round = 1; ; round += 1) {
-      const failure = await this.#cloneMajority(replica, founders, seal, endMs - clock.monotonicMs());
+      const failure = await this.#cloneMajority(
+        replica,
+        founders,
+        seal,
+        endMs - clock.monotonicMs(),
+      );
       if (failure === undefined) break;
       if (!replica.isLeader || this.#loop.isStopped) throw notLeader(replica.leader);
       if (round >= CLONE.rounds || clock.monotonicMs() >= endMs) {
@@ -193,7 +198,9 @@ export class SplitDriver {
     await waitFor(clock, timeoutMs, limits.signal, (wake) => {
       for (const node of founders) {
         const asked =
-          node === self ? split.cloned(revision, limits) : calls.call(node, "splitClone", body, limits);
+          node === self
+            ? split.cloned(revision, limits)
+            : calls.call(node, "splitClone", body, limits);
         const onFailure = (error: unknown): void => {
           failure = `node ${node}: ${reasonOf(error)}`;
           count.failed += 1;

@@ -118,7 +118,9 @@ export class ImageSaver {
    * Runs a checkpoint in place of the store's own saves, since the index has only one frozen view.
    * @param use may call `freeze` once, between two groups of writes
    */
-  async lend<Result>(use: (freeze: () => ImageCopy | undefined) => Promise<Result>): Promise<Result> {
+  async lend<Result>(
+    use: (freeze: () => ImageCopy | undefined) => Promise<Result>,
+  ): Promise<Result> {
     while (this.#saving !== undefined) {
       if (!this.#isLent) this.#release();
       await this.#saving;
