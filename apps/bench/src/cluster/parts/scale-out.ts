@@ -2,6 +2,7 @@
  * Whether a larger cluster could carry more. All nodes share this machine, so the measure is the CPU
  * time that the busiest one spends per operation, with even leaders.
  */
+import { waitUntil } from "@titan/testkit";
 import { Bank, OPENING_BALANCE, plus, type Transfer } from "../../bank.js";
 import { fixed, table } from "../../figures.js";
 import { type Call, keyOf, measure, pick, repeat, VALUE } from "../../load.js";
@@ -45,7 +46,12 @@ export const scaleOut: Part = async (stage) => {
 async function measureSize(stage: Stage, own: Stage, size: number): Promise<void> {
   const args = ["--leader-placement", "even", "--shards", String(SHARDS)];
   const titan = await Titan.start(own, args, size);
-  await titan.leaders();
+  const isEven = async (): Promise<boolean> => {
+    const nodes = (await titan.first.administration.getStatus({})).cluster?.nodes ?? [];
+    const isLed = nodes.reduce((sum, { leads }) => sum + leads, 0) === SHARDS;
+    return isLed && nodes.every(({ leads }) => Math.abs(leads - SHARDS / size) <= 1);
+  };
+  await waitUntil(isEven, { what: "even leaders" });
   const calls = await callsOf(await titan.connect());
   const used = (): number[] => titan.pids.map((pid) => cpuMicros([pid]));
   for (const work of WORKS) {

@@ -1,5 +1,5 @@
 /**
- * Runs on the leader of the meta group: look, decide, do one step, look again. It keeps no state
+ * Runs on the leader of the meta group: look, decide, do a step or a batch, look again. It keeps no state
  * that a successor would need. Two balancers at once do no harm, since every step is idempotent and
  * is checked by the group that it changes.
  */
@@ -45,6 +45,8 @@ type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
 /** A step that comes too early this many times in a row is reported as a failure. */
 const MAX_EARLY_STEPS = 5;
+/** The rest of a batch of steps waits for a new look after this time. */
+const MAX_FACTS_AGE_MS = 1_000;
 
 export interface BalancerStatus {
   readonly isInCharge: boolean;
@@ -148,7 +150,21 @@ export class Balancer {
     if (plan.type === "even") return idleMs;
     // The pause grows, because each look asks every node and a wait may last for hours.
     if (plan.type === "wait") return Math.min(idleMs, stepMs * Math.ceil(this.#waits / 2));
-    const { step } = plan;
+    const endMs = this.#port.monotonicMs() + MAX_FACTS_AGE_MS;
+    let hasProgressed = false;
+    for (const step of [plan.step, ...(plan.more ?? [])]) {
+      if (await this.#perform(step, facts.map.shards.length, step === plan.step))
+        hasProgressed = true;
+      if (this.#port.monotonicMs() > endMs || this.#loop.isStopped || !this.#port.isInCharge) break;
+    }
+    return hasProgressed ? stepMs : failureMs;
+  }
+
+  /**
+   * @param isFirst whether it leads its batch, which counts as coming too early only once
+   * @returns whether the step succeeded
+   */
+  async #perform(step: Step, shardCount: number, isFirst: boolean): Promise<boolean> {
     if (step.type === "transfer-leader") this.#transfers.set(step.shard, this.#port.monotonicMs());
     try {
       await this.#port.perform(step);
@@ -156,18 +172,18 @@ export class Balancer {
       this.#defersLeaders = step.type === "transfer-leaders";
       const isEarly = this.#port.isPassing?.(error) === true;
       this.#stalledMoves.failed(step, reasonOf(error), isEarly, this.#port.monotonicMs());
-      this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
+      this.#earlySteps = isEarly ? this.#earlySteps + Number(isFirst) : 0;
       const isFailure = !isEarly || this.#earlySteps >= MAX_EARLY_STEPS;
       this.#failure = isFailure ? reasonOf(error) : undefined;
       this.#port.onStep?.(step, error);
-      return failureMs;
+      return false;
     }
-    if (step.type === "begin-split") this.#splits.begun(step.shard, facts.map.shards.length);
+    if (step.type === "begin-split") this.#splits.begun(step.shard, shardCount);
     this.#failure = undefined;
     this.#earlySteps = 0;
     this.#steps += 1;
     this.#port.onStep?.(step, undefined);
-    return stepMs;
+    return true;
   }
 
   /** Leaders come first, since a saturated node cannot wait for replicas to be copied. */

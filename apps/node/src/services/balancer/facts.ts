@@ -88,7 +88,8 @@ export type Step =
 
 /** What is to be done next, or what is waited for. */
 export type Plan =
-  | { readonly type: "step"; readonly step: Step }
+  /** `more` are steps for other shards, which need no new look. */
+  | { readonly type: "step"; readonly step: Step; readonly more?: readonly Step[] }
   | { readonly type: "wait"; readonly reason: string }
   /** Everything is where it should be. */
   | { readonly type: "even" };

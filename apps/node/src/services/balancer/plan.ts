@@ -20,6 +20,7 @@ import { canTakeOver } from "./leader-transfers.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
 import { pendingHandover } from "./quorum-gates.js";
 import { isChanging, nextSplit, splitUnderWay } from "./split-plan.js";
+import { batchOf, dueSteps, type Move, waveOf } from "./waves.js";
 
 const EVEN: Plan = { type: "even" };
 
@@ -28,7 +29,7 @@ const MOST_STALLED = 3;
 /** The urgency of a move that only evens the load. */
 const EVENING = 3;
 
-/** One shard is moved or split at a time, apart from those whose moves or splits have stalled. */
+/** One split or one wave of moves runs at a time, apart from splits and moves that have stalled. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const { map, commonLevel } = facts;
   if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
@@ -37,9 +38,9 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   }
   const underWay = movesUnderWay(facts, options);
   const next =
-    underWay.find(({ plan }) => plan.type === "step") ??
-    underWay.find(({ isStalled }) => !isStalled);
-  if (next !== undefined) return next.plan;
+    batchOf(dueSteps(underWay, map), map) ??
+    underWay.find(({ plan, isStalled }) => !isStalled && plan.type === "wait")?.plan;
+  if (next !== undefined) return next;
   const gone = nodeToReplace(facts, options);
   if (gone !== undefined) return step({ type: "drain", node: gone.number });
   const splitting = splitUnderWay(facts);
@@ -55,10 +56,10 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
     return nodeThatMayGo(facts) ?? split;
   }
   return (
-    mostUrgent(possible, map) ??
+    batchOf(waveOf(byUrgency(possible, map), facts), map) ??
     nodeThatMayGo(facts) ??
-    nextPreference(map, target) ??
-    nextTransfer(facts) ??
+    batchOf(preferences(map, target), map) ??
+    batchOf(transfers(facts), map) ??
     underWay[0]?.plan ??
     split ??
     heldUp(moves.filter((move) => !isEarly(move))) ??
@@ -96,8 +97,6 @@ function nodeToReplace(facts: ClusterFacts, options: PlanOptions): MapNode | und
     ({ number }) => !reachable.has(number) && (silentMs.get(number) ?? 0) >= options.replaceAfterMs,
   );
 }
-
-type Move = Omit<Step & { readonly type: "begin-move" }, "type">;
 
 function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Move[] {
   return (
@@ -141,14 +140,13 @@ function stalledOnTarget({ add }: Move, { shards }: ClusterMap): number {
   return add === undefined ? 0 : shards.filter(({ move }) => move?.add === add).length;
 }
 
-function mostUrgent(moves: readonly Move[], map: ClusterMap): Plan | undefined {
-  const [next] = moves.toSorted(
-    (a, b) =>
-      stalledOnTarget(a, map) - stalledOnTarget(b, map) ||
-      urgency(a, map) - urgency(b, map) ||
-      a.shard - b.shard,
-  );
-  return next === undefined ? undefined : step({ type: "begin-move", ...next });
+/** Moves that only even the load do not hold up repairs, so they never begin beside one. */
+function byUrgency(moves: readonly Move[], map: ClusterMap): readonly Move[] {
+  const ranked = moves
+    .map((move) => ({ move, stalled: stalledOnTarget(move, map), rank: urgency(move, map) }))
+    .sort((a, b) => a.stalled - b.stalled || a.rank - b.rank || a.move.shard - b.move.shard);
+  const isUrgent = (ranked[0]?.rank ?? EVENING) < EVENING;
+  return ranked.filter(({ rank }) => !isUrgent || rank < EVENING).map(({ move }) => move);
 }
 
 function heldUp([move]: readonly Move[]): Plan | undefined {
@@ -204,25 +202,21 @@ function nodeThatMayGo(facts: ClusterFacts): Plan | undefined {
 }
 
 /** Writes into the map who should lead, where that changed. */
-function nextPreference(map: ClusterMap, target: Target): Plan | undefined {
-  for (const [shard, replicas] of target.entries()) {
-    const now = map.shards[shard]?.replicas ?? [];
-    if (map.shards[shard]?.move !== undefined) continue;
-    if (now[0] !== replicas[0] && isSameSet(now, replicas))
-      return step({ type: "prefer", shard, replicas });
-  }
-  return undefined;
+function preferences(map: ClusterMap, target: Target): readonly Step[] {
+  return map.shards.flatMap(({ shard, replicas: now, move }) => {
+    const replicas = target[shard] ?? [];
+    const isDue = move === undefined && now[0] !== replicas[0] && isSameSet(now, replicas);
+    return isDue ? [{ type: "prefer", shard, replicas } as const] : [];
+  });
 }
 
-/** Hands a shard to the node that should lead it, once that node is well and has the whole log. */
-function nextTransfer(facts: ClusterFacts): Plan | undefined {
-  if (facts.placement === "load") return undefined;
-  for (const { shard, replicas, move } of facts.map.shards) {
-    const [to] = replicas;
-    if (to !== undefined && move === undefined && canTakeOver(facts, shard, to))
-      return step({ type: "transfer-leader", shard, to });
-  }
-  return undefined;
+/** Hands each shard to the node that should lead it, once that node is well and has the whole log. */
+function transfers(facts: ClusterFacts): readonly Step[] {
+  if (facts.placement === "load") return [];
+  return facts.map.shards.flatMap(({ shard, replicas: [to], move }) => {
+    const isDue = to !== undefined && move === undefined && canTakeOver(facts, shard, to);
+    return isDue ? [{ type: "transfer-leader", shard, to } as const] : [];
+  });
 }
 
 function stateOf(map: ClusterMap, number: number): MapNode["state"] {

@@ -43,7 +43,10 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   /** How long a peer may take to answer. @default 1_000 */
   readonly askMs?: number;
   /** The parts of a full report that come from the balancer, the auditor and the replicas. */
-  readonly findings: () => Pick<NodeReport, keyof typeof NOTHING | "quorum" | "transactions">;
+  readonly findings: () => Pick<
+    NodeReport,
+    keyof typeof NOTHING | "quorum" | "transactions" | "room"
+  >;
   /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**

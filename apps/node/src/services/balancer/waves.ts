@@ -1,0 +1,56 @@
+/**
+ * Lets a large cluster balance several shards at once, so that growing by a tenth takes about as long
+ * at any size. A cluster of fewer than eight nodes takes one step at a time.
+ */
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { hasQuorumKeyspaces } from "./quorum-gates.js";
+
+export type Move = Omit<Step & { readonly type: "begin-move" }, "type">;
+
+/** A copy occupies two nodes, so at least half of the cluster is free of them. */
+const NODES_PER_MOVE = 4;
+const MAX_BATCH = 64;
+
+function widthOf({ nodes }: ClusterMap): number {
+  const active = nodes.filter(({ state }) => state === "active").length;
+  return Math.min(MAX_BATCH, Math.max(1, Math.floor(active / NODES_PER_MOVE)));
+}
+
+/** The first moves that can run together: no node sends or receives two copies. */
+export function waveOf(moves: readonly Move[], { map, shards }: ClusterFacts): readonly Step[] {
+  const width = widthOf(map);
+  const wave = new Map<number, Step>();
+  const busy = new Set<number | undefined>();
+  for (const move of moves) {
+    if (wave.size === width) break;
+    const nodes = move.add === undefined ? [] : [move.add, shards.get(move.shard)?.leader];
+    if (wave.has(move.shard) || nodes.some((node) => busy.has(node))) continue;
+    wave.set(move.shard, { type: "begin-move", ...move });
+    for (const node of nodes) busy.add(node);
+  }
+  return [...wave.values()];
+}
+
+/** Finishing a move restarts the quorum copies of the others, so a wave finishes together. */
+export function dueSteps(
+  moves: readonly { readonly plan: Plan; readonly isStalled: boolean }[],
+  map: ClusterMap,
+): readonly Step[] {
+  const isFinishing = (plan: Plan): boolean =>
+    plan.type === "step" && plan.step.type === "finish-move";
+  const mustWait =
+    widthOf(map) > 1 &&
+    hasQuorumKeyspaces(map) &&
+    moves.some(({ plan, isStalled }) => !isStalled && !isFinishing(plan));
+  return moves.flatMap(({ plan }) =>
+    plan.type === "step" && !(mustWait && isFinishing(plan)) ? [plan.step] : [],
+  );
+}
+
+/** @param steps each for another shard */
+export function batchOf([step, ...more]: readonly Step[], map: ClusterMap): Plan | undefined {
+  if (step === undefined) return undefined;
+  const isAlone = more.length === 0 || widthOf(map) === 1;
+  return { type: "step", step, ...(!isAlone && { more: more.slice(0, MAX_BATCH - 1) }) };
+}
