@@ -24,8 +24,11 @@ const built = await turbo(
 );
 if (built !== 0) process.exit(built);
 
-// An empty variable turns the console off.
-const defaults = process.env.TITAN_CONSOLE_ADDR === "" ? [] : ["--console"];
+// An empty variable turns the console or the HTTP API off.
+const defaults = [
+  ...(process.env.TITAN_CONSOLE_ADDR === "" ? [] : ["--console"]),
+  ...(process.env.TITAN_API_ADDR === "" ? [] : ["--api"]),
+];
 
 // In a session of its own, so that a Ctrl-C reaches it through us alone. The IPC channel tells it when
 // we are gone, so that it never outlives this terminal.

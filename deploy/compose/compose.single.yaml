@@ -1,4 +1,5 @@
-# One node on 127.0.0.1:7420, with its console at http://localhost:7440:
+# One node on 127.0.0.1:7420, with its console at http://localhost:7440 and its HTTP API at
+# http://localhost:7460:
 #
 #   docker compose -f deploy/compose/compose.single.yaml up --build --wait
 name: titan-single

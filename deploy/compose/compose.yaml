@@ -3,8 +3,8 @@
 #   docker compose -f deploy/compose/compose.yaml up --build
 #   node_modules/.bin/titan put greeting "hello, world"   (from the host; 127.0.0.1:7420 is node1)
 #
-# The console is at http://localhost:7440. Add --profile proxy for nginx, and --profile monitoring
-# for Prometheus and Grafana. See docs/operate/containers.md.
+# The console is at http://localhost:7440, and the HTTP API at http://localhost:7460. Add --profile
+# proxy for nginx, and --profile monitoring for Prometheus and Grafana. See docs/operate/containers.md.
 #
 # The cluster is created once all three nodes run with empty volumes. After that they can start in any
 # order. A node that returns without its volume is refused, and logs how to replace it.
@@ -22,7 +22,12 @@ x-node: &node
   mem_limit: ${NODE_MEMORY:-1g}
   environment:
     TITAN_PEERS: node1@node1:7420@node1:7421,node2@node2:7420@node2:7421,node3@node3:7420@node3:7421
+    # `auto` is recommended for a new cluster. Empty means 16.
+    TITAN_SHARDS: ${TITAN_SHARDS:-}
     TITAN_CONSOLE_ADDR: 0.0.0.0:7440
+    TITAN_API_ADDR: 0.0.0.0:7460
+    # The names by which other containers reach the HTTP API, beside each node's own.
+    TITAN_API_HOSTS: nginx
     TITAN_HTTP_ADDR: 0.0.0.0:7480
 
 services:
@@ -31,19 +36,19 @@ services:
     # Only one service builds the image, because parallel builds of one tag can fail.
     build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
     hostname: node1
-    ports: ["127.0.0.1:7420:7420", "127.0.0.1:7440:7440"]
+    ports: ["127.0.0.1:7420:7420", "127.0.0.1:7440:7440", "127.0.0.1:7460:7460"]
     volumes: ["node1:/data"]
 
   node2:
     <<: *node
     hostname: node2
-    ports: ["127.0.0.1:7422:7420", "127.0.0.1:7441:7440"]
+    ports: ["127.0.0.1:7422:7420", "127.0.0.1:7441:7440", "127.0.0.1:7461:7460"]
     volumes: ["node2:/data"]
 
   node3:
     <<: *node
     hostname: node3
-    ports: ["127.0.0.1:7424:7420", "127.0.0.1:7442:7440"]
+    ports: ["127.0.0.1:7424:7420", "127.0.0.1:7442:7440", "127.0.0.1:7462:7460"]
     volumes: ["node3:/data"]
 
   nginx:
@@ -55,7 +60,7 @@ services:
     read_only: true
     tmpfs: [/tmp]
     depends_on: [node1, node2, node3]
-    ports: ["127.0.0.1:8090:8090", "127.0.0.1:8091:8091"]
+    ports: ["127.0.0.1:8090:8090", "127.0.0.1:8091:8091", "127.0.0.1:8092:8092"]
     volumes: ["../nginx/nginx.conf:/etc/nginx/nginx.conf:ro"]
 
   prometheus:

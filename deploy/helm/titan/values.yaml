@@ -29,7 +29,7 @@ index: ""
 # Memory limit of a node, such as `1GiB`: it queues or refuses calls to stay below. The default is the container's limit.
 # @schema {"pattern": "^([0-9.]+ ?([KMGT]iB)?)?$"}
 maxMemory: ""
-# Further server settings in camelCase, such as `{shards: 32}`. A change restarts the pods.
+# Further server settings in camelCase, such as `{shards: auto}`. A change restarts the pods.
 settings: {}
 # Further environment variables of the nodes, such as `OTEL_EXPORTER_OTLP_ENDPOINT`.
 env: []
@@ -111,6 +111,14 @@ encryption:
   # Secret whose key `keys` is the key file for encryption at rest.
   existingSecret: ""
 
+api:
+  # Serve the HTTP API on port 7460 of the client Service.
+  enabled: false
+  # Host names by which clients reach it, such as that of an Ingress. The Service's are included.
+  hosts: []
+  # Origins of the web pages that may call it (CORS).
+  origins: []
+
 console:
   # Serve the web console on port 7440, with a Service of its own.
   enabled: false
@@ -130,7 +138,7 @@ monitoring:
 networkPolicy:
   # Restrict incoming connections. Only nodes may reach the Raft port.
   enabled: false
-  # Peers that may reach gRPC and the console. The default is the namespace; `[]` is nobody.
+  # Peers that may reach gRPC, the HTTP API and the console. The default is the namespace; `[]` is nobody.
   clients: [{"podSelector": {}}]
   # Peers that may read the metrics. The default is every namespace; `[]` is nobody.
   monitors: [{"namespaceSelector": {}}]

@@ -7,6 +7,7 @@ import { maxMessageBytes } from "../model/settings/settings.js";
 import type { HealthState } from "../services/grpc/health-service.js";
 import { GrpcWeb } from "../services/grpc-web/grpc-web.js";
 import { ApiPort, type ApiProtocol } from "../services/http/api-port.js";
+import { RestApi } from "../services/http/rest-api.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import type { CallPath } from "./node-extension.js";
 
@@ -23,7 +24,10 @@ interface ApiParts {
 export async function openApi(address: string, path: CallPath, parts: ApiParts): Promise<ApiPort> {
   const { settings, handlers, calls, ports } = path;
   // The first one that accepts a request serves it.
-  const protocols: ApiProtocol[] = [new GrpcWeb(maxMessageBytes(settings))];
+  const protocols: ApiProtocol[] = [
+    new GrpcWeb(maxMessageBytes(settings)),
+    new RestApi({ settings, health: parts.health }),
+  ];
   const port = new ApiPort(protocols, {
     ...parts,
     settings,

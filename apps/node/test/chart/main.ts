@@ -13,6 +13,7 @@ const EVERYTHING = {
   tls: { certManager: { issuerRef: { name: "ca" } } },
   access: { existingSecret: "root" },
   autoscaling: { enabled: true },
+  api: { enabled: true, hosts: ["kv.example.com"] },
   console: { enabled: true },
   networkPolicy: { enabled: true },
   monitoring: { serviceMonitor: true, alerts: true, dashboards: true },
@@ -62,6 +63,10 @@ async function checkOptions(): Promise<void> {
   assert.match(resource(all, "ServiceMonitor"), /scheme: https/);
   assert.match(resource(all, "PrometheusRule"), /titan_shard_has_leader/);
   assert.match(resource(all, "HorizontalPodAutoscaler"), /scaleDown:\s+selectPolicy: Disabled/);
+  assert.match(all, /"apiHosts": "titan,titan\.titan,.*,kv\.example\.com"/);
+  assert.match(all, /port: 7460\s+targetPort: api/);
+  assert.match(resource(all, "NetworkPolicy"), /port: 7460/);
+  assert.doesNotMatch(await render({ api: null, networkPolicy: { enabled: true } }), /7460/);
   assert.match(all, /titan-overview\.json/);
   assert.doesNotMatch(resource(all, "CronJob"), /component: node|tls\.key/);
   assert.doesNotMatch(await render({ ...EVERYTHING, userId: false }), /runAsUser|fsGroup:/);

@@ -1,3 +1,8 @@
+{{/* After `helm upgrade --reuse-values` from an earlier chart, `api` is missing. */}}
+{{- define "titan.hasApi" -}}
+{{- if (.Values.api).enabled }}true{{ end }}
+{{- end }}
+
 {{- define "titan.service" -}}
 apiVersion: v1
 kind: Service
@@ -8,6 +13,9 @@ spec:
   selector: {{- include "titan.nodeLabels" . | nindent 4 }}
   ports:
     - {name: grpc, port: 7420, targetPort: grpc, appProtocol: tcp}
+    {{- if include "titan.hasApi" . }}
+    - {name: api, port: 7460, targetPort: api, appProtocol: tcp}
+    {{- end }}
 {{- end }}
 
 {{- define "titan.peerService" -}}
@@ -88,7 +96,7 @@ spec:
             matchLabels: {{- include "titan.releaseLabels" . | nindent 14 }}
     # A rule with an empty list would admit everybody.
     {{- with .Values.networkPolicy.clients }}
-    - ports: [{port: 7420}, {port: 7440}]
+    - ports: [{port: 7420}, {port: 7440}{{ if include "titan.hasApi" $ }}, {port: 7460}{{ end }}]
       from: {{ toJson . }}
     {{- end }}
     {{- with .Values.networkPolicy.monitors }}

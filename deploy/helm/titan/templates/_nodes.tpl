@@ -21,6 +21,16 @@ index: {{ . }}
 {{- with .Values.maxMemory }}
 maxMemory: {{ quote . }}
 {{- end }}
+{{- if include "titan.hasApi" . }}
+{{- $name := include "titan.name" . }}
+{{- $short := printf "%s.%s" $name .Release.Namespace }}
+{{- $hosts := list $name $short (printf "%s.svc" $short) (include "titan.serviceHost" .) }}
+apiAddr: "{{ .Values.listenHost }}:7460"
+apiHosts: {{ concat $hosts (.Values.api.hosts | default list) | join "," | quote }}
+{{- with .Values.api.origins }}
+apiOrigins: {{ join "," . | quote }}
+{{- end }}
+{{- end }}
 {{- if .Values.console.enabled }}
 consoleAddr: "{{ .Values.listenHost }}:7440"
 {{- with .Values.console.origins }}
@@ -131,6 +141,9 @@ spec:
             - {name: grpc, containerPort: 7420}
             - {name: raft, containerPort: 7421}
             - {name: http, containerPort: 7480}
+            {{- if include "titan.hasApi" . }}
+            - {name: api, containerPort: 7460}
+            {{- end }}
             {{- if .Values.console.enabled }}
             - {name: console, containerPort: 7440}
             {{- end }}

@@ -51,7 +51,7 @@ const SPARE_CONNECTIONS = 1024;
 /** Room in the request line and headers beside a key, each byte of which may be escaped. */
 const HEADER_BYTES = 32 * 1024;
 /** A load balancer's probe has no client certificate, and may send any host. */
-const PROBE = "/readyz";
+export const PROBE_PATH = "/readyz";
 
 export class ApiPort {
   /** `HOST:PORT`, with the actual port. */
@@ -178,7 +178,7 @@ export class ApiPort {
     const { request } = exchange;
     const protocol = this.#protocols.find((one) => one.accepts(request));
     try {
-      if (request.url !== PROBE) this.#checkClient(exchange, connection);
+      if (request.url !== PROBE_PATH) this.#checkClient(exchange, connection);
       const preflight = preflightHeaders(exchange);
       if (preflight !== undefined) return exchange.send(204, preflight);
       if (protocol === undefined) throw new HttpError("PATH_UNKNOWN", "nothing is served here");

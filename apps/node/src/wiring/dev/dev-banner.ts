@@ -23,15 +23,22 @@ export function titanCommand(serverScript: string, cwd: string): string {
   return "titan";
 }
 
-export function consoleNotice(nodes: DevPlan["nodes"], usesTls: boolean): string {
+/** Where the web console and the HTTP API are, if they are on. */
+export function webNotice(nodes: DevPlan["nodes"], usesTls: boolean): string {
   // With port 0, each node logs the port that it was given.
-  const [first, ...others] = nodes
-    .flatMap(({ settings }) => settings.consoleAddr ?? [])
-    .filter((address) => splitAddress(address).port !== 0)
-    .map((address) => consoleUrl(address, usesTls));
-  if (first === undefined) return "";
-  const rest = others.length === 0 ? "" : `  (other nodes: ${others.join(" ")})`;
-  return `Web console: ${first}${rest}\n\n`;
+  const urlsOf = (name: "consoleAddr" | "apiAddr"): string[] =>
+    nodes
+      .flatMap(({ settings }) => settings[name] ?? [])
+      .filter((address) => splitAddress(address).port !== 0)
+      .map((address) => consoleUrl(address, usesTls));
+  const line = ([first, ...others]: string[]): string =>
+    `${first}${others.length === 0 ? "" : `  (other nodes: ${others.join(" ")})`}\n`;
+  const consoles = urlsOf("consoleAddr");
+  const apis = urlsOf("apiAddr");
+  const api = `HTTP API: ${line(apis)}  curl ${apis[0]}v1/kv/greeting\n\n`;
+  return (
+    (consoles.length > 0 ? `Web console: ${line(consoles)}\n` : "") + (apis.length > 0 ? api : "")
+  );
 }
 
 export function welcome(

@@ -9,13 +9,15 @@ import { quote } from "../../model/settings/quote.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type Settings } from "../../model/settings/settings.js";
 import { hostPort, type StaticPeer } from "../../model/settings/value-types.js";
 import { ConfigError, type Environment } from "../config/sources.js";
-import { freeConsoleAddress } from "./dev-ports.js";
+import { freeAddressFor } from "./dev-ports.js";
 import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
 
 type DevOptions = Readonly<ReturnType<typeof parseDevOptions>>;
 
 const MAX_DEV_NODES = 9;
 const DEFAULT_DATA_DIR = ".titan/cluster";
+/** The optional listeners, of which each node needs its own. */
+const LISTENERS = ["httpAddr", "consoleAddr", "apiAddr"] as const;
 
 /** @throws ConfigError; settings for all nodes are not checked yet */
 export function parseDevOptions(args: readonly string[]) {
@@ -28,12 +30,10 @@ export function parseDevOptions(args: readonly string[]) {
     if (PER_NODE.some((name) => flagOf(name) === flag)) {
       throw new ConfigError(`${flag} cannot be set: titan-node dev chooses it for each node`);
     }
-    if (flag === "--plan" || flag === "--console") {
+    if (flag === "--plan" || flag === "--console" || flag === "--api") {
       if (cut >= 0) throw new ConfigError(`${flag} takes no value`);
       own.set(flag, "");
-    } else if (
-      ["--nodes", "--data-dir", "--grpc-addr", "--http-addr", "--console-addr"].includes(flag)
-    ) {
+    } else if (["--nodes", "--data-dir", "--grpc-addr", ...LISTENERS.map(flagOf)].includes(flag)) {
       const value = cut < 0 ? args[(at += 1)] : word.slice(cut + 1);
       if (value === undefined || value === "" || value.startsWith("--"))
         throw new ConfigError(`${flag} needs a value`);
@@ -55,10 +55,12 @@ export function parseDevOptions(args: readonly string[]) {
     httpAddr: addressIn(own, "--http-addr"),
     /** The console of the first node. */
     consoleAddr: addressIn(own, "--console-addr"),
+    /** The HTTP API of the first node. */
+    apiAddr: addressIn(own, "--api-addr"),
     /** Settings that all nodes get, as flags. */
     forAll,
-    /** Choose addresses for the consoles, unless the settings have one. */
-    wantsConsole: own.has("--console"),
+    /** Whether to choose addresses for a listener, unless the settings have one. */
+    wants: { consoleAddr: own.has("--console"), apiAddr: own.has("--api") },
     /** Only say how each node would be started. */
     isPlanOnly: own.has("--plan"),
   };
@@ -91,6 +93,11 @@ Usage: titan-node dev [--nodes COUNT] [--data-dir DIR] [--grpc-addr HOST:PORT] [
       is set.
   --console-addr HOST:PORT
       Web console of the first node. The other nodes use the next ports.
+  --api
+      Serve the HTTP API on free loopback ports from 7460, unless its address is
+      set.
+  --api-addr HOST:PORT
+      HTTP API of the first node. The other nodes use the next ports.
   --plan
       Print the arguments of each node as JSON, and exit.
 
@@ -147,7 +154,7 @@ export async function planDevCluster(
     const args = [...node.args];
     const { settings, sources } = loadNodeConfig(args, environment);
     if (!sources.has("logFormat")) args.push("--log-format", "pretty");
-    for (const name of ["httpAddr", "consoleAddr"] as const) {
+    for (const name of LISTENERS) {
       const first = options[name] ?? settings[name];
       if (first === undefined) continue;
       const { host, port } = splitAddress(first);
@@ -159,15 +166,18 @@ export async function planDevCluster(
     }
     return { ...node, args, settings: loadNodeConfig(args, environment).settings };
   });
-  if (options.wantsConsole && nodes[0]?.settings.consoleAddr === undefined) {
-    const planned = nodes.flatMap((node) =>
-      [node.grpcAddr, node.raftAddr, node.settings.httpAddr ?? []].flat(),
-    );
+  const planned = nodes.flatMap(({ grpcAddr, raftAddr, settings }) => [
+    grpcAddr,
+    raftAddr,
+    ...LISTENERS.flatMap((name) => settings[name] ?? []),
+  ]);
+  for (const name of ["consoleAddr", "apiAddr"] as const) {
+    if (!options.wants[name] || nodes[0]?.settings[name] !== undefined) continue;
     for (const node of nodes) {
-      const consoleAddr = await freeConsoleAddress(planned);
-      planned.push(consoleAddr);
-      node.args.push("--console-addr", consoleAddr);
-      node.settings = { ...node.settings, consoleAddr };
+      const address = await freeAddressFor(name, planned);
+      planned.push(address);
+      node.args.push(flagOf(name), address);
+      node.settings = { ...node.settings, [name]: address };
     }
   }
   return {

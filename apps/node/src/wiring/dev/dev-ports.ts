@@ -3,13 +3,16 @@
 import { createServer } from "node:net";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 
-const FIRST_CONSOLE_PORT = 7440;
-const LAST_CONSOLE_PORT = 7499;
+const FIRST_PORTS = { consoleAddr: 7440, apiAddr: 7460 };
+const LAST_PORT = 7499;
 
-/** The first free loopback address for a console, other than the ports in `planned`. */
-export async function freeConsoleAddress(planned: readonly string[]): Promise<string> {
+/** The first free loopback address for a listener, other than the ports in `planned`. */
+export async function freeAddressFor(
+  name: keyof typeof FIRST_PORTS,
+  planned: readonly string[],
+): Promise<string> {
   const taken = new Set(planned.map((address) => splitAddress(address).port));
-  for (let port = FIRST_CONSOLE_PORT; port <= LAST_CONSOLE_PORT; port += 1) {
+  for (let port = FIRST_PORTS[name]; port <= LAST_PORT; port += 1) {
     const address = `127.0.0.1:${port}`;
     if (!taken.has(port) && (await refusalOf(address)) === undefined) return address;
   }

@@ -9,7 +9,7 @@ import { NodeError } from "../../model/node-error.js";
 import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
 import { ConfigError } from "../config/sources.js";
-import { consoleNotice, titanCommand, welcome } from "./dev-banner.js";
+import { titanCommand, webNotice, welcome } from "./dev-banner.js";
 import { DevCluster } from "./dev-cluster.js";
 import {
   DEV_HELP,
@@ -117,7 +117,7 @@ async function run(
   void cluster.start().then(() => {
     screen.say(welcome(nodes, cluster.pids(), dataDir, titanCommand(io.bin, process.cwd())));
     if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");
-    screen.say(consoleNotice(nodes, tls !== undefined));
+    screen.say(webNotice(nodes, tls !== undefined));
     if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
   });
   const code = await cluster.ended;

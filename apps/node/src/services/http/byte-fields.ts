@@ -1,0 +1,74 @@
+/** Keys and values, which are bytes, as text in URLs and JSON. */
+
+import { isUtf8 } from "node:buffer";
+import { invalidField } from "../../model/kv/kv-error.js";
+
+export const KEY_ENCODINGS = ["utf8", "hex", "base64"] as const;
+type KeyEncoding = (typeof KEY_ENCODINGS)[number];
+
+export const NO_BYTES: Buffer = Buffer.alloc(0);
+const LONE_SURROGATE = /\p{Surrogate}/u;
+/** JSON would take six bytes for each of these, and terminals act on them. */
+// oxlint-disable-next-line no-control-regex
+const CONTROL = /[\0-\x08\x0b\x0c\x0e-\x1f]/;
+
+/** @param text from a URL, with one character for each byte */
+export function keyOfUrl(field: string, text = "", encoding: KeyEncoding = "utf8"): Buffer {
+  if (encoding === "base64") return fromBase64(field, text);
+  if (encoding === "utf8") return Buffer.from(text, "latin1");
+  if (text.length % 2 === 0 && /^[\da-f]*$/i.test(text)) return Buffer.from(text, "hex");
+  throw invalidField(field, "expected pairs of hexadecimal digits");
+}
+
+/** Takes both alphabets, with or without padding. Node alone would skip what it does not know. */
+export function fromBase64(field: string, text: string): Buffer {
+  const bytes = Buffer.from(text, "base64");
+  const digits = text.replace(/={1,2}$/, "");
+  const isWhole = Math.ceil((bytes.length * 4) / 3) === digits.length;
+  if (isWhole && !/[^\w+/-]/.test(digits)) return bytes;
+  throw invalidField(field, "expected base64");
+}
+
+export function toBase64Url(bytes: Uint8Array): string {
+  return bufferOf(bytes).toString("base64url");
+}
+
+type Field = "key" | "value";
+type Fields<Name extends Field> = { readonly [One in Name | `${Name}Base64`]?: string | undefined };
+
+/**
+ * Reads the field `NAME`, which is text, or `NAMEBase64`.
+ * @param path of `source` in the request @throws KvError `FIELD_INVALID`
+ */
+export function readBytes<Name extends Field>(
+  source: Fields<Name>,
+  name: Name,
+  path: string,
+): Buffer {
+  const text: string | undefined = source[name];
+  const encoded: string | undefined = source[`${name}Base64`];
+  if (text === undefined && encoded !== undefined) {
+    return fromBase64(`${path}.${name}Base64`, encoded);
+  }
+  if (text === undefined || encoded !== undefined) {
+    throw invalidField(path, `expected either ${name} or ${name}Base64`);
+  }
+  if (!LONE_SURROGATE.test(text)) return Buffer.from(text);
+  throw invalidField(`${path}.${name}`, `has half of a surrogate pair: use ${name}Base64`);
+}
+
+/** The field `NAME` if the bytes are text, and otherwise `NAMEBase64`. */
+export function showBytes<Name extends Field>(
+  name: Name,
+  bytes: Uint8Array,
+  isAlwaysBase64 = false,
+): Fields<Name> {
+  const buffer = bufferOf(bytes);
+  const text = !isAlwaysBase64 && isUtf8(buffer) ? buffer.toString() : undefined;
+  if (text !== undefined && !CONTROL.test(text)) return { [name]: text } as Fields<Name>;
+  return { [`${name}Base64`]: buffer.toString("base64") } as Fields<Name>;
+}
+
+function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
+}

@@ -1,0 +1,82 @@
+/** `GET /v1/kv`. The pages of a scan are sent as they come, and together form one JSON object. */
+
+import { z } from "zod";
+import { fromBase64, toBase64Url } from "./byte-fields.js";
+import { ENTRY, toEntry } from "./entries.js";
+import {
+  BASE64,
+  count,
+  flag,
+  KEYSPACE,
+  RANGE,
+  READ,
+  text,
+  toQuorumOptions,
+  toRange,
+  toReadOptions,
+} from "./parameters.js";
+import { json, route } from "./route.js";
+
+const DEFAULT_LIMIT = 1000;
+const MAX_LIMIT = 100_000;
+/** A response takes no further entries once it is about this long. */
+const RESPONSE_BYTES = 4 * 1024 * 1024;
+
+const PAGE = z
+  .object({
+    entries: z.array(ENTRY),
+    cursor: text("Continues the listing. It is absent from the last page, and only from that."),
+  })
+  .meta({ id: "Page" });
+
+export const LIST_KEYS = route({
+  operationId: "list",
+  method: "GET",
+  path: "/v1/kv",
+  summary: "List keys in byte order",
+  query: {
+    ...KEYSPACE,
+    ...RANGE,
+    limit: count(MAX_LIMIT, `The most entries in this page. Default: ${DEFAULT_LIMIT}.`),
+    cursor: text("The cursor of the previous page. The other parameters must stay the same."),
+    reverse: flag("List from the last key to the first."),
+    keysOnly: flag("Leave the values out."),
+    ...READ,
+    ...BASE64,
+  },
+  responses: { 200: { description: "A page of entries.", content: json(PAGE) } },
+  async serve(exchange, query) {
+    const pages = exchange.stream("scan", {
+      range: toRange(query),
+      keyspace: query.keyspace ?? "",
+      reverse: query.reverse ?? false,
+      limit: query.limit ?? DEFAULT_LIMIT,
+      keysOnly: query.keysOnly ?? false,
+      cursor: fromBase64("cursor", query.cursor ?? ""),
+      pageSize: 0,
+      read: toReadOptions(query),
+      quorum: toQuorumOptions(query),
+    });
+    let cursor: string | undefined;
+    let length = 0;
+    try {
+      for await (const page of pages) {
+        const items = JSON.stringify(page.entries.map((one) => toEntry(one, query))).slice(1, -1);
+        let before = length > 0 && items !== "" ? "," : "";
+        if (cursor === undefined) {
+          exchange.begin(200, ["content-type", "application/json"]);
+          before = '{"entries":[';
+        }
+        exchange.writeMessage(before + items);
+        cursor = toBase64Url(page.cursor);
+        length += items.length;
+        if (length >= RESPONSE_BYTES) break;
+      }
+    } catch (error) {
+      // The status is sent, so the page ends early. If the cause lasts, the next request reports it.
+      if (cursor === undefined || exchange.isGone) throw error;
+    }
+    if (cursor === undefined) exchange.sendJson(200, { entries: [] });
+    else exchange.response.end(cursor === "" ? "]}\n" : `],"cursor":"${cursor}"}\n`);
+  },
+});

@@ -1,0 +1,91 @@
+/** `If-Match` and `If-None-Match` (RFC 9110, section 13). A value's entity tag is its revision. */
+
+import type { IncomingHttpHeaders } from "node:http";
+import { type Compare, CompareOperator } from "@titan/proto";
+import { invalidField } from "../../model/kv/kv-error.js";
+import { text } from "./parameters.js";
+
+/** Any value, or one with one of these revisions. */
+type Tags = "*" | readonly number[];
+
+export interface Preconditions {
+  readonly match: Tags | undefined;
+  readonly noneMatch: Tags | undefined;
+}
+
+export const CONDITION_HEADERS = {
+  "If-Match": text("Only if the key has one of these ETags, or with * any value."),
+  "If-None-Match": text("Only if the key has none of these ETags, or with * no value."),
+};
+
+const MAX_TAGS = 64;
+/** A revision may come without its quotes, which shells remove. */
+const TAG = /[ \t,]*(?:(W\/)?"([^"]*)"|(\d+))[ \t]*(?:,[ \t,]*|$)/y;
+const REVISION = /^[1-9]\d{0,15}$/;
+
+export function etagOf(revision: number): string {
+  return `"${revision}"`;
+}
+
+/** @returns undefined if there are none @throws KvError `FIELD_INVALID` */
+export function preconditionsOf(headers: IncomingHttpHeaders): Preconditions | undefined {
+  const match = headers["if-match"];
+  const noneMatch = headers["if-none-match"];
+  if (match === undefined && noneMatch === undefined) return undefined;
+  return {
+    match: match === undefined ? undefined : parseTags("If-Match", match),
+    noneMatch: noneMatch === undefined ? undefined : parseTags("If-None-Match", noneMatch),
+  };
+}
+
+/** Leaves out the tags that can match nothing: foreign ones, and in `If-Match` weak ones. */
+function parseTags(name: keyof typeof CONDITION_HEADERS, header: string): Tags {
+  if (header === "*") return "*";
+  const revisions: number[] = [];
+  let seen = 0;
+  TAG.lastIndex = 0;
+  do {
+    const tag = TAG.exec(header);
+    if (tag === null || (seen += 1) > MAX_TAGS) {
+      throw invalidField(name, `expected *, or up to ${MAX_TAGS} entity tags such as "42"`);
+    }
+    const opaque = tag[2] ?? tag[3] ?? "";
+    const isRevision = REVISION.test(opaque) && Number.isSafeInteger(Number(opaque));
+    if (isRevision && (tag[1] === undefined || name !== "If-Match")) revisions.push(Number(opaque));
+  } while (TAG.lastIndex < header.length);
+  return revisions;
+}
+
+/** Whether the tags name a value that exists. */
+export function includesRevision(tags: Tags, revision: number): boolean {
+  return tags === "*" || tags.includes(revision);
+}
+
+/**
+ * The conditions of a transaction, which must all hold. "One of these revisions" is therefore
+ * tested by its opposite, and then the write belongs into the branch `otherwise`.
+ */
+export function toCompares(
+  key: Uint8Array,
+  { match, noneMatch = [] }: Preconditions,
+): { readonly compares: Compare[]; readonly isInverted: boolean } {
+  const exists = (value: boolean): Compare => ({
+    key,
+    operator: CompareOperator.EQUAL,
+    target: { $case: "exists", value },
+  });
+  const differs = (value: number): Compare => ({
+    key,
+    operator: CompareOperator.NOT_EQUAL,
+    target: { $case: "revision", value },
+  });
+  if (typeof match === "object") {
+    const allowed = match.filter((revision) => !includesRevision(noneMatch, revision));
+
+    if (allowed.length > 0) return { compares: allowed.map(differs), isInverted: true };
+    // No tag can match. The call is still made, so that access rules and limits apply.
+    return { compares: [exists(true), exists(false)], isInverted: false };
+  }
+  const compares = noneMatch === "*" ? [exists(false)] : noneMatch.map(differs);
+  return { compares: match === "*" ? [...compares, exists(true)] : compares, isInverted: false };
+}

@@ -1,0 +1,110 @@
+/** The HTTP API's routes, and how a request finds its own. */
+
+import { addRoute, createRouter, findRoute } from "rou3";
+import { z } from "zod";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { type ApiProtocol, PROBE_PATH } from "./api-port.js";
+import type { Exchange } from "./exchange.js";
+import { HttpError } from "./http-failure.js";
+import { DELETE_KEY, GET_KEY, PUT_KEY } from "./key-routes.js";
+import { LIST_KEYS } from "./list-route.js";
+import { openApiDocument } from "./openapi.js";
+import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
+import { CLOSE_SESSION, OPEN_SESSION, RUN_TXN, WRITE_BATCH } from "./transaction-routes.js";
+import { percentDecode, splitTarget } from "./url-parts.js";
+import { WATCH_KEYS } from "./watch-route.js";
+
+let document: string | undefined;
+
+const DESCRIBE = route({
+  operationId: "describe",
+  method: "GET",
+  path: "/v1/openapi.json",
+  summary: "Get this document",
+  isPublic: true,
+  query: {},
+  responses: { 200: { description: "The OpenAPI document.", content: json(z.looseObject({})) } },
+  serve(exchange) {
+    document ??= `${JSON.stringify(openApiDocument(ROUTES))}\n`;
+    exchange.send(200, ["content-type", "application/json"], document);
+  },
+});
+
+const PROBE = route({
+  operationId: "ready",
+  method: "GET",
+  path: PROBE_PATH,
+  summary: "Ask whether the node serves, for load balancers",
+  isPublic: true,
+  query: {},
+  responses: { 200: { description: "It does.", content: json(z.object({ ready: z.boolean() })) } },
+  serve(exchange, _query, _rest, { health }) {
+    if (health.isServing) return exchange.sendJson(200, { ready: true });
+    throw new KvError({ code: "NOT_SERVING", message: "the node is not serving" });
+  },
+});
+
+export const ROUTES: readonly Route[] = [
+  ...[GET_KEY, PUT_KEY, DELETE_KEY, LIST_KEYS, WRITE_BATCH, RUN_TXN, WATCH_KEYS],
+  ...[OPEN_SESSION, CLOSE_SESSION, DESCRIBE, PROBE],
+];
+
+const UNKNOWN_PATH =
+  "there is no such path: values are at /v1/kv/KEY, and /v1/openapi.json describes the API. " +
+  "If your client removed . or .. from a key, use keyEncoding=hex";
+
+/** The routes of one path. */
+interface Resource {
+  readonly methods: ReadonlyMap<string, Route>;
+  /** Where the path's parameter begins. */
+  readonly restAt: number;
+}
+
+export class RestApi implements ApiProtocol {
+  readonly #context: RouteContext;
+  readonly #router = createRouter<Resource>();
+
+  constructor(context: RouteContext) {
+    this.#context = context;
+    for (const path of new Set(ROUTES.map((one) => one.path))) {
+      const methods = new Map<string, Route>();
+      for (const one of ROUTES.filter((each) => each.path === path)) {
+        methods.set(one.method, one);
+        if (one.method === "GET") methods.set("HEAD", one);
+      }
+      const [fixed = path] = path.split("{");
+      const pattern = fixed === path ? path : `${fixed}**`;
+      addRoute(this.#router, "", pattern, { methods, restAt: fixed.length });
+    }
+  }
+
+  accepts(): boolean {
+    return true;
+  }
+
+  serve(exchange: Exchange): Promise<void> | void {
+    const { url = "", method = "" } = exchange.request;
+    const { path, search } = splitTarget(url);
+    // The router would drop a final slash, which belongs to the key.
+    const routed = path.endsWith("/") ? `${path}_` : path;
+    const found = path.startsWith("/") && findRoute(this.#router, "", routed, { params: false });
+    if (!found) throw new HttpError("PATH_UNKNOWN", UNKNOWN_PATH);
+    const { methods, restAt } = found.data;
+    const chosen = methods.get(method);
+    if (chosen === undefined) {
+      const allowed = [...methods.keys(), "OPTIONS"].join(", ");
+      if (method === "OPTIONS") return exchange.send(204, ["allow", allowed]);
+      const message = `this path does not take ${method}, but ${allowed}`;
+      throw new HttpError("METHOD_NOT_ALLOWED", message, ["allow", allowed]);
+    }
+    if (chosen.method === "POST") refuseConditions(exchange);
+    const query = parseQuery(chosen.query, search);
+    return chosen.serve(exchange, query, percentDecode("path", path.slice(restAt)), this.#context);
+  }
+}
+
+/** To ignore them would make a write unconditional. */
+function refuseConditions({ request: { headers } }: Exchange): void {
+  if ((headers["if-match"] ?? headers["if-none-match"]) === undefined) return;
+  throw invalidField("If-Match", 'applies only to one key: use the "if" of /v1/txn');
+}

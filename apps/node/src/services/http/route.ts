@@ -1,0 +1,159 @@
+/** A route of the HTTP API. One declaration gives its validation and its OpenAPI description. */
+
+import { isUtf8 } from "node:buffer";
+import { reasonOf } from "@titan/platform";
+import { z } from "zod";
+import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
+import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
+import type { Exchange } from "./exchange.js";
+import { HttpError, requestTooLarge } from "./http-failure.js";
+import { queryPairs } from "./url-parts.js";
+
+/** The parameters of a query or the headers of a request, all of which are optional. */
+export type Parameters = Readonly<Record<string, z.ZodOptional>>;
+export type QueryOf<Shape extends Parameters> = z.output<z.ZodObject<Shape>>;
+
+/** By media type. */
+type Content = Readonly<Record<string, z.ZodType>>;
+
+interface RouteResponse {
+  readonly description: string;
+  readonly content?: Content;
+  readonly headers?: Parameters;
+}
+
+export interface RouteContext {
+  readonly settings: Settings;
+  readonly health: { readonly isServing: boolean };
+}
+
+export interface Route<Shape extends Parameters = Parameters> {
+  readonly operationId: string;
+  /** A route for GET serves HEAD too. */
+  readonly method: "GET" | "PUT" | "DELETE" | "POST";
+  /** It may end with one `{parameter}`, which takes the whole rest of the path. */
+  readonly path: string;
+  readonly summary: string;
+  /** Whether it is served without credentials. */
+  readonly isPublic?: true;
+  readonly query: Shape;
+  readonly headers?: Parameters;
+  readonly body?: Content;
+  readonly responses: Readonly<Record<number, RouteResponse>>;
+  /** @param rest the path's parameter, with one character for each byte */
+  serve(
+    exchange: Exchange,
+    query: QueryOf<Shape>,
+    rest: string,
+    context: RouteContext,
+  ): Promise<void> | void;
+}
+
+export function route<Shape extends Parameters>(declared: Route<Shape>): Route {
+  return declared as Route<never>;
+}
+
+export function json(schema: z.ZodType): Content {
+  return { "application/json": schema };
+}
+
+const NO_QUERY = Object.freeze({});
+
+/** A misspelled parameter is refused, since the request would do something else without it. */
+export function parseQuery(shape: Parameters, search: string): QueryOf<Parameters> {
+  if (search === "") return NO_QUERY;
+  const query: Record<string, unknown> = {};
+  for (const [name, text] of queryPairs(search)) {
+    const schema = Object.hasOwn(shape, name) ? shape[name] : undefined;
+    if (schema === undefined) {
+      const known = Object.keys(shape).join(", ") || "none";
+      throw invalidField(
+        shownName(name),
+        `is not a parameter of this request, which has: ${known}`,
+      );
+    }
+    if (Object.hasOwn(query, name)) throw invalidField(name, "is given twice");
+    query[name] = checked(schema, typed(schema, text), name);
+  }
+  return query;
+}
+
+/** A switch without a value is on. */
+function typed(schema: z.ZodOptional, text: string): unknown {
+  const inner = schema.unwrap();
+  if (inner instanceof z.ZodNumber) return /^\d+$/.test(text) ? Number(text) : text;
+  if (!(inner instanceof z.ZodBoolean)) return text;
+  if (/^(true|1|)$/i.test(text)) return true;
+  return /^(false|0)$/i.test(text) ? false : text;
+}
+
+function checked<Value>(schema: z.ZodType<Value>, value: unknown, name: string): Value {
+  const result = schema.safeParse(value);
+  if (result.success) return result.data;
+  const { path = [], message = "" } = result.error.issues[0] ?? {};
+  const field = path.length === 0 ? name : z.core.toDotPath(path);
+  throw invalidField(field, message.replace(/^Invalid (input|option): /, "").slice(0, 256));
+}
+
+/** Refuses a body that is not the content itself, which would be stored as it came. */
+export function checkPlainBody({ request: { headers } }: Exchange): void {
+  const coding = headers["content-encoding"] ?? "identity";
+  if (
+    !/^identity$/i.test(coding) ||
+    !/^chunked$/i.test(headers["transfer-encoding"] ?? "chunked")
+  ) {
+    throw new HttpError("MEDIA_TYPE_UNSUPPORTED", "compressed request bodies are not supported");
+  }
+  if (headers["content-range"] !== undefined) {
+    throw invalidField("Content-Range", "a value can only be written as a whole");
+  }
+}
+
+/** @param convert lets the parsed JSON be dropped before the call, which may take long */
+export async function readJson<Body, Request>(
+  exchange: Exchange,
+  schema: z.ZodType<Body>,
+  settings: Settings,
+  convert: (body: Body) => Request,
+): Promise<Request> {
+  checkPlainBody(exchange);
+  // A form on another site cannot send this type.
+  if (!/^application\/json\s*(;|$)/i.test(exchange.request.headers["content-type"] ?? "")) {
+    const message = "expected Content-Type: application/json (with curl, use --json)";
+    throw new HttpError("MEDIA_TYPE_UNSUPPORTED", message);
+  }
+  const limit = maxMessageBytes(settings);
+  const bytes = await exchange.readBody({ bytes: limit, exceeded: () => requestTooLarge(limit) });
+  if (!isUtf8(bytes)) throw invalidField("body", "expected JSON in UTF-8");
+  checkItemCount(bytes, settings.maxBatchOperations);
+  let value: unknown;
+  try {
+    value = JSON.parse(bytes.toString());
+  } catch (error) {
+    throw invalidField("body", `expected JSON: ${reasonOf(error).slice(0, 256)}`);
+  }
+  return convert(checked(schema, value, "body"));
+}
+
+/** Enough for the largest operation in each of a transaction's three lists. */
+const ITEMS_PER_OPERATION = 16;
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
+
+/** Parsed, a few bytes such as `{},` take many times their size, so their number is bounded. */
+function checkItemCount(bytes: Buffer, maxOperations: number): void {
+  let left = ITEMS_PER_OPERATION * (maxOperations + 1);
+  if (bytes.length <= left) return;
+  let isInString = false;
+  for (let at = 0; at < bytes.length && left >= 0; at += 1) {
+    const byte = bytes[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) at += byte === BACKSLASH ? 1 : 0;
+    else if (byte === COMMA || byte === BRACKET || byte === BRACE) left -= 1;
+  }
+  if (left >= 0) return;
+  throw new KvError({
+    code: "BATCH_TOO_LARGE",
+    message: `the request has more than ${maxOperations} operations (--max-batch-operations)`,
+    metadata: { limit: String(maxOperations), unit: "operations" },
+  });
+}

@@ -1,0 +1,85 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { ApiClient, type ServerEvent } from "./api-client.js";
+
+const SETTINGS = { apiAddr: "127.0.0.1:0", shards: 4, scanPageBytes: 256, requestTimeout: "60s" };
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(SETTINGS);
+});
+afterAll(() => cluster.shutdown());
+
+function apiOf(at: number, of = cluster): ApiClient {
+  return new ApiClient(of.node(of.nodes[at] ?? "").apiAddress);
+}
+
+test("a watch reports puts, deletes and expiries of its key, and progress in between", async () => {
+  using watch = await apiOf(0).watch("key=a+b&progressInterval=100ms");
+  expect([(await watch.next())?.event, (await watch.next())?.event]).toEqual([
+    "progress",
+    "progress",
+  ]);
+  const client = cluster.client();
+  await client.put("a bc", "other");
+  await client.put("a b", "two\n\ndata: lines");
+  await client.delete("a b");
+  await apiOf(1).send("PUT /v1/kv/a%20b?ttl=1ms", Buffer.from([255]));
+  expect((await watch.take(4)).map(({ data }) => data)).toMatchObject([
+    { type: "put", key: "a b", value: "two\n\ndata: lines" },
+    { type: "delete", key: "a b" },
+    { type: "put", valueBase64: "/w==" },
+    { type: "expire", key: "a b" },
+  ]);
+});
+
+test("a watch resumes on any node after each event, also within a batch", async () => {
+  using first = await apiOf(0).watch("prefix=r/");
+  const start = (await first.next())?.id ?? "";
+  const value = "v".repeat(100);
+  for (const round of [0, 1]) {
+    const keys = Array.from({ length: 12 }, (_, at) => `r/{${at % 2}}${round}-${at}`);
+    await cluster.client().batch(keys.map((key) => ({ type: "put", key, value })));
+  }
+  const keysOf = (events: ServerEvent[]): string[] => events.map(({ data }) => data.key).toSorted();
+  const resumed: ServerEvent[] = [];
+  for (let at = 0; at < 24; at += 1) {
+    // An EventSource keeps its URL when it reconnects.
+    const headers = { "last-event-id": resumed.at(-1)?.id ?? "" };
+    using watch = await apiOf(at % 3).watch(`prefix=r/&from=${start}`, headers);
+    resumed.push(...(await watch.take(1)));
+  }
+  expect(keysOf(resumed)).toEqual(keysOf(await first.take(24)));
+  expect(new Set(keysOf(resumed)).size).toBe(24);
+});
+
+test("a position from another cluster or keyspace is refused for good", async () => {
+  const { admin } = cluster.client();
+  await admin.createKeyspace("gone");
+  await cluster.caughtUp();
+  const ids: string[] = [];
+  for (const query of ["", "keyspace=gone"]) {
+    using watch = await apiOf(0).watch(query);
+    ids.push((await watch.next())?.id ?? "");
+  }
+  const resume = async (id = "") => (await apiOf(0).send(`GET /v1/watch?from=${id}`)).brief;
+  expect(await resume(`00000000${ids[0]?.slice(8)}`)).toBe("410 HISTORY_COMPACTED");
+  expect(await resume(ids[1])).toBe("410 HISTORY_COMPACTED");
+  expect(await resume("42")).toBe("400 FIELD_INVALID");
+  expect((await apiOf(0).send("HEAD /v1/watch")).status).toBe(200);
+});
+
+test("a watch ends with a failure when its node stops", async () => {
+  const settings = { ...SETTINGS, nodes: 1, shutdownTimeout: "10m" };
+  await using alone = await TestCluster.start(settings);
+  const api = apiOf(0, alone);
+  using watch = await api.watch("prefix=");
+  await watch.next();
+  // This leaves an idle connection.
+  await api.send("GET /readyz");
+  await alone.stop(alone.nodes[0] ?? "");
+  expect(await watch.take(1)).toMatchObject([
+    { event: "failure", data: { error: { reason: "NOT_SERVING" } } },
+  ]);
+  expect(await watch.next()).toBeUndefined();
+});
