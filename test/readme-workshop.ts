@@ -20,6 +20,7 @@ export const ROOT = dirname(import.meta.dirname);
 
 /** The address that READMEs use; replaced by the node's real one. */
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
+const DOCUMENTED_API = /\b(127\.0\.0\.1|localhost):7460\b/g;
 /** Where programs of READMEs listen themselves; each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
 
@@ -27,14 +28,17 @@ export class Workshop {
   readonly directory = mkdtempSync(join(tmpdir(), "titan-readme-"));
   #server: ChildProcess | undefined;
   #endpoint = "";
+  /** Commands are adapted both before and after the start. */
+  #api = "localhost:7460";
   #peers: readonly string[] = DOCUMENTED_PEERS;
 
   async start(): Promise<void> {
     this.#installPackages();
     this.#peers = await freeAddresses(DOCUMENTED_PEERS.length);
+    const addresses = ["--grpc-addr", "127.0.0.1:0", "--api-addr", "127.0.0.1:0"];
     const server = spawn(
       join(ROOT, "node_modules", ".bin", "titan-node"),
-      ["--grpc-addr", "127.0.0.1:0", "--data-dir", join(this.directory, "server-data")],
+      [...addresses, "--data-dir", join(this.directory, "server-data")],
       { stdio: ["ignore", "ignore", "inherit", "ipc"] },
     );
     this.#server = server;
@@ -43,8 +47,10 @@ export class Workshop {
       server.once("exit", (code, signal) =>
         reject(new Error(`titan-node ended: ${String(code ?? signal)}`)),
       );
-      server.on("message", (message: { type: string; address: string }) => {
-        if (message.type === "listening") resolve(message.address);
+      server.on("message", (message: { type: string; address: string; apiAddress: string }) => {
+        if (message.type !== "listening") return;
+        this.#api = message.apiAddress;
+        resolve(message.address);
       });
     });
   }
@@ -80,6 +86,7 @@ export class Workshop {
       code,
     )
       .replaceAll(DOCUMENTED_ENDPOINT, this.#endpoint)
+      .replaceAll(DOCUMENTED_API, this.#api)
       .replaceAll("node_modules/.bin/", "");
   }
 
@@ -92,6 +99,8 @@ export class Workshop {
       env: {
         ...process.env,
         NO_COLOR: "1",
+        // For curl, which would send even these requests to a configured proxy.
+        no_proxy: "127.0.0.1",
         PATH: `${join(ROOT, "node_modules", ".bin")}:${process.env["PATH"] ?? ""}`,
         TITAN_ENDPOINTS: this.#endpoint,
       },

@@ -63,7 +63,7 @@ test("every published package has a README", () => {
 test("every fence names a language that this test knows how to run", () => {
   const passive = ["json", "proto", "yaml", "mermaid"];
   const unknown = snippets.filter(
-    ({ language }) => !["ts", "js", "sh", ...passive].includes(language),
+    ({ language }) => !["ts", "js", "sh", "python", ...passive].includes(language),
   );
   expect(unknown.map(({ file, line, language }) => `${file}:${line} "${language}"`)).toEqual([]);
 });
@@ -104,6 +104,14 @@ describe("commands", () => {
         snippet,
         workshop.run("bash", ["-euo", "pipefail", "-c", workshop.adapt(script)]),
       );
+    });
+  }
+});
+
+describe("Python programs", () => {
+  for (const snippet of snippets.filter(({ language }) => language === "python")) {
+    test(title(snippet), () => {
+      expectPromised(snippet, workshop.run("python3", ["-c", workshop.adapt(snippet.code)]));
     });
   }
 });

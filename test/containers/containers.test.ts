@@ -210,6 +210,8 @@ test("nginx and Prometheus work with the shipped files", async () => {
   const client = connect("nginx:8091");
   // With its key, this exceeds nginx's default limit on a body.
   await client.put("large", "v".repeat(1024 * 1024));
+  await fetch("http://nginx:8092/v1/kv/a//b%252F", { method: "PUT", body: "raw" });
+  expect(await client.get("a//b%2F")).toBe("raw");
   expect((await fetch("http://nginx:8090/titan/")).status).toBe(403);
   const origin = `http://${addressOf("nginx")}:8090`;
   expect(await (await fetch(`${origin}/titan`)).text()).toContain("console.js");

@@ -182,7 +182,9 @@ async function serve(
   for (const warning of settingsFixedByCluster(settings, (name) => sources.has(name), map)) {
     logger.warn({}, withSources(warning, sources));
   }
-  io.tellParent({ type: "listening", address: node.address, dataDir: settings.dataDir });
+  const { address, apiAddress } = node;
+  const api = apiAddress !== undefined && { apiAddress };
+  io.tellParent({ type: "listening", address, dataDir: settings.dataDir, ...api });
   const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
   if (why === "left")
     logger.info({}, "the node has left the cluster: its data is no longer needed");

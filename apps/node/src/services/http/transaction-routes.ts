@@ -23,6 +23,9 @@ import {
 } from "./parameters.js";
 import { json, readJson, route } from "./route.js";
 
+/** Each shard counts by itself, and a client with few writes may not reach one for long. */
+const SESSION_IDLE_MS = 3_600_000;
+
 const OPERATORS = {
   equal: CompareOperator.EQUAL,
   "not-equal": CompareOperator.NOT_EQUAL,
@@ -155,7 +158,7 @@ export const OPEN_SESSION = route({
   path: "/v1/sessions",
   summary: "Open a session for Idempotency-Key",
   query: {
-    idleTimeout: duration("The session ends if unused this long. Default: 60s."),
+    idleTimeout: duration("The session ends if unused this long. Default: 1h."),
     ...TIMEOUT,
   },
   responses: {
@@ -166,7 +169,7 @@ export const OPEN_SESSION = route({
       ),
     },
   },
-  async serve(exchange, { idleTimeout = 0, timeout }) {
+  async serve(exchange, { idleTimeout = SESSION_IDLE_MS, timeout }) {
     exchange.timeLeftMs = timeout;
     const opened = await exchange.call("openSession", { idleTimeoutMs: idleTimeout });
     const session = Buffer.from(opened.sessionId).toString("hex");
