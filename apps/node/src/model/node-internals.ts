@@ -3,6 +3,7 @@
  * `grpc/internals.test.ts` fail when they change.
  */
 import type { Socket } from "node:net";
+import type { Readable } from "node:stream";
 import type { SecureContext, Server } from "node:tls";
 
 /**
@@ -25,6 +26,10 @@ export function deliveredBytes(socket: Socket): number {
   // Only the TCP socket beneath TLS has a queue.
   const tcp = (socket as { _parent?: Socket | null })._parent ?? socket;
   return (handleOf(tcp)?.bytesWritten ?? 0) - queuedBytes(tcp);
+}
+
+export function unreadChunks(stream: Readable): number {
+  return (stream as { readableBuffer?: { length: number } }).readableBuffer?.length ?? 0;
 }
 
 function queuedBytes(socket: Socket): number {

@@ -5,7 +5,7 @@ import { status } from "@grpc/grpc-js";
 import { BaseServerInterceptingCall } from "@grpc/grpc-js/build/src/server-interceptors.js";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryBudget, SMALL_BYTES } from "../../model/memory-budget.js";
-import { CallBatch, MAX_BATCH_CALLS } from "./call-batch.js";
+import { CallBatch, MAX_BATCH_CALLS } from "../rpc/call-batch.js";
 import { GrpcCall, type Route } from "./grpc-call.js";
 import { requestBounds } from "./request-bounds.js";
 

@@ -6,9 +6,9 @@
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
 import { isError } from "@titan/platform";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
+import type { CallBatch } from "../rpc/call-batch.js";
 import type { MethodName, Unary, UnaryContext } from "../rpc/calls.js";
 import { CallError } from "../rpc/rpc-error.js";
-import type { CallBatch } from "./call-batch.js";
 import { toGrpcStatus } from "./grpc-status.js";
 import { type BaseCall, CallInternals, type SentStatus } from "./internals.js";
 import { Outlet } from "./outlet.js";

@@ -1,7 +1,7 @@
 /** A connection to the HTTP API: its requests in order, and the time limits on a slow client. */
 
 import type { Socket } from "node:net";
-import { deliveredBytes } from "../../model/node-internals.js";
+import { deliveredBytes, unreadChunks } from "../../model/node-internals.js";
 import type { Exchange } from "./exchange.js";
 
 /** Limits count checks, not time, so that a pause of the node is not blamed on its clients. */
@@ -17,6 +17,8 @@ export const LINGER_MS = 5_000;
 /** Longer than the 60 s for which common proxies keep an idle connection. */
 export const IDLE_MS = 75_000;
 const MIN_BYTES_PER_CHECK = 512;
+/** What a buffer takes beside its bytes. */
+const CHUNK_BYTES = 256;
 const MAX_PIPELINED = 32;
 
 type Phase = "idle" | "head" | "body" | "serving" | "unread" | "linger";
@@ -79,7 +81,7 @@ export class ApiConnection {
 
   /** About how much Node holds of requests that are not being served yet. */
   get heldBytes(): number {
-    if (this.isBusy) return this.#queue.slice(1).reduce((sum, one) => sum + sizeOf(one), 0);
+    if (this.isBusy) return this.#queue.reduce((sum, one, at) => sum + sizeOf(one, at > 0), 0);
     return this.#phase === "head" ? this.socket.bytesRead - (this.#idleBytes ?? 0) : 0;
   }
 
@@ -149,7 +151,12 @@ export class ApiConnection {
   }
 }
 
-function sizeOf({ request }: Exchange): number {
+function sizeOf({ request }: Exchange, isQueued: boolean): number {
   const { url = "", rawHeaders, readableLength } = request;
-  return rawHeaders.reduce((sum, text) => sum + text.length, url.length + readableLength);
+  const chunkBytes = CHUNK_BYTES * unreadChunks(request);
+  if (!isQueued) return chunkBytes;
+  return rawHeaders.reduce(
+    (sum, text) => sum + text.length,
+    url.length + readableLength + chunkBytes,
+  );
 }

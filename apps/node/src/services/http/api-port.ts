@@ -17,6 +17,7 @@ import type { Logger } from "../../model/logger.js";
 import { SMALL_BYTES } from "../../model/memory-budget.js";
 import { callPlanOf, memoryPlanOf } from "../../model/settings/memory-settings.js";
 import { listenHttp } from "../monitoring/http-port.js";
+import { CallBatch } from "../rpc/call-batch.js";
 import type { ConnectionVerdict } from "../tls/connections.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { ApiConnection, CHECK_MS, IDLE_MS } from "./api-connection.js";
@@ -62,6 +63,7 @@ export class ApiPort {
   readonly #origins: ApiOrigins;
   /** The oldest first. */
   readonly #connections = new Map<Socket, ApiConnection>();
+  readonly #batch = new CallBatch();
   readonly #maxConnections: number;
   readonly #maxHeaderBytes: number;
   #cancelCheck: (() => void) | undefined;
@@ -120,7 +122,7 @@ export class ApiPort {
 
   /** @returns what to do once the connection's certificate needs a new check */
   #admit(socket: Socket, verdict?: ConnectionVerdict): (() => void) | undefined {
-    const connection = new ApiConnection(socket, verdict?.refusal, this.#serve);
+    const connection = new ApiConnection(socket, verdict?.refusal, this.#enqueue);
     const { peer } = connection;
     const verdicts = this.#deps.tls?.grpcConnections;
     // One remote port can connect to two local addresses. They must not share an identity.
@@ -174,7 +176,14 @@ export class ApiPort {
     else connection.add(new Exchange(this.#deps, response, connection.peer, expectsContinue));
   }
 
-  readonly #serve = (exchange: Exchange, connection: ApiConnection): void => {
+  /** A chunked body is read at once, since its unread chunks can cost far more than their bytes. */
+  readonly #enqueue = (exchange: Exchange, connection: ApiConnection): void => {
+    if ("transfer-encoding" in exchange.request.headers) this.#serve(exchange, connection);
+    else this.#batch.add({ serve: () => this.#serve(exchange, connection) });
+  };
+
+  #serve(exchange: Exchange, connection: ApiConnection): void {
+    if (exchange.isGone) return;
     const { request } = exchange;
     const protocol = this.#protocols.find((one) => one.accepts(request));
     try {
@@ -186,7 +195,7 @@ export class ApiPort {
     } catch (error) {
       refuse(protocol, exchange, error);
     }
-  };
+  }
 
   #checkClient(exchange: Exchange, connection: ApiConnection): void {
     const { refusal, peer } = connection;

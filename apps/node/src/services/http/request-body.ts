@@ -68,6 +68,9 @@ export class RequestBody implements Stallable {
     this.#limit = limit;
     this.#mostBytes = announced === undefined ? limit.bytes : Number(announced);
     if (this.#mostBytes > limit.bytes) return Promise.reject(limit.exceeded(this.#mostBytes));
+    if (request.complete && announced !== undefined && this.#mostBytes <= SMALL_BYTES) {
+      return Promise.resolve((request.read() as Buffer | null) ?? EMPTY);
+    }
     return new Promise((resolve, reject) => {
       this.#reject = reject;
       request.on("data", (chunk: Buffer) => this.#add(chunk));
