@@ -24,6 +24,7 @@ import { raft } from "./parts/raft.js";
 import { restart } from "./parts/restart.js";
 import { scaleOut } from "./parts/scale-out.js";
 import { security } from "./parts/security.js";
+import { split } from "./parts/split.js";
 import { transactions } from "./parts/transactions.js";
 import { transfer } from "./parts/transfer.js";
 import { watchDelivery } from "./parts/watch-delivery.js";
@@ -54,6 +55,7 @@ const PARTS = new Map<string, Part>([
   ["leaders-limited-put", leadersLimited("put", 1024)],
   ["leaders-limited-few", leadersLimited("put", 16)],
   ["move", move],
+  ["split", split(1_000_000)],
   ["scale-out", scaleOut],
   ["idle", idle],
   ["raft", raft],

@@ -436,9 +436,7 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   status(): ShardStatus {
-    const status = shardStatus(this.shard, this.group.status(), this.#machine);
-    const { problem } = this.split;
-    return problem === undefined ? status : { ...status, splitProblem: problem };
+    return { ...shardStatus(this.shard, this.group.status(), this.#machine), ...this.split.status };
   }
 
   async close(): Promise<void> {

@@ -4,6 +4,7 @@ import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type RequestScope, unlessCancelled } from "../../model/request-scope.js";
 import type { ShardMachine } from "../shard-machine.js";
+import type { ShardStatus } from "../shard-replica.js";
 
 /** Until then, watches that lag can still read the other half's large values from the parent. */
 const TRIM_DELAY_MS = 10_000;
@@ -15,6 +16,7 @@ export class ReplicaSplit {
   problem: string | undefined;
   readonly #machine: ShardMachine;
   readonly #group: RaftGroup;
+  #reclaiming: Promise<void> | undefined;
 
   constructor(
     machine: ShardMachine,
@@ -31,14 +33,29 @@ export class ReplicaSplit {
       if (now === undefined || hasGarbage === (now.trim !== undefined)) return;
       hasGarbage = !hasGarbage;
       if (hasGarbage) return;
-      machine.reclaim().catch((error: unknown) => {
-        // The store's own merges take over.
-        if (machine.refusal === undefined) deps.onReclaimFailed?.(error);
-      });
+      // A merge that is under way would miss the latest removals, so this one follows it.
+      const done = Promise.resolve(this.#reclaiming)
+        .then(() => machine.reclaim())
+        .catch((error: unknown) => {
+          // The store's own merges take over.
+          if (machine.refusal === undefined) deps.onReclaimFailed?.(error);
+        })
+        .finally(() => {
+          if (this.#reclaiming === done) this.#reclaiming = undefined;
+        });
+      this.#reclaiming = done;
     };
     reclaimIfTrimmed();
     machine.onChange(reclaimIfTrimmed);
     if (machine.isSealed) machine.clone().catch(() => undefined);
+  }
+
+  /** A replica counts as trimming until its space is free, so that splits do not pile up. */
+  get status(): Pick<ShardStatus, "isTrimming" | "splitProblem"> {
+    return {
+      ...(this.#reclaiming !== undefined && { isTrimming: true }),
+      ...(this.problem !== undefined && { splitProblem: this.problem }),
+    };
   }
 
   /** Calls `listener` whenever the shard's range has narrowed. */
