@@ -18,7 +18,7 @@ import { leadersLimited, leadersShared } from "./parts/leaders.js";
 import { listings } from "./parts/listings.js";
 import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
-import { plainGrpc } from "./parts/plain-grpc.js";
+import { plainGrpc, plainHttp } from "./parts/plain-grpc.js";
 import { quorum } from "./parts/quorum.js";
 import { raft } from "./parts/raft.js";
 import { restart } from "./parts/restart.js";
@@ -38,6 +38,7 @@ const PARTS = new Map<string, Part>([
   ["watch-delivery", watchDelivery(1)],
   ["watch-fleet", watchDelivery(100)],
   ["plain-grpc", plainGrpc],
+  ["plain-http", plainHttp],
   ["transactions", transactions],
   ["cost", cost],
   ["floor", floor],

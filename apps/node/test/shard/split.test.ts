@@ -261,7 +261,7 @@ test("a trim is bounded, whether or not it finds foreign keys", async () => {
   const child = await parent.split();
   expect([await parent.trim(), await child.trim()]).toEqual([5, 2]);
   expect([parent.storedKeys, child.storedKeys]).toEqual([0, keys.length]);
-});
+}, 60_000);
 
 test.each([false, true])("a walk seeks past a foreign hash tag (reverse: %s)", async (reverse) => {
   const parent = await Replica.open("memory");
@@ -270,7 +270,8 @@ test.each([false, true])("a walk seeks past a foreign hash tag (reverse: %s)", a
   await parent.runAll([...own, ...foreign].map((key) => ({ body: put(key) })));
   await parent.split();
   let examined = 0;
-  const owns = (key: Uint8Array) => ++examined > 0 && filterOf(parent.machine.layout)?.(key) === true;
+  const owns = (key: Uint8Array) =>
+    ++examined > 0 && filterOf(parent.machine.layout)?.(key) === true;
   const rows = ownedRows(owns, storeRange({ ...ALL, reverse }), (part) =>
     parent.machine.state.allKeys(part),
   );

@@ -6,7 +6,6 @@
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
-import type { ShardClones } from "../split/shard-clones.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
@@ -14,7 +13,14 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
   readonly random: Random;
   /** After a failed write or sync the node ends, and nothing is tried again. */
   readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
-  readonly clones: Pick<ShardClones, "awaitsParent" | "claim">;
+  /** For the children of splits; see `ShardClones`. */
+  readonly clones: {
+    awaitsParent(
+      shard: number,
+      replicaOf: (shard: number) => OpenShardReplica | undefined,
+    ): boolean;
+    claim(shard: number): Promise<boolean>;
+  };
   /** @param founders the group's founders, if this node is one of them */
   readonly open: (
     shard: number,

@@ -1,0 +1,45 @@
+/** A shard whose store and log an earlier release has written can be split. */
+import { TitanClient } from "@titan/client";
+import { waitUntil } from "@titan/testkit";
+import { expect, test } from "vitest";
+import { partsOf } from "../../src/wiring/running-node.js";
+import { withNodes } from "../cluster/support/nodes.js";
+import { unpackRelease } from "../support/released-data.js";
+
+const PATIENCE_MS = 120_000;
+
+test.each([
+  ["e77ed7d", "disk"],
+  ["2b353c36", "memory"],
+  ["9eb556e5", "memory"],
+] as const)(
+  "the data of release %s survives a split with a %s index",
+  (release, index) =>
+    withNodes(async (nodes) => {
+      await unpackRelease(release, "killed", nodes.dataDir("n1"));
+      const node = await nodes.start({ nodeId: "n1", index });
+      const client = new TitanClient({ endpoints: [node.address], timeoutMs: PATIENCE_MS });
+      const { map, meta, replicas } = partsOf(node).cluster;
+      const all = async () => {
+        const found = [];
+        for await (const { key, value, revision } of client.entries())
+          found.push([key, value, revision]);
+        return found;
+      };
+      const before = await all();
+      expect(before.length).toBeGreaterThan(300);
+      const count = map.current.shards.length;
+      const begin = () =>
+        meta.change({ type: "begin-split", shard: 0 }, { timeoutMs: PATIENCE_MS });
+      await waitUntil(() => begin().catch(() => undefined), {
+        what: "level 7",
+        timeoutMs: PATIENCE_MS,
+      });
+      await waitUntil(() => replicas.replica(count), { what: "the child", timeoutMs: PATIENCE_MS });
+      expect(await all()).toEqual(before);
+      expect(replicas.replica(count)?.status().keys).toBeGreaterThan(0);
+      await client.close();
+      await node.close();
+    }),
+  4 * PATIENCE_MS,
+);
