@@ -17,6 +17,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions
+  --splits                  the same for shard splits, under all kinds of workloads
   --history                 print the full history and do not minimize
   --faults 1,3 | none       inject only these faults of the schedule
   --workloads a,b | none    run only these workloads of the scenario
@@ -43,6 +44,7 @@ const OPTIONS = {
   scale: TEXT,
   quorum: SWITCH,
   transactions: SWITCH,
+  splits: SWITCH,
   planted: SWITCH,
   record: SWITCH,
   history: SWITCH,
@@ -69,7 +71,8 @@ export function parseArguments(args: string[]) {
   const bug =
     plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))];
   const modes = MODES.filter((mode) => values[mode] || bug?.part === mode);
-  if (modes.length > 1) throw new Error("specify --quorum or --transactions, not both");
+  if (modes.length > 1)
+    throw new Error("specify only one of --quorum, --transactions and --splits");
   return {
     ...values,
     mode: modes[0],

@@ -13,6 +13,9 @@ const INTERNALS = `
   export { partsOf } from "../node/src/wiring/running-node.js";
   export { ShardRequests } from "../node/src/routing/shard-requests.js";
   export { PeerNetwork } from "../node/src/routing/peer/peer-network.js";
+  export { ShardState } from "../node/src/shard/state/shard-state.js";
+  export { layoutAt, layoutOf } from "../node/src/model/map/shard-layout.js";
+  export { TokenRanges } from "../../packages/ring/src/index.js";
   export { decodeCommand } from "../node/src/shard/commands/command-codec.js";
   export { backup, readBackup } from "../../packages/client/src/backup/index.js";`;
 
@@ -32,6 +35,14 @@ const SMALL_WATCH_CREDIT = {
   file: "packages/client/src/transport/watch-stream.ts",
   before: "const CREDIT_BYTES = 128 * 1024;",
   after: "const CREDIT_BYTES = 128;",
+};
+
+/** A run would otherwise spend most of its time waiting for the trim. */
+const EARLY_TRIM = {
+  name: "early trim",
+  file: "apps/node/src/shard/split/replica-split.ts",
+  before: "const TRIM_DELAY_MS = 10_000;",
+  after: "const TRIM_DELAY_MS = 1_500;",
 };
 
 async function bundle(name: string, options: BuildOptions): Promise<string> {
@@ -60,6 +71,7 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
     plugins: [
       BACKUPS_IN_MEMORY,
       planting(SMALL_WATCH_CREDIT),
+      planting(EARLY_TRIM),
       ...(bug === undefined ? [] : [planting(bug)]),
     ],
   });

@@ -365,7 +365,9 @@ const OPERATIONS = {
   },
 
   async "transfer leader"({ cluster, dice, tell }: Strike) {
-    const shard = dice.nextInt(cluster.scenario.settings.shards);
+    const shard = dice.nextInt(
+      cluster.replicas.map?.shards.length ?? cluster.scenario.settings.shards,
+    );
     const { id } = dice.pick(cluster.nodes);
     tell(`shard ${shard} to ${id}`);
     cluster.transfers.add(`${shard} ${id}`);

@@ -8,6 +8,7 @@ import {
 } from "./cluster/replica-checker.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
 import type { SimNode } from "./cluster/sim-node.js";
+import { splitProblems } from "./splits/phases.js";
 
 /** The first thing that is not yet as it should be; undefined when the cluster is settled. */
 export function unsettled(cluster: SimCluster): string | undefined {
@@ -39,6 +40,7 @@ function* problemsOf(cluster: SimCluster): Generator<string, void> {
   }
   const voters = Math.min(5, nodes.length - 1 + (nodes.length % 2));
   yield* groupProblems("the meta group", META_GROUP, nodes, voters);
+  if (cluster.scenario.splits) yield* splitProblems(cluster, map);
   for (const shard of map.shards.keys()) yield* shardProblems(cluster, map, shard);
 }
 

@@ -8,6 +8,7 @@ import { awaitRepair, checkLoneNode, createKeyspace } from "./quorum/phases.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
+import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
 import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
 import { WORKLOADS } from "./workloads/all.js";
 
@@ -20,12 +21,13 @@ const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
   const cluster = new SimCluster(scenario, releases);
   const { world, clients } = cluster;
-  const { quorum, transactions } = scenario;
+  const { quorum, splits, transactions } = scenario;
   await world.run(async () => {
     cluster.found();
     if (!scenario.startsEarly) await settle(cluster);
     if (quorum) await createKeyspace(cluster, quorum.sloppy);
     if (transactions) await prepareTransactions(cluster);
+    if (splits?.isAuto) await turnOnAutoSplit(cluster);
     cluster.beganMs = world.nowMs;
     if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster);
@@ -35,6 +37,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
     await settle(cluster);
+    if (splits) await ensureSplit(cluster).then(() => settle(cluster));
+    for (const client of clients) client.retire();
     await finish(cluster, clients);
     if (quorum?.checksLoneNode) await checkLoneNode(cluster).then(() => settle(cluster));
     if (quorum) await awaitRepair(cluster);
@@ -45,6 +49,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (transactions) await checkRecords(cluster);
     await closeClients(cluster, [...clients, judge]);
     await settle(cluster);
+    if (splits) cluster.owners.checkStores();
     await probeNodes(cluster);
     cluster.quorum.countWork();
   });

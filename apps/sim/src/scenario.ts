@@ -10,6 +10,7 @@ import { FAULTS } from "./faults.js";
 import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { REPLICATION_FAULTS } from "./replication.js";
+import { SPLIT_FAULTS } from "./splits/faults.js";
 import { TRANSACTION_FAULTS } from "./transactions/faults.js";
 import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
@@ -18,11 +19,12 @@ export const ALL_FAULTS = {
   ...QUORUM_FAULTS,
   ...TRANSACTION_FAULTS,
   ...REPLICATION_FAULTS,
+  ...SPLIT_FAULTS,
 };
 export type FaultName = keyof typeof ALL_FAULTS;
 
 /** In each mode, a seed stands for a different scenario. */
-export const MODES = ["quorum", "transactions"] as const;
+export const MODES = ["quorum", "transactions", "splits"] as const;
 export type Mode = (typeof MODES)[number];
 
 export interface PlannedFault {
@@ -68,6 +70,14 @@ const FAVOURED: readonly FaultName[] = [
 const LOG = { segmentBytes: 12_288, maxBatchBytes: 8_192 };
 const FREQUENT_IMAGES = { imageTailRecords: 1, imageCheckMs: 200 };
 const DISK_INDEX_EVERY = 5;
+const SPLIT_FAMILIES = ["raft", "raft", "quorum", "transactions"] as const;
+const SPLITS: readonly FaultName[] = [
+  "split",
+  "interrupted split",
+  "interrupted split",
+  "interrupted split",
+  "split before a retry",
+];
 const LONG_EVERY = 20;
 const NEW_FACTOR_EVERY = 50;
 const MAX_CALM_MS = 3_600_000;
@@ -109,7 +119,9 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
   const makers = { raft: raftScenario, quorum: quorumScenario, transactions: transactionScenario };
-  const plain = makers[mode ?? "raft"](seed, dice);
+  const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
+  const base = makers[family](seed, dice);
+  const plain = mode === "splits" ? withSplits(base, dice) : base;
   const script = mode === "quorum" ? SCRIPTS[seed % 100] : undefined;
   if (script !== undefined) {
     const { nodes, settings } = script;
@@ -125,11 +137,12 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
   }
   const mixesModes = plain.isUpgrade || seed % DISK_INDEX_EVERY === 2;
   const indexed = mixesModes ? withDiskIndex(plain, dice) : plain;
-  const changesFactor = seed % NEW_FACTOR_EVERY === 28 && !plain.isUpgrade;
+  const isFactorSeed = seed % NEW_FACTOR_EVERY === 28 || (mode === "splits" && seed % 25 === 3);
+  const changesFactor = isFactorSeed && !plain.isUpgrade && !plain.splits?.isAuto;
   const whole = changesFactor ? withNewFactor(indexed, dice) : indexed;
   return {
     ...whole,
-    ...(mode === "transactions" && {
+    ...(family === "transactions" && {
       transactions: {
         turns: turnsOf(whole, dice),
         hasLateCopies: dice.chance(0.3),
@@ -139,6 +152,42 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
     burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
+  };
+}
+
+/** One to three splits take the place of the later faults, and most begin beside one of the others. */
+function withSplits(plain: Omit<Scenario, "burstsMs">, dice: Dice): Omit<Scenario, "burstsMs"> {
+  const others = plain.faults.slice(0, plain.isUpgrade ? Infinity : dice.pick([1, 2, 2, 3]));
+  const shards = dice.pick([1, 1, 2]);
+  const names = plain.isUpgrade ? (["split"] as const) : SPLITS;
+  const splits = Array.from({ length: Math.min(4 - shards, dice.pick([1, 1, 2, 2, 3])) }, () => {
+    const near = dice.pick(others);
+    const atMs = near.atMs + dice.pick([0, dice.nextInt(near.forMs + 1), near.forMs + 2_000]);
+    const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000]));
+    return { name: dice.pick(names), atMs: atMs + 500, forMs, seed: dice.fork().seed };
+  });
+  // Two nodes with one replica per shard grow to eight shards by themselves.
+  const isAuto =
+    !plain.isUpgrade && !plain.startsEarly && plain.workloads.length < 3 && dice.chance(0.03);
+  // Most runs would otherwise spend their time on the ticks of more groups.
+  const hasSlowTicks = !plain.isUpgrade && dice.chance(0.6);
+  return {
+    ...plain,
+    ...(isAuto && { nodes: 2 }),
+    ...(hasSlowTicks && { ticks: LONG_TICKS }),
+    settings: {
+      ...plain.settings,
+      shards,
+      ...(isAuto && { replicationFactor: 1 }),
+      ...(hasSlowTicks && {
+        ...LONG_SETTINGS,
+        auditInterval: plain.settings.auditInterval ?? 900_000,
+      }),
+    },
+    splits: { mostShards: 4, isAuto },
+    faults: [...others, ...splits]
+      .sort((a, b) => a.atMs - b.atMs)
+      .map((fault, at) => ({ ...fault, number: at + 1 })),
   };
 }
 

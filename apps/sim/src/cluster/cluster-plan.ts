@@ -30,6 +30,8 @@ export interface ClusterPlan {
     /** Whether copies of protocol messages reach the shards seconds later. */
     readonly hasLateCopies: boolean;
   };
+  /** Set if the operator splits shards. */
+  readonly splits?: { readonly mostShards: number; readonly isAuto: boolean };
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

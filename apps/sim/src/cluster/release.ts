@@ -11,7 +11,17 @@ import { currentProcess, loadProgram, type Process } from "@titan/testkit/world"
 import { ROOT } from "../folders.js";
 import type * as Product from "../product.js";
 import type { QuorumInternals } from "./quorum-internals.js";
+import {
+  type ClusterMap,
+  FIRST_SHARD_GROUP,
+  internalsOf,
+  type MachineInternals,
+} from "./replica-checker.js";
 import type { SimNode } from "./sim-node.js";
+
+interface Layout {
+  shardOf(key: Uint8Array | string): number;
+}
 
 export type Release = typeof Product & {
   // These are only in the bundle of this checkout.
@@ -23,6 +33,12 @@ export type Release = typeof Product & {
       call(to: number, method: string, body: Uint8Array, limits: object): Promise<Uint8Array>;
     };
   };
+  readonly ShardState?: {
+    readonly prototype: Record<"put" | "remove", (key: Uint8Array, ...rest: unknown[]) => void>;
+  };
+  readonly layoutOf: (map: Pick<ClusterMap, "shards">) => Layout;
+  readonly layoutAt: (map: Pick<ClusterMap, "shards">, count: number) => Layout;
+  readonly TokenRanges: { even(count: number): { rangeOf(key: string): number } };
   readonly backup: typeof backup;
   readonly readBackup: typeof readBackup;
   readonly decodeCommand: (bytes: Uint8Array) => { readonly body: { readonly type: string } };
@@ -52,6 +68,7 @@ export function loadRelease(path: string): Release {
   shrinkFiles(release);
   watchIndexes(release);
   watchHosts(release);
+  watchWrites(release);
   disturbFrames(release);
   stallRequests(release);
   return release;
@@ -122,6 +139,29 @@ function watchHosts({ RaftHost }: Release): void {
     node.raft = host;
     return host;
   };
+}
+
+/** Reports each key that a command writes or removes. */
+function watchWrites({ ShardState }: Release): void {
+  if (ShardState === undefined) return;
+  for (const method of ["put", "remove"] as const) {
+    const write = ShardState.prototype[method];
+    ShardState.prototype[method] = function watched(this: MachineInternals["state"], key, ...rest) {
+      const node = currentNode();
+      for (const group of node.cluster.scenario.splits ? node.stateMachines.keys() : []) {
+        // The history is rebuilt on a state of its own.
+        if (stateOf(node, group) !== this) continue;
+        node.cluster.owners.onWrite(node, group - FIRST_SHARD_GROUP, this.index, key);
+      }
+      write.call(this, key, ...rest);
+    };
+  }
+}
+
+function stateOf(node: SimNode, group: number): MachineInternals["state"] | undefined {
+  const machine = internalsOf(node, group);
+  // Only an open store has a table of prepared parts, and the state of any other cannot be read.
+  return machine?.prepared && machine.state;
 }
 
 /** Holds up single requests of a coordinator, so that whole transactions pass between its steps. */

@@ -23,7 +23,13 @@ export interface ClusterMap {
     readonly grpcAddr: string;
     readonly state: "active" | "draining" | "left";
   }[];
-  readonly shards: readonly { readonly replicas: readonly number[]; readonly move?: object }[];
+  readonly shards: readonly {
+    readonly replicas: readonly number[];
+    readonly move?: object;
+    readonly split?: object;
+    readonly origin?: { readonly parent: number; readonly index: number };
+  }[];
+  readonly growth?: { readonly target: number };
 }
 
 /** What they read of the node's `MetaMachine` and `ShardMachine`. */
@@ -31,6 +37,9 @@ export interface MachineInternals {
   readonly map?: ClusterMap;
   readonly loss?: Error;
   readonly appliedIndex: number;
+  readonly prepared?: object;
+  readonly layout?: { readonly generation: number; readonly seal?: object; readonly trim?: object };
+  readonly state: { readonly index: number; allKeys(range: object): Iterable<Uint8Array> };
   readonly db: { entriesSync(range: object): Iterable<{ key: Uint8Array; value: Uint8Array }> };
 }
 
@@ -43,6 +52,8 @@ export class ReplicaChecker {
   map: ClusterMap | undefined;
   /** Called when the first replica of a shard has applied a command, before it answers. */
   readonly listeners = new Set<(node: SimNode, group: number, command: Uint8Array) => void>();
+  /** Called when the first node has applied a new map. */
+  readonly mapListeners = new Set<(node: SimNode, map: ClusterMap) => void>();
   readonly #cluster: SimCluster;
   readonly #seen = new Map<string, { readonly by: string; readonly hash: number }>();
 
@@ -127,9 +138,18 @@ export class ReplicaChecker {
       world.fail("one cluster", `${node.id} belongs to a second cluster`);
     }
     if (map.epoch <= (this.map?.epoch ?? 0)) return;
+    const wasSplitting = this.map?.shards.some(({ split }) => split !== undefined) === true;
+    const added = map.shards.length - (this.map ?? map).shards.length;
+    const isSplitting = map.shards.some(({ split }) => split !== undefined);
+    if (added > 0) this.#cluster.count("splits finished", added);
+    else if (wasSplitting && !isSplitting) this.#cluster.count("splits cancelled");
     this.map = map;
+    this.#cluster.owners.onMap(map);
+    for (const listener of this.mapListeners) listener(node, map);
+    // Splits are brief, so the clients call right then.
+    if (isSplitting !== wasSplitting) for (const client of this.#cluster.clients) client.rouse();
     const nodes = map.nodes.map(({ id, number, state }) => `${number}=${id} ${state}`).join(", ");
-    const shards = map.shards.map(({ replicas, move }) => ({ replicas, move }));
+    const shards = map.shards.map(({ replicas, move, split }) => ({ replicas, move, split }));
     world.note("map", `epoch ${map.epoch}: ${nodes}`, shards);
   }
 

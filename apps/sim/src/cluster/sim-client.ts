@@ -28,6 +28,8 @@ export class SimClient {
   readonly #sdks: TitanClient[] = [];
   #endpoints: readonly string[] = [];
   #values = 0;
+  readonly #roused = new Set<() => void>();
+  #isRetired = false;
 
   constructor(cluster: SimCluster, name: string, options: SimClient["options"] = {}) {
     this.cluster = cluster;
@@ -77,16 +79,62 @@ export class SimClient {
   /** Repeats `step` a few times around each beginning and end of a fault, where the bugs are. */
   repeat(step: () => Promise<void>): void {
     const { scenario, beganMs } = this.cluster;
+    const burst = async (): Promise<void> => {
+      for (let count = 0; count < CALLS_PER_BURST; count++) {
+        await step();
+        await this.process.sleep(this.dice.between(0, 2 * scenario.latencyMs + 4));
+      }
+    };
+    const rest = async (delayMs: number): Promise<void> => {
+      if (scenario.splits === undefined) return this.process.sleep(delayMs);
+      const endMs = this.nowMs + delayMs;
+      while (!(await this.#sleepUnlessRoused(endMs - this.nowMs))) await burst();
+    };
     this.run(async () => {
       for (const burstMs of scenario.burstsMs) {
         const waitMs = beganMs + burstMs - this.nowMs;
         if (waitMs < -2_000) continue;
-        await this.process.sleep(waitMs - this.dice.between(0, 4 * scenario.latencyMs + 4));
+        await rest(waitMs - this.dice.between(0, 4 * scenario.latencyMs + 4));
         for (let count = 0; count < CALLS_PER_BURST; count++) {
           await step();
-          await this.process.sleep(this.dice.between(0, this.dice.pick([1, 20, 1_000])));
+          await rest(this.dice.between(0, this.dice.pick([1, 20, 1_000])));
         }
       }
+      this.onRoused(burst);
+    });
+  }
+
+  /** Runs `task` whenever a split begins or ends, unless it is still running. */
+  onRoused(task: () => Promise<void>): void {
+    if (this.cluster.scenario.splits === undefined) return;
+    const listener = (): void =>
+      this.run(async () => {
+        await task();
+        this.#roused.add(listener);
+      });
+    this.#roused.add(listener);
+  }
+
+  rouse(): void {
+    const listeners = [...this.#roused];
+    this.#roused.clear();
+    if (!this.#isRetired) for (const listener of listeners) listener();
+  }
+
+  /** Ends the calls that splits set off, before the final checks. */
+  retire(): void {
+    this.#isRetired = true;
+  }
+
+  /** @returns false if the client was roused first */
+  #sleepUnlessRoused(delayMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const listener = (): void => this.process.post(() => resolve(false));
+      this.#roused.add(listener);
+      this.process.schedule(delayMs, () => {
+        this.#roused.delete(listener);
+        resolve(true);
+      });
     });
   }
 

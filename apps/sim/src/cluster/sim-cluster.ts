@@ -1,6 +1,7 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
+import { OwnerChecker } from "../splits/owner-checker.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { QuorumChecker } from "./quorum-checker.js";
 import type { Release } from "./release.js";
@@ -23,6 +24,7 @@ export class SimCluster {
   readonly releases: Releases;
   readonly replicas: ReplicaChecker = new ReplicaChecker(this);
   readonly quorum: QuorumChecker = new QuorumChecker(this);
+  readonly owners: OwnerChecker = new OwnerChecker(this);
   readonly time: TimeChecker = new TimeChecker(this);
   /** The clients of the workloads. */
   readonly clients: SimClient[] = [];

@@ -4,7 +4,10 @@ import { internalsOf, META_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { runClient } from "../quorum/phases.js";
+import { tagsOfRanges } from "../splits/phases.js";
 
+/** The shards of a run with splits grow from one or two to at most four. */
+const SPLIT_TAGS = 4;
 const UNLOCK_WITHIN_MS = 10_000;
 /** Commands that a coordinator sends again if it gets no answer. */
 const REPEATED = new Set(["prepare", "finish", "resolve"]);
@@ -17,12 +20,12 @@ const VERDICTS = { prefix: Uint8Array.of(0, 0, 8, 0, 0, 2) };
 const NUMBERS_WITH_ONE_VERDICT = 5;
 
 export async function prepareTransactions(cluster: SimCluster): Promise<void> {
-  const { settings, transactions } = cluster.scenario;
+  const { settings, splits, transactions } = cluster.scenario;
   const operator = new SimClient(cluster, "operator");
   await runClient(operator, async () => {
-    cluster.shardTags = await operator.insist("locate", (sdk) =>
-      findShardTags(sdk, settings.shards),
-    );
+    cluster.shardTags = splits
+      ? tagsOfRanges(cluster, SPLIT_TAGS)
+      : await operator.insist("locate", (sdk) => findShardTags(sdk, settings.shards));
   });
   cluster.stallRate = transactions?.stallRate ?? 0;
   if (transactions?.hasLateCopies) sendLateCopies(cluster);

@@ -69,6 +69,9 @@ const simulated =
     for (const { atMs } of turns.filter((turn) => turn.workload === name)) {
       for (const client of cluster.clients) client.run(() => burst(client, atMs));
     }
+    // Two workloads at a time keep a run short.
+    const isRoused = turns.slice(0, 4).some((turn) => turn.workload === name);
+    for (const client of isRoused ? cluster.clients : []) client.onRoused(() => burst(client, 0));
     return async (judge) => {
       const commits = (): number => cluster.counts[`${name}: ${CROSS_SHARD_COMMITS}`] ?? 0;
       const before = commits();

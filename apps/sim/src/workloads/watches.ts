@@ -35,6 +35,7 @@ class Follower {
   readonly #pauseChance: number;
   readonly #values = new Map<string, string>();
   readonly #revisions = new Map<number, number>();
+  readonly #keyRevisions = new Map<string, number>();
   #position: WatchPosition = [];
   #begunMs = Infinity;
   #isCompacted = false;
@@ -105,6 +106,11 @@ class Follower {
     if (this.#values.has(name)) client.fail("watches in order", `${name} was delivered twice`);
     if (revision < (this.#revisions.get(shard) ?? 0))
       client.fail("watches in order", `${name} was delivered out of order`);
+    // After a split, a key's changes come from two shards.
+    if (revision < (this.#keyRevisions.get(key) ?? 0))
+      client.fail("watches in order", `${name} was delivered after a later change of its key`);
+    if (event.type !== "put") client.fail("watches complete", `nobody has removed ${name}`);
+    this.#keyRevisions.set(key, revision);
     if (!key.startsWith("watched/"))
       client.fail("watches complete", `${name} is outside the range`);
     this.#revisions.set(shard, revision);

@@ -1,0 +1,106 @@
+/** Splits, and faults that are aimed at their steps. */
+import { type ClusterMap, internalsOf, META_GROUP } from "../cluster/replica-checker.js";
+import type { SimNode } from "../cluster/sim-node.js";
+import { FAULTS, type Strike } from "../faults.js";
+import { isolate } from "../quorum/faults.js";
+import { requestShards, wantedShards } from "./phases.js";
+
+const STEPS = ["intent", "gate", "seal", "clone", "publication", "unseal", "trim"] as const;
+type Step = (typeof STEPS)[number];
+const WAIT_MS = 8_000;
+
+const INTERRUPTIONS = [
+  "kill",
+  "power cut",
+  "power cut",
+  "all stop",
+  "freeze",
+  "isolation",
+  "isolation",
+  "partition",
+  "reset connections",
+  "full disk",
+  "full disk",
+  "slow disk",
+  "failed write",
+] as const;
+
+async function split({ cluster, tell }: Strike): Promise<void> {
+  const count = wantedShards(cluster) + 1;
+  if (count > (cluster.scenario.splits?.mostShards ?? 0)) return;
+  tell(`to ${count} shards`);
+  await requestShards(cluster, count);
+}
+
+/** @returns the node that first reaches the step, if one does soon */
+function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | undefined> {
+  const { world, replicas, releases, scenario } = cluster;
+  const delayMs = dice.pick([0, dice.between(0, 3 * scenario.latencyMs + 6)]);
+  const count = replicas.map?.shards.length ?? 0;
+  let skipped = dice.nextInt(20);
+  return new Promise((resolve) => {
+    const reach = (node: SimNode): void => world.after(delayMs, () => resolve(node));
+    const onCommand = (node: SimNode, _group: number, command: Uint8Array): void => {
+      if (releases.checkout.decodeCommand(command).body.type === step) reach(node);
+    };
+    const onMap = (node: SimNode, { shards }: ClusterMap): void => {
+      if (step === "intent" && shards.some((shard) => shard.split !== undefined)) reach(node);
+      if (step === "publication" && shards.length > count) reach(node);
+    };
+    if (step === "clone") {
+      const node = dice.pick(cluster.nodes.filter((one) => internalsOf(one, META_GROUP + 1)));
+      if (node === undefined) return resolve(undefined);
+      node.machine.disk.onOperation = ({ path }) => {
+        if (path.includes("clone") && skipped-- === 0) world.after(0, () => resolve(node));
+      };
+    }
+    replicas.listeners.add(onCommand);
+    replicas.mapListeners.add(onMap);
+    world.after(WAIT_MS, () => {
+      replicas.listeners.delete(onCommand);
+      replicas.mapListeners.delete(onMap);
+      resolve(undefined);
+    });
+  });
+}
+
+async function interrupt(strike: Strike): Promise<void> {
+  const { cluster, dice } = strike;
+  const step = dice.pick(STEPS);
+  const first = await nextStep(strike, step);
+  if (first === undefined) return;
+  cluster.count(`splits interrupted after the ${step}`);
+  const how = dice.pick(INTERRUPTIONS);
+  const tell = (what: string): void => strike.tell(`after the ${step}, ${how}: ${what}`);
+  const node = dice.chance(0.7) ? first : dice.pick(cluster.nodes);
+  await (how === "isolation" ? isolate : FAULTS[how])({ ...strike, tell, node });
+}
+
+export const SPLIT_FAULTS = {
+  split,
+
+  async "interrupted split"(strike: Strike) {
+    const interruptions = strike.dice.pick([1, 1, 2]);
+    const each = () => interrupt({ ...strike, dice: strike.dice.fork() });
+    await Promise.all([...Array.from({ length: interruptions }, each), split(strike)]);
+  },
+
+  /** Answers are held up from the intent on, so that calls are repeated after the split. */
+  async "split before a retry"(strike: Strike) {
+    const { cluster, dice } = strike;
+    const { network } = cluster.world;
+    const loseAnswers = async (): Promise<void> => {
+      if ((await nextStep(strike, "intent")) === undefined) return;
+      const clients = cluster.clients.map(({ process }) => process);
+      const links = cluster.nodes.flatMap(({ machine }) =>
+        clients.map((client) => network.link(machine, client.machine)),
+      );
+      for (const link of links) link.cuts += 1;
+      await cluster.world.sleep(dice.between(200, 600));
+      for (const { endpoints } of clients) for (const endpoint of endpoints) endpoint.reset();
+      for (const link of links) link.cuts -= 1;
+      network.retransmit();
+    };
+    await Promise.all([loseAnswers(), split(strike)]);
+  },
+};

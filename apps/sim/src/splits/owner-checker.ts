@@ -1,0 +1,74 @@
+/**
+ * No token ever has two writable owners. The map says at which index a parent gave a range away, and
+ * every key that a replica writes is checked against that, without trusting the replica's own range.
+ */
+import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { SimNode } from "../cluster/sim-node.js";
+
+const KEYSPACE_BYTES = 2;
+/** All user keys, which follow the system keyspace. */
+const USER_KEYS = { gte: Uint8Array.of(0, 1) };
+
+interface Write {
+  readonly by: string;
+  readonly shard: number;
+  readonly index: number;
+  readonly key: Buffer;
+}
+
+export class OwnerChecker {
+  readonly #cluster: SimCluster;
+  /** A write is checked again when a later split is published, since it may follow the seal. */
+  readonly #writes = new Map<string, Write>();
+  #shards: ClusterMap["shards"] = [];
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  onWrite(node: SimNode, shard: number, index: number, storeKey: Uint8Array): void {
+    const key = Buffer.from(storeKey.subarray(KEYSPACE_BYTES));
+    const name = `${shard} ${index} ${key.toString()}`;
+    if (this.#writes.has(name)) return;
+    const write = { by: node.id, shard, index, key };
+    this.#writes.set(name, write);
+    this.#check(write);
+  }
+
+  onMap({ shards }: ClusterMap): void {
+    const hasGrown = shards.length > this.#shards.length;
+    this.#shards = shards;
+    if (hasGrown) for (const write of this.#writes.values()) this.#check(write);
+  }
+
+  /** Once the halves are trimmed, each store holds only keys of its own range. */
+  checkStores(): void {
+    const { nodes, releases, world } = this.#cluster;
+    const layout = releases.checkout.layoutOf({ shards: this.#shards });
+    for (const node of nodes.filter(({ hadDiskErrors }) => !hadDiskErrors)) {
+      for (const shard of this.#shards.keys()) {
+        const group = FIRST_SHARD_GROUP + shard;
+        const state = node.raft?.group(group) && internalsOf(node, group)?.state;
+        for (const storeKey of state?.allKeys(USER_KEYS) ?? []) {
+          const key = Buffer.from(storeKey.subarray(KEYSPACE_BYTES));
+          if (layout.shardOf(key) === shard) continue;
+          world.fail("trimmed", `shard ${shard} on ${node.id} keeps ${key.toString()}`);
+        }
+      }
+    }
+  }
+
+  #check({ by, shard, index, key }: Write): void {
+    const { releases, world } = this.#cluster;
+    // The shards that existed when the write was applied, as far as they concern this one.
+    const last = this.#shards.findLastIndex(
+      ({ origin }, at) =>
+        !origin || at === shard || (origin.parent === shard && origin.index < index),
+    );
+    const owner = releases.checkout.layoutAt({ shards: this.#shards }, last + 1).shardOf(key);
+    if (owner === shard) return;
+    const what = `${by} wrote ${key.toString()} at index ${index} of shard ${shard}`;
+    world.fail("one writable owner", `${what}, but shard ${owner} owns it`);
+  }
+}
