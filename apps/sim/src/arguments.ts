@@ -71,8 +71,7 @@ export function parseArguments(args: string[]) {
   const bug =
     plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))];
   const modes = MODES.filter((mode) => values[mode] || bug?.part === mode);
-  if (modes.length > 1)
-    throw new Error("specify only one of --quorum, --transactions and --splits");
+  if (modes.length > 1) throw new Error(`specify --${modes[0]} or --${modes[1]}, not both`);
   return {
     ...values,
     mode: modes[0],

@@ -72,7 +72,9 @@ export function bundleCheckout(bug?: PlantedBug): Promise<string> {
       BACKUPS_IN_MEMORY,
       planting(SMALL_WATCH_CREDIT),
       planting(EARLY_TRIM),
-      ...(bug === undefined ? [] : [planting(bug)]),
+      ...(bug === undefined
+        ? []
+        : [bug, ...(bug.also ?? [])].map((one) => planting({ ...bug, ...one }))),
     ],
   });
 }

@@ -9,6 +9,7 @@ import { SCRIPTS } from "./quorum/scripts.js";
 import { Stage } from "./quorum/stage.js";
 import { ALL_FAULTS, type PlannedFault, type Scenario } from "./scenario.js";
 import { ensureSplit, turnOnAutoSplit } from "./splits/phases.js";
+import { SPLIT_SCRIPTS } from "./splits/scripts.js";
 import { awaitUnlocked, checkRecords, prepareTransactions } from "./transactions/phases.js";
 import { WORKLOADS } from "./workloads/all.js";
 
@@ -29,7 +30,8 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     if (transactions) await prepareTransactions(cluster);
     if (splits?.isAuto) await turnOnAutoSplit(cluster);
     cluster.beganMs = world.nowMs;
-    if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
+    if (splits?.isScripted) await SPLIT_SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
+    else if (quorum?.isScripted) await SCRIPTS[scenario.seed % 100]?.run(new Stage(cluster));
     else addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
     await Promise.all(scenario.faults.map((fault) => strike(cluster, fault)));

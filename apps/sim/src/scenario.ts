@@ -11,6 +11,7 @@ import { QUORUM_FAULTS } from "./quorum/faults.js";
 import { SCRIPTS } from "./quorum/scripts.js";
 import { REPLICATION_FAULTS } from "./replication.js";
 import { SPLIT_FAULTS } from "./splits/faults.js";
+import { SPLIT_SCRIPTS } from "./splits/scripts.js";
 import { TRANSACTION_FAULTS } from "./transactions/faults.js";
 import { QUORUM_WORKLOADS, RAFT_WORKLOADS, type WorkloadName } from "./workloads/all.js";
 
@@ -118,6 +119,7 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
 export function scenarioOf(seed: number, { faults, workloads, mode }: Selection = {}): Scenario {
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
+  if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, dice);
   const makers = { raft: raftScenario, quorum: quorumScenario, transactions: transactionScenario };
   const family = mode === "splits" ? dice.pick(SPLIT_FAMILIES) : (mode ?? "raft");
   const base = makers[family](seed, dice);
@@ -152,6 +154,22 @@ export function scenarioOf(seed: number, { faults, workloads, mode }: Selection 
     workloads: whole.workloads.filter((name) => workloads?.includes(name) ?? true),
     faults: whole.faults.filter(({ number }) => faults?.includes(number) ?? true),
     burstsMs: [0, ...whole.faults.flatMap(burstsOf)].sort((a, b) => a - b),
+  };
+}
+
+function splitScriptScenario(seed: number, dice: Dice): Scenario {
+  const { quorum: _, ...plain } = quorumScenario(seed, dice);
+  const quorum = { sloppy: false, hasLateCopies: false, checksLoneNode: false, isScripted: true };
+  return {
+    ...plain,
+    ...(SPLIT_SCRIPTS[seed % 100]?.usesQuorum && { quorum }),
+    nodes: 3,
+    latencyMs: dice.pick([0.3, 2]),
+    settings: { ...plain.settings, ...SCRIPT_SETTINGS, shards: 2 },
+    splits: { mostShards: 4, isAuto: false, isScripted: true },
+    workloads: [],
+    faults: [],
+    burstsMs: [0],
   };
 }
 

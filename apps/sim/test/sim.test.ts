@@ -11,8 +11,10 @@ test("a few seeds pass", async () => {
 });
 
 test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {
-  const source = readFileSync(join(import.meta.dirname, "../../..", bug.file), "utf8");
-  expect(plant(bug.name, bug, source)).not.toBe(source);
+  for (const change of [bug, ...(bug.also ?? [])]) {
+    const source = readFileSync(join(import.meta.dirname, "../../..", change.file), "utf8");
+    expect(plant(bug.name, change, source)).not.toBe(source);
+  }
 });
 
 test.each([

@@ -31,7 +31,12 @@ export interface ClusterPlan {
     readonly hasLateCopies: boolean;
   };
   /** Set if the operator splits shards. */
-  readonly splits?: { readonly mostShards: number; readonly isAuto: boolean };
+  readonly splits?: {
+    readonly mostShards: number;
+    readonly isAuto: boolean;
+    /** Whether a script replaces the workloads and faults. */
+    readonly isScripted?: boolean;
+  };
   /** Set if nodes choose their index mode at each start. */
   readonly diskIndex?: { readonly memtableEntries: number };
   readonly latencyMs: number;

@@ -10,6 +10,8 @@ export interface PlantedBug {
   /** Source text that occurs exactly once in the file, and what replaces it. */
   readonly before: string;
   readonly after: string;
+  /** Changes to other files, where a second check would hide the bug. */
+  readonly also?: readonly Pick<PlantedBug, "file" | "before" | "after">[];
   /** Seeds with one of these workloads and much of these faults are tried first, to save time. */
   readonly needs?: readonly (FaultName | WorkloadName)[];
   /** The same for the cluster and its settings. */

@@ -38,6 +38,7 @@ export class OwnerChecker {
 
   onMap({ shards }: ClusterMap): void {
     const hasGrown = shards.length > this.#shards.length;
+    if (hasGrown && shards.at(-1)?.origin !== undefined) this.#checkClones(shards);
     this.#shards = shards;
     if (hasGrown) for (const write of this.#writes.values()) this.#check(write);
   }
@@ -57,6 +58,21 @@ export class OwnerChecker {
         }
       }
     }
+  }
+
+  /** A child that only a minority could found would not survive the loss of one node. */
+  #checkClones(shards: ClusterMap["shards"]): void {
+    const { nodes, victim, world } = this.#cluster;
+    const child = shards.length - 1;
+    const founders = shards[child]?.replicas ?? [];
+    const lacking = nodes.filter((node) => {
+      const isFounder = founders.includes(this.#cluster.entryOf(node)?.number ?? 0);
+      const paths = isFounder && node !== victim ? node.machine.disk.files.paths() : undefined;
+      return paths?.includes(`/data/shards/${child}/clone`) === false;
+    });
+    if (2 * lacking.length < founders.length) return;
+    const names = lacking.map(({ id }) => id).join(" ");
+    world.fail("majority of clones", `shard ${child} was published without a clone on ${names}`);
   }
 
   #check({ by, shard, index, key }: Write): void {

@@ -1,0 +1,183 @@
+/** Situations around a split that random faults hardly ever bring about. Each starts with two shards. */
+import type { TitanClient } from "@titan/client";
+import { backupContents } from "@titan/testkit/transactions";
+import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
+import { SimClient } from "../cluster/sim-client.js";
+import type { SimCluster } from "../cluster/sim-cluster.js";
+import type { SimNode } from "../cluster/sim-node.js";
+import { unsettled } from "../placement-check.js";
+import { KEYSPACE } from "../quorum/guarantees.js";
+import { runClient } from "../quorum/phases.js";
+import type { Stage } from "../quorum/stage.js";
+import { requestShards, tagsOfRanges } from "./phases.js";
+
+/** The calls have to outlast a split. */
+const PATIENT = { timeoutMs: 30_000 };
+/** A call to this number fails as one to an unreachable node does. */
+const NO_NODE = 999;
+
+const hasShards = ({ replicas }: SimCluster, count: number): boolean =>
+  replicas.map?.shards.length === count;
+
+async function grow(stage: Stage, count: number): Promise<void> {
+  const { cluster } = stage;
+  await requestShards(cluster, count);
+  await stage.until(`there were ${count} shards`, () => hasShards(cluster, count));
+}
+
+/** A second run finds its condition false. */
+function createAll(sdk: TitanClient, keys: readonly string[]) {
+  const conditions = keys.map((key) => ({ key, exists: false }));
+  const puts = keys.map((key) => ({ type: "put", key, value: "v" }) as const);
+  return sdk.txn({ if: conditions, then: puts }, PATIENT);
+}
+
+/**
+ * Writes are applied, their answers are lost, and the SDK repeats them after a split. The child takes
+ * the second quarter of the tokens, so its number is above that of the transaction's home.
+ */
+async function retryAfterSplit(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const { network } = cluster.world;
+  const tags = tagsOfRanges(cluster, 4);
+  const client = new SimClient(cluster, "c1", { exactlyOnce: true });
+  const write = (round: string): void => {
+    const expect = (what: string, call: (sdk: TitanClient) => Promise<boolean>): void =>
+      client.run(async () => {
+        const result = await client.call(what, call);
+        if (result.outcome === "ok" && result.answer) return;
+        client.fail("exactly once", `${what} did not get the answer of its first attempt`);
+      });
+    for (const key of tags.map((tag) => `counter ${round}${tag}`)) {
+      expect(`increment ${key}`, async (sdk) => (await sdk.increment(key, 1, PATIENT)).value === 1);
+    }
+    const keys = tags.slice(1, 3).map((tag) => `pair ${round}${tag}`);
+    expect(`create ${keys.join()}`, async (sdk) => (await createAll(sdk, keys)).succeeded);
+  };
+  write("first");
+  await stage.until("the sessions were open", () => !client.isBusy);
+  const links = cluster.nodes.map(({ machine }) => network.link(machine, client.process.machine));
+  for (const link of links) link.cuts += 1;
+  write("second");
+  await cluster.world.sleep(500);
+  await grow(stage, 3);
+  await stage.until("the calls outlasted the split", () => client.tasks === tags.length + 1);
+  for (const endpoint of client.process.endpoints) endpoint.reset();
+  for (const link of links) link.cuts -= 1;
+  network.retransmit();
+  await stage.until("the calls ended", () => !client.isBusy);
+  await runClient(client, async () => undefined);
+}
+
+/** The home commits, its answer is lost, and it has split when the coordinator asks again. */
+async function decideAcrossSplit(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const { replicas, releases, world } = cluster;
+  await grow(stage, 3);
+  await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
+  const coordinator = cluster.nodes.find(
+    ({ raft }) => raft?.group(FIRST_SHARD_GROUP + 1)?.role !== "leader",
+  ) as SimNode;
+  const { calls } = releases.checkout.partsOf(coordinator.running!).cluster.quorum.parts;
+  const call = calls.call.bind(calls);
+  const process = coordinator.machine.process!;
+  let isDecided = false;
+  replicas.listeners.add((_node, _group, command) => {
+    if (isDecided || releases.checkout.decodeCommand(command).body.type !== "decide") return;
+    isDecided = true;
+    world.after(0, () => void requestShards(cluster, 4));
+  });
+  let isLost = false;
+  calls.call = async (to, method, body, scope) => {
+    const answer = await call(to, method, body, scope);
+    if (method !== "propose" || !isDecided || isLost) return answer;
+    isLost = true;
+    while (!hasShards(cluster, 4)) await process.sleep(10);
+    await process.sleep(50);
+    const error = await call(NO_NODE, method, body, scope).catch((failure: unknown) => failure);
+    throw Object.assign(error as Error, { outcome: "unknown" });
+  };
+  const [first = "", , , last = ""] = tagsOfRanges(cluster, 4);
+  await stage.at(coordinator, async (client) => {
+    const result = await client.call("create", (sdk) => createAll(sdk, [first, last]));
+    const isDenied =
+      result.outcome === "ok" ? !result.answer.succeeded : result.outcome !== "unknown";
+    if (isDenied) client.fail("true outcomes", "a committed transaction was reported as failed");
+    for (const key of [first, last]) {
+      const isFound = await client.insist(`has ${key}`, (sdk) => sdk.has(key));
+      if (!isFound) client.fail("true outcomes", `a committed transaction did not write ${key}`);
+    }
+  });
+  await stage.until("the answer was lost", () => isLost);
+}
+
+async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
+  const keys = tagsOfRanges(stage.cluster, 8);
+  await stage.at(stage.holder(0), async (client) => {
+    for (const key of keys)
+      await client.insist(`put ${key}`, (sdk) => sdk.keyspace(keyspace).put(key, "v"));
+  });
+  return keys;
+}
+
+/** Both shards split and all snapshots are lost while a backup is copying the first shard. */
+async function backupAcrossSplit(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const { backup, readBackup } = cluster.releases.checkout;
+  const keys = await putKeys(stage, "default");
+  const client = new SimClient(cluster, "c1");
+  let phase: "starting" | "paused" | "resumed" = "starting";
+  const onProgress = async (): Promise<void> => {
+    if (phase === "starting") phase = "paused";
+    while (phase === "paused") await client.sleep(100);
+  };
+  const done = runClient(client, async () => {
+    const copy = (stream: Parameters<typeof backup>[1]) =>
+      backup(client.sdk, stream, { onProgress });
+    const found = await backupContents(copy, readBackup);
+    const missing = found && keys.find((key) => !found.has(key));
+    if (missing !== undefined) client.fail("backups", `the backup lacks ${missing}`);
+  });
+  await stage.until("the backup began", () => phase === "paused");
+  await grow(stage, 4);
+  await Promise.all(cluster.nodes.map((node) => node.restart("kill", async () => undefined)));
+  await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
+  phase = "resumed";
+  await done;
+}
+
+/** A quorum listing's requests arrive after a split, and are refused for their epoch. */
+async function listAcrossSplit(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const keys = await putKeys(stage, KEYSPACE);
+  let isHeld = false;
+  cluster.quorum.intercept = async ({ method, send, sleep }) => {
+    if (method !== "quorumList" || hasShards(cluster, 3)) return send();
+    isHeld = true;
+    while (!hasShards(cluster, 3)) await sleep(10);
+    await sleep(50);
+    return send();
+  };
+  const listed = stage.at(stage.holder(0), async (client) => {
+    const found: string[] = [];
+    for await (const key of client.sdk.keyspace(KEYSPACE).keys(PATIENT)) found.push(key);
+    const missing = keys.find((key) => !found.includes(key));
+    if (missing !== undefined) client.fail("nothing lost", `the listing lacks ${missing}`);
+  });
+  await stage.until("the listing began", () => isHeld);
+  await grow(stage, 3);
+  await listed;
+}
+
+interface SplitScript {
+  readonly run: (stage: Stage) => Promise<void>;
+  readonly usesQuorum?: true;
+}
+
+/** By the last two digits of the seed. */
+export const SPLIT_SCRIPTS: Readonly<Record<number, SplitScript>> = {
+  91: { run: retryAfterSplit },
+  92: { run: decideAcrossSplit },
+  93: { run: backupAcrossSplit },
+  94: { run: listAcrossSplit, usesQuorum: true },
+};
