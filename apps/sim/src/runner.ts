@@ -14,6 +14,7 @@ const GIVE_UP_SCALE_MS = 3_600_000;
 const V8_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--initial-old-space-size=1000",
+  "--max-old-space-size=8000",
   "--min-semi-space-size=16",
   "--max-semi-space-size=16",
   "--retain-maps-for-n-gc=50",
