@@ -44,7 +44,7 @@ import {
 import type { CreateView, OpenBitcask } from "./signatures.js";
 import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 
-/** For adapters. `undefined` for a store from another copy of this package. */
+/** For adapters. `undefined` for a shared store, or one from another copy of this package. */
 export let queueOf: (db: Bitcask) => Store["queue"] | undefined;
 
 /** @internal For the owner of a shared store. */

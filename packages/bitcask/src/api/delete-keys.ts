@@ -14,7 +14,7 @@ const BATCH_BYTES = 1024 * 1024;
 
 /** Deletes the keys of a scan. A key put meanwhile may be deleted if the scan saw it. */
 export async function deleteKeys(
-  store: Bitcask,
+  store: Pick<Bitcask, "batch" | "merge">,
   keys: AsyncIterable<Uint8Array>,
   { sync, maxBatchBytes = BATCH_BYTES }: DeleteKeysOptions,
 ): Promise<void> {
@@ -25,7 +25,7 @@ export async function deleteKeys(
     return operations.splice(0, maxKeys).length;
   };
   const maxKeys = Math.ceil(limit / RECORD_OVERHEAD_BYTES);
-  const host = { merge: () => store.merge(), queue: queueOf(store), maxKeys };
+  const host = { merge: () => store.merge(), queue: queueOf(store as Bitcask), maxKeys };
   await deleteInBatches(host, async (write) => {
     let bytes = 0;
     for await (const key of keys) {

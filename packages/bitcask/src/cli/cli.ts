@@ -6,9 +6,12 @@ import { Bitcask } from "../api/bitcask.js";
 import { repair } from "../api/maintenance/repair.js";
 import { restore } from "../api/maintenance/restore.js";
 import { verify } from "../api/maintenance/verify.js";
+import { isHeldByOther, withoutWaysOut } from "../engine/open/lock-file.js";
 import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import type { BitcaskOptions } from "../model/options.js";
+import { openAsGuest } from "../shared/open-shared.js";
+import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
 import { LoadError, type LoadResult, load } from "./load.js";
@@ -54,7 +57,7 @@ function report(error: unknown, ports: CliPorts): ExitCode {
     ports.writeError(`bitcask: ${error.message}\nTry: bitcask --help\n`);
     return EXIT.usage;
   }
-  const message = reasonOf(error);
+  const message = isHeldByOther(error) ? withoutWaysOut(error) : reasonOf(error);
   const known = error instanceof LoadError ? error.cause : error;
   const code = isBitcaskError(known) ? ` (${known.code})` : "";
   ports.writeError(`bitcask: ${message}${code}\n`);
@@ -96,7 +99,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
 
   async merge(line, ports) {
-    const result = await withStore(line, ports, "write", (db) => db.merge({ all: line.mergesAll }));
+    const result = await withWriter(line, ports, (db) => db.merge({ all: line.mergesAll }));
     const { filesMerged, filesCreated, bytesReclaimed } = result;
     const text = `${filesMerged} files merged into ${filesCreated}, ${bytesReclaimed} bytes reclaimed\n`;
     return print(line, ports, result, text);
@@ -152,7 +155,16 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const source = { ...line, index: undefined };
     const report = await withStore(source, ports, "write", (db) =>
       db.checkpoint(target, { index: line.index }),
-    );
+    ).catch(async (error: unknown) => {
+      if (!isShared(error, line, ports)) throw error;
+      // The owner must not write to a path of another process's choice, so the files are copied.
+      const { index, indexMemoryBytes } = line;
+      const options = { index, indexMemoryBytes, encryption: await readKeys(line.keyFiles, ports) };
+      const { files, bytes } = await withStore(source, ports, "read", (db) =>
+        restore(db.backup(), target, options),
+      );
+      return { files, bytes, copiedBytes: bytes };
+    });
     const text = `${report.files} files, ${report.bytes} bytes, ${report.copiedBytes} of them copied\n`;
     return print(line, ports, report, text);
   },
@@ -189,7 +201,7 @@ async function loadEntries(
 ): Promise<LoadResult> {
   const clock = ports.store?.clock ?? new SystemClock();
   const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
-  if (!line.isDryRun) return withStore(line, ports, "write", (db) => load(db, entries, options));
+  if (!line.isDryRun) return withWriter(line, ports, (db) => load(db, entries, options));
   // A dry run also finds a missing store or an invalid key file.
   if (line.mayCreate) await readKeys(line.keyFiles, ports);
   else await withStore(line, ports, "read", async () => {});
@@ -204,6 +216,43 @@ function directoryOf({ arguments: [directory = ""] }: CommandLine): string {
   return directory;
 }
 
+/** Whether `error` says that the store is in use, by a process that shares it. */
+function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
+  const isOnDisk = ports.store?.fileSystem === undefined;
+  return isHeldByOther(error) && isOnDisk && findEndpoints(directoryOf(line)).length > 0;
+}
+
+/** Runs `work` on the store itself, or through the process that shares it. */
+async function withWriter<T>(
+  line: CommandLine,
+  ports: CliPorts,
+  work: (db: Pick<Bitcask, "batch" | "merge">) => Promise<T>,
+): Promise<T> {
+  try {
+    return await withStore(line, ports, "write", work);
+  } catch (error) {
+    if (!isShared(error, line, ports)) throw error;
+  }
+  const db = await openAsGuest(directoryOf(line), await storeOptions(line, ports));
+  try {
+    return await work(db);
+  } finally {
+    await db.close();
+  }
+}
+
+async function storeOptions(line: CommandLine, ports: CliPorts): Promise<BitcaskOptions> {
+  return {
+    ...LIMITS,
+    createIfMissing: line.mayCreate,
+    autoMerge: false,
+    encryption: await readKeys(line.keyFiles, ports),
+    ports: ports.store,
+    index: line.index,
+    indexMemoryBytes: line.indexMemoryBytes,
+  };
+}
+
 /** Opens the store, runs `work`, and closes the store. */
 async function withStore<T>(
   line: CommandLine,
@@ -213,14 +262,8 @@ async function withStore<T>(
 ): Promise<T> {
   const showStatus = line.index && ports.showStatus;
   const db = await Bitcask.open(directoryOf(line), {
-    ...LIMITS,
+    ...(await storeOptions(line, ports)),
     readOnly: access === "read",
-    createIfMissing: line.mayCreate,
-    autoMerge: false,
-    encryption: await readKeys(line.keyFiles, ports),
-    ports: ports.store,
-    index: line.index,
-    indexMemoryBytes: line.indexMemoryBytes,
     onOpenProgress: ({ loadedBytes, totalBytes }) =>
       showStatus?.(`indexing: ${Math.floor((100 * loadedBytes) / totalBytes)}%`),
   }).finally(() => showStatus?.(""));

@@ -10,7 +10,7 @@ import {
 import { type Clock, reasonOf } from "@titan/platform";
 import type { Bitcask } from "../api/bitcask.js";
 import { MAX_KEY_BYTES } from "../index/keys/key-probe.js";
-import { BitcaskError } from "../model/errors.js";
+import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import type { BatchOperation } from "../model/options.js";
 
 /** Bytes of keys and values at which a batch is written before it has all its entries. */
@@ -41,7 +41,7 @@ export class LoadError extends Error {
  * @throws LoadError
  */
 export async function load(
-  db: Bitcask | undefined,
+  db: Pick<Bitcask, "batch"> | undefined,
   entries: AsyncIterable<ImportEntry>,
   { batchEntries, clock, showStatus }: LoadOptions,
 ): Promise<LoadResult> {
@@ -109,5 +109,9 @@ function failure(error: unknown, loaded: Position, last: Position): LoadError {
   }
   const where =
     last === loaded ? "the input" : `lines ${lastCompleteLine(loaded) + 1}-${last.line}`;
-  return new LoadError(`${where}: ${reasonOf(error)}; ${outcome}`, { cause: error });
+  const isUnknown = isBitcaskError(error) && error.outcome === "unknown";
+  const certain = isUnknown
+    ? "those lines may have been loaded, and all before them were"
+    : outcome;
+  return new LoadError(`${where}: ${reasonOf(error)}; ${certain}`, { cause: error });
 }

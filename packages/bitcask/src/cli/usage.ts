@@ -45,6 +45,9 @@ Each JSON line is {"key": …, "value": …, "expiresAtMs": …}; keys and value
 or {"base64": "…"} for bytes that are not UTF-8; expiresAtMs may be omitted or replaced by "ttlMs",
 which counts from the load. "titan import" reads a dump, and load reads a "titan export".
 
+Only convert and repair need the store to themselves. The other commands work beside processes
+that opened it with openShared(), and those that only read beside any process.
+
 Exit codes: 0 success, 1 failure, 2 usage error, 3 damage found, 4 store in use.
 `;
 

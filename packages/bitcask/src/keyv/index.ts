@@ -1,1 +1,6 @@
-export { KeyvBitcask, type KeyvBitcaskEntry, type KeyvBitcaskOpts } from "./keyv-bitcask.js";
+export {
+  KeyvBitcask,
+  type KeyvBitcaskEntry,
+  type KeyvBitcaskOptions,
+  type KeyvBitcaskOpts,
+} from "./keyv-bitcask.js";

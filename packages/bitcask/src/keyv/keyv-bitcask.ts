@@ -13,7 +13,11 @@ import { asBuffer } from "../model/bytes.js";
 import type { ViewOptions } from "../model/coding.js";
 import { isBitcaskError, notApplied } from "../model/errors.js";
 import type { BatchOperation, BitcaskOptions } from "../model/options.js";
-import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
+import type { SharedBytes } from "../shared/api/signatures.js";
+import { openShared } from "../shared/open-shared.js";
+import type { SharedOptions } from "../shared/settings.js";
+import { type Access, AdaptedStore, type AnyStore } from "./adapted-store.js";
+import { acquireStore, releaseStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
 export interface KeyvBitcaskEntry {
@@ -22,6 +26,11 @@ export interface KeyvBitcaskEntry {
   /** As in {@link KeyvBitcask.set}. */
   readonly ttl?: number | undefined;
 }
+
+/** The options of the store. With `shared`, other processes may use it too; see `openShared`. */
+export type KeyvBitcaskOptions =
+  | (BitcaskOptions & { readonly shared?: false | undefined })
+  | (SharedOptions & { readonly shared: true });
 
 /** What Keyv reads from an adapter's `opts`. */
 export interface KeyvBitcaskOpts {
@@ -49,10 +58,10 @@ export class KeyvBitcask extends EventEmitter {
    */
   declare legacyKeys?: boolean | undefined;
   readonly #namespaces = new KeyvNamespaces(this);
-  readonly #options: BitcaskOptions | undefined;
-  #shared: SharedStore | undefined;
+  readonly #options: KeyvBitcaskOptions | undefined;
+  #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
-  #store: Promise<Bitcask> | undefined;
+  #store: AdaptedStore | undefined;
   #isDisconnected = false;
 
   /**
@@ -61,7 +70,7 @@ export class KeyvBitcask extends EventEmitter {
    * @param options of the store; for a directory only
    * @throws TypeError for anything else
    */
-  constructor(store: Bitcask | string, options?: BitcaskOptions) {
+  constructor(store: Bitcask | SharedBytes | string, options?: KeyvBitcaskOptions) {
     super();
     if (typeof store === "string") {
       if (store === "") throw new TypeError("the directory must not be empty");
@@ -71,12 +80,15 @@ export class KeyvBitcask extends EventEmitter {
       throw new TypeError("options cannot be set for a store that is already open");
     }
     const { values, keys } = (options ?? {}) as ViewOptions;
-    const isTyped = typeof store !== "string" && "raw" in store;
+    const isTyped = typeof store !== "string" && ("isRaw" in store ? !store.isRaw : "raw" in store);
+    if (typeof (options?.shared ?? false) !== "boolean")
+      throw new TypeError("shared must be true or false");
     if (isTyped || values !== undefined || keys !== undefined) {
       throw new TypeError("Keyv needs a store of bytes: omit values and keys, or pass db.raw");
     }
     this.#options = options;
-    if (typeof store !== "string") this.#store = Promise.resolve(store);
+    if (typeof store !== "string")
+      this.#store = new AdaptedStore(Promise.resolve(store), "isRaw" in store);
     this.opts = { url: typeof store === "string" ? store : store.directory, dialect: "sqlite" };
   }
 
@@ -86,7 +98,7 @@ export class KeyvBitcask extends EventEmitter {
    */
   async get(key: string): Promise<string | undefined> {
     try {
-      return await this.#read(await this.#opened(), key);
+      return await this.#read(await this.#opened([key]), key);
     } catch (error) {
       this.#namespaces.report(error);
       throw error;
@@ -95,8 +107,11 @@ export class KeyvBitcask extends EventEmitter {
 
   /** Reads all keys as of one moment. */
   async getMany(keys: readonly string[]): Promise<Array<string | undefined>> {
-    const store = await this.#opened();
-    return Promise.all(keys.map((key) => this.#read(store, key)));
+    const access = await this.#opened(keys);
+    const { store } = access;
+    if (!("isRaw" in store)) return Promise.all(keys.map((key) => this.#read(access, key)));
+    const values = await store.getMany(keys.map((key) => this.#namespaces.storedKey(key)));
+    return keys.map((key, index) => text(values[index]) ?? this.#legacyValue(access, key));
   }
 
   /**
@@ -112,7 +127,7 @@ export class KeyvBitcask extends EventEmitter {
       return true;
     }
     const operation = toOperation(stored);
-    const store = await this.#opened();
+    const { store } = await this.#opened();
     if (operation.type === "delete") await store.delete(operation.key);
     else await store.put(operation.key, operation.value, { ttlMs: operation.ttlMs });
     return true;
@@ -129,12 +144,16 @@ export class KeyvBitcask extends EventEmitter {
     }));
     const operations = stored.map(toOperation);
     const marker = this.#namespaces.markerFor(stored);
-    const store = await this.#opened();
-    if (marker && !store.has(marker.key)) operations.push({ type: "put", ...marker });
+    const access = await this.#opened(
+      entries.map(({ key }) => key),
+      marker?.key,
+    );
+    if (marker && access.getSync(marker.key) === undefined)
+      operations.push({ type: "put", ...marker });
     for (const { key } of entries) {
-      if (this.#legacyValue(store, key) !== undefined) operations.push({ type: "delete", key });
+      if (this.#legacyValue(access, key) !== undefined) operations.push({ type: "delete", key });
     }
-    await store.batch(operations);
+    await access.store.batch(operations);
     return entries.map(() => true);
   }
 
@@ -146,10 +165,10 @@ export class KeyvBitcask extends EventEmitter {
   /** @returns whether any of the keys was there */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const stored = keys.map((key) => this.#namespaces.storedKey(key));
-    const store = await this.#opened();
-    const legacy = keys.filter((key) => this.#legacyValue(store, key) !== undefined);
+    const access = await this.#opened(keys);
+    const legacy = keys.filter((key) => this.#legacyValue(access, key) !== undefined);
     const results = await Promise.allSettled(
-      [...legacy, ...stored].map((key) => store.delete(key)),
+      [...legacy, ...stored].map((key) => access.store.delete(key)),
     );
     const hasDeleted = results.some((result) => result.status === "fulfilled" && result.value);
     const errors = results.flatMap((result) =>
@@ -166,10 +185,12 @@ export class KeyvBitcask extends EventEmitter {
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    const store = await this.#opened();
-    return keys.map(
-      (key) =>
-        store.has(this.#namespaces.storedKey(key)) || this.#legacyValue(store, key) !== undefined,
+    const access = await this.#opened(keys);
+    return Promise.all(
+      keys.map(async (key) => {
+        const isLegacy = this.#legacyValue(access, key) !== undefined;
+        return isLegacy || access.store.has(this.#namespaces.storedKey(key));
+      }),
     );
   }
 
@@ -179,7 +200,7 @@ export class KeyvBitcask extends EventEmitter {
    */
   async clear(): Promise<void> {
     const scope = this.#namespaces.scopeToClear();
-    const store = await this.#opened();
+    const { store } = await this.#opened();
     const { maxBatchBytes } = this.#options ?? {};
     await deleteKeys(store, scope.filter(store.keys({ prefix: scope.prefix })), { maxBatchBytes });
   }
@@ -190,8 +211,10 @@ export class KeyvBitcask extends EventEmitter {
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     const scope = this.#namespaces.scopeToIterate(namespace);
-    const store = await this.#opened();
-    const entries = store.entries({ prefix: scope.prefix });
+    const { store } = await this.#opened();
+    const entries: AsyncIterable<{ key: Uint8Array; value: Uint8Array }> = store.entries({
+      prefix: scope.prefix,
+    });
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key !== undefined) yield [key, asBuffer(entry.value).toString("utf8")];
     }
@@ -201,43 +224,54 @@ export class KeyvBitcask extends EventEmitter {
   async disconnect(): Promise<void> {
     this.#isDisconnected = true;
     // Calls that are waiting for the store go first.
-    await this.#store;
-    if (this.#shared !== undefined) this.#released ??= releaseStore(this.#shared);
+    await this.#store?.access([]);
+    this.#released ??= this.#release?.();
     await this.#released;
   }
 
-  async #read(store: Bitcask, key: string): Promise<string | undefined> {
+  async #read(access: Access, key: string): Promise<string | undefined> {
     const stored = this.#namespaces.storedKey(key);
-    const legacy = this.#legacyValue(store, key);
-    return text(await store.get(stored)) ?? legacy;
+    const legacy = this.#legacyValue(access, key);
+    return text(await access.store.get(stored)) ?? legacy;
   }
 
   /** Synchronous, so that calls reach the store in their order. */
-  #legacyValue(store: Bitcask, key: string): string | undefined {
+  #legacyValue({ getSync }: Access, key: string): string | undefined {
     if (!this.#namespaces.mayBeLegacy(key)) return undefined;
-    return this.#namespaces.acceptLegacy(key, text(store.getSync(key)));
+    return this.#namespaces.acceptLegacy(key, text(getSync(key)));
   }
 
-  #opened(): Promise<Bitcask> {
+  /** @param keys whose legacy values the call needs */
+  #opened(keys: readonly string[] = [], markerKey?: string): Promise<Access> {
     if (this.#isDisconnected) {
       return Promise.reject(notApplied("BITCASK_CLOSED", "the adapter is disconnected"));
     }
-    this.#store ??= this.#open();
-    return this.#store;
+    this.#store ??= new AdaptedStore(this.#open(), this.#options?.shared === true);
+    const lookups = keys.filter((key) => this.#namespaces.mayBeLegacy(key));
+    return this.#store.access(markerKey === undefined ? lookups : [...lookups, markerKey]);
   }
 
-  async #open(): Promise<Bitcask> {
+  async #open(): Promise<AnyStore> {
     try {
-      this.#shared = acquireStore(this.opts.url, this.#options);
-      return await this.#shared.store;
+      const { shared, ...options } = this.#options ?? {};
+      if (shared === true) {
+        const store = await openShared(this.opts.url, options);
+        this.#release = () => store.close();
+        return store;
+      }
+      const acquired = acquireStore(this.opts.url, options);
+      const store = await acquired.store;
+      this.#release = () => releaseStore(acquired);
+      return store;
     } catch (error) {
       // The next call tries again, since a lock may be gone by then.
       this.#store = undefined;
-      this.#shared = undefined;
       const isLocked = isBitcaskError(error) && error.code === "BITCASK_LOCKED";
-      const advice = isLocked
-        ? ". Adapters in this process share a store if their paths and options are equal"
-        : "";
+      const advice =
+        isLocked && this.#options?.shared !== true
+          ? ". Adapters in this process share a store if their paths and options are equal; " +
+            "with { shared: true }, so do those of all processes"
+          : "";
       this.#namespaces.warn("the Keyv adapter cannot open its store: ", reasonOf(error) + advice);
       throw error;
     }
@@ -245,7 +279,7 @@ export class KeyvBitcask extends EventEmitter {
 }
 
 /** Judges by shape: the package may be installed twice, or loaded by `import` and `require`. */
-function isStore(candidate: unknown): candidate is Bitcask {
+function isStore(candidate: unknown): candidate is AnyStore {
   if (typeof candidate !== "object" || candidate === null) return false;
   const members = candidate as Record<string, unknown>;
   const hasCalls = ["get", "put", "batch", "entries"].every(

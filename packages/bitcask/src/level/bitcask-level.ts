@@ -5,11 +5,13 @@ import type { MergeResult } from "../engine/merge/merge.js";
 import { isBitcaskError } from "../model/errors.js";
 import type { BatchOperation, BitcaskOptions } from "../model/options.js";
 import type { BitcaskStats } from "../model/stats.js";
+import { openShared } from "../shared/open-shared.js";
 import {
   BitcaskLevelSnapshot,
   EntryIterator,
   type IteratorRequest,
   KeyIterator,
+  type LevelStore,
   type SnapshotRequest,
   SnapshotScan,
   sourceOf,
@@ -43,6 +45,13 @@ const MANIFEST = {
   explicitSnapshots: true,
   signals: { iterators: true },
   additionalMethods: { sync: true, merge: true, stats: true },
+};
+
+/** Another process has the files, so nothing can be read synchronously. */
+const SHARED_MANIFEST = {
+  ...MANIFEST,
+  getSync: false,
+  additionalMethods: { sync: true, merge: true },
 };
 
 interface ReadRequest extends SnapshotRequest {
@@ -80,7 +89,8 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   VDefault
 > {
   readonly #location: string;
-  #store: Bitcask | undefined;
+  readonly #isShared: boolean;
+  #store: LevelStore | undefined;
   #options: BitcaskOptions = {};
 
   /**
@@ -92,7 +102,10 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     if (typeof location !== "string" || location === "") {
       throw new TypeError("location must be a non-empty string");
     }
-    super(MANIFEST, options);
+    const { shared = false, ...others } = options ?? {};
+    if (typeof shared !== "boolean") throw new TypeError("shared must be true or false");
+    super(shared ? SHARED_MANIFEST : MANIFEST, "shared" in Object(options) ? others : options);
+    this.#isShared = shared;
     this.#location = location;
   }
 
@@ -148,15 +161,20 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#use((store) => store.merge());
   }
 
-  /** The store's current figures. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN` */
+  /** The store's current figures. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN`, `LEVEL_NOT_SUPPORTED` */
   stats(): BitcaskStats {
-    return this.#opened().stats();
+    return this.#unshared("stats").stats();
   }
 
   protected async _open(options: Readonly<Record<string, unknown>>): Promise<void> {
     this.#options = toStoreOptions(options);
     const mustBeNew = options["errorIfExists"] === true;
-    this.#store = await openLevelStore(this.#location, this.#options, mustBeNew);
+    this.#store = await openLevelStore(
+      this.#isShared ? openShared : Bitcask.open,
+      this.#location,
+      this.#options,
+      mustBeNew,
+    );
   }
 
   protected async _close(): Promise<void> {
@@ -175,7 +193,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
 
   protected _getSync(key: LevelKey, options: ReadRequest): string | Uint8Array | undefined {
     try {
-      const value = sourceOf(this.#opened(), options).getSync(toStoredKey(key));
+      const value = (
+        sourceOf(this.#unshared("getSync"), options) as Pick<Bitcask, "getSync">
+      ).getSync(toStoredKey(key));
       return value && inFormat(value, options.valueEncoding);
     } catch (error) {
       throw toLevelError(error);
@@ -199,7 +219,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   protected _hasMany(keys: readonly LevelKey[], options: SnapshotRequest): Promise<boolean[]> {
     return this.#use((store) => {
       const source = sourceOf(store, options);
-      return keys.map((key) => source.has(toStoredKey(key)));
+      return Promise.all(keys.map(async (key) => source.has(toStoredKey(key))));
     });
   }
 
@@ -252,14 +272,20 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#useSync((store) => new SnapshotScan(store, request, hasValues));
   }
 
-  #opened(): Bitcask {
+  #opened(): LevelStore {
     if (this.#store !== undefined) return this.#store;
     const message = "the database is not open";
     throw new BitcaskLevelError({ code: "LEVEL_DATABASE_NOT_OPEN", message });
   }
 
+  #unshared(call: string): Bitcask {
+    if (!this.#isShared) return this.#opened() as Bitcask;
+    const message = `${call}() is synchronous, which a shared database does not support`;
+    throw new BitcaskLevelError({ code: "LEVEL_NOT_SUPPORTED", message });
+  }
+
   /** Runs `work` on the open store, and translates its errors. */
-  async #use<T>(work: (store: Bitcask) => T | Promise<T>): Promise<T> {
+  async #use<T>(work: (store: LevelStore) => T | Promise<T>): Promise<T> {
     try {
       return await work(this.#opened());
     } catch (error) {
@@ -267,7 +293,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     }
   }
 
-  #useSync<T>(work: (store: Bitcask) => T): T {
+  #useSync<T>(work: (store: LevelStore) => T): T {
     try {
       return work(this.#opened());
     } catch (error) {
@@ -283,15 +309,18 @@ function toBatchOperation(operation: LevelOperation): BatchOperation {
   return { type: "put", key, value: operation.value, ttlMs: operation.ttlMs as number | undefined };
 }
 
+type Open = (location: string, options: BitcaskOptions) => Promise<LevelStore>;
+
 /** @throws BitcaskLevelError; TypeError, RangeError for options that the store does not take */
 async function openLevelStore(
+  open: Open,
   location: string,
   options: BitcaskOptions,
   mustBeNew: boolean,
-): Promise<Bitcask> {
+): Promise<LevelStore> {
   try {
-    if (mustBeNew) await assertMissing(location, options);
-    return await Bitcask.open(location, options);
+    if (mustBeNew) await assertMissing(open, location, options);
+    return await open(location, options);
   } catch (error) {
     if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") {
       const message = `the database does not exist: ${location}`;
@@ -301,10 +330,10 @@ async function openLevelStore(
   }
 }
 
-async function assertMissing(location: string, options: BitcaskOptions): Promise<void> {
-  let existing: Bitcask;
+async function assertMissing(open: Open, location: string, options: BitcaskOptions): Promise<void> {
+  let existing: LevelStore;
   try {
-    existing = await Bitcask.open(location, { ...options, createIfMissing: false });
+    existing = await open(location, { ...options, createIfMissing: false });
   } catch (error) {
     if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") return;
     throw error;

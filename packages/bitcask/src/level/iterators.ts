@@ -8,6 +8,8 @@ import {
 import type { Bitcask } from "../api/bitcask.js";
 import { markAsScan, type Snapshot } from "../engine/read/snapshot.js";
 import type { ScanOptions } from "../model/options.js";
+import type { SharedSnapshot } from "../shared/api/reads.js";
+import type { SharedBytes } from "../shared/api/signatures.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import { type LevelRange, toScanOptions } from "./level-options.js";
 import {
@@ -17,6 +19,9 @@ import {
   type LevelKey,
   storedBytes,
 } from "./stored-key.js";
+
+export type LevelStore = Bitcask | SharedBytes;
+type AnySnapshot = Snapshot | SharedSnapshot<Uint8Array, Uint8Array>;
 
 /** What abstract-level hands to `_iterator`, `_keys` and `_values`. */
 export interface IteratorRequest extends LevelRange, SnapshotRequest {
@@ -38,17 +43,19 @@ interface Row {
 export class SnapshotScan {
   readonly request: IteratorRequest;
   readonly #range: ScanOptions;
-  readonly #snapshot: Snapshot;
+  readonly #snapshot: AnySnapshot;
   readonly #hasValues: boolean;
   #rows: AsyncIterableIterator<Row>;
   #isOutside = false;
   #remaining: number;
 
-  constructor(store: Bitcask, request: IteratorRequest, hasValues: boolean) {
+  constructor(store: LevelStore, request: IteratorRequest, hasValues: boolean) {
     const { limit, snapshot } = request;
     this.request = request;
     this.#range = toScanOptions(request);
-    this.#snapshot = snapshot?.source ?? markAsScan(store.snapshot());
+    this.#snapshot =
+      snapshot?.source ??
+      ("isRaw" in store ? store.snapshotForScan() : markAsScan(store.snapshot()));
     this.#hasValues = hasValues;
     // abstract-level takes any other value for no limit.
     this.#remaining = Number.isInteger(limit) && limit >= 0 ? limit : Infinity;
@@ -63,6 +70,7 @@ export class SnapshotScan {
     const start = this.#range.reverse
       ? { lt: undefined, lte: target }
       : { gt: undefined, gte: target };
+    this.#endWalk();
     this.#rows = this.#walk({ ...this.#range, ...start });
   }
 
@@ -78,10 +86,14 @@ export class SnapshotScan {
 
   close(): void {
     this.#isOutside = true;
+    this.#endWalk();
     if (!this.request.snapshot) this.#snapshot.release();
   }
 
-  /** A walk over a snapshot holds nothing itself, so it can be dropped without being ended. */
+  #endWalk(): void {
+    this.#rows.return?.().catch(() => undefined);
+  }
+
   #walk(range: ScanOptions): AsyncIterableIterator<Row> {
     return this.#hasValues ? this.#snapshot.entries(range) : keysOnly(this.#snapshot.keys(range));
   }
@@ -169,10 +181,10 @@ const ResourceSnapshot = AbstractSnapshot as unknown as new (options: object) =>
 /** What `db.snapshot()` gives: the store's snapshot, released when it is closed. */
 export class BitcaskLevelSnapshot extends ResourceSnapshot {
   /** The store's snapshot, which reads go through. */
-  readonly source: Snapshot;
+  readonly source: AnySnapshot;
 
   /** @param options as abstract-level hands them over: they name the owner */
-  constructor(options: object, source: Snapshot) {
+  constructor(options: object, source: AnySnapshot) {
     super(options);
     this.source = source;
   }
@@ -184,7 +196,10 @@ export class BitcaskLevelSnapshot extends ResourceSnapshot {
 }
 
 /** The explicit snapshot among a read's options, or else the store. */
-export function sourceOf(store: Bitcask, { snapshot }: SnapshotRequest): Bitcask | Snapshot {
+export function sourceOf(
+  store: LevelStore,
+  { snapshot }: SnapshotRequest,
+): LevelStore | AnySnapshot {
   return snapshot?.source ?? store;
 }
 

@@ -20,7 +20,10 @@ import { toStoredKey } from "./stored-key.js";
 /** Options of the constructor: abstract-level's and the store's. */
 export interface BitcaskLevelOptions<K, V>
   extends AbstractDatabaseOptions<K, V>,
-    Omit<BitcaskOptions, "createIfMissing" | "ordered"> {}
+    Omit<BitcaskOptions, "createIfMissing" | "ordered"> {
+  /** Lets other processes use the database too; see `openShared`. There is then no `getSync`. @default false */
+  readonly shared?: boolean | undefined;
+}
 
 interface Durability {
   /** true: as `"always"`, acknowledged once on stable storage. false: as `"never"`, like LevelDB's

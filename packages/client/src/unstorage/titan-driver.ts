@@ -1,10 +1,9 @@
 /** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
 import { utf8ToBytes } from "@titan/kv-common";
-import { guardListener, isError, unknownOption } from "@titan/platform";
+import { guardListener, isError, posixCode, unknownOption } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { clearRanges } from "../clear-range.js";
-import { isClientError } from "../errors.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 import type { KeyWatchEvent } from "../watch/watch.js";
@@ -20,10 +19,20 @@ interface Item<Value> {
   readonly options?: CallSettings | undefined;
 }
 
+/** What `openShared` and `Bitcask.open` return. Their views have the calls of a client. */
+interface OpenStore {
+  readonly directory: string;
+  readonly view: (options: never) => unknown;
+}
+
 export interface TitanDriverOptions {
-  /** A client, which its owner closes, or the options for one. @default the default endpoint */
+  /**
+   * A client or an open store of `@titan/bitcask`, which its owner closes; or the options for a
+   * client. @default the default endpoint
+   */
   readonly client?:
     | Pick<Api<never>, "withValues">
+    | OpenStore
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
   /** A prefix for each key, followed by a colon. @default none */
@@ -70,11 +79,8 @@ const WARNING = "TitanUnstorageWarning";
 export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   warnOfUnknown(options);
   const { client = {}, base = "" } = options;
-  const text: Api =
-    "withValues" in client
-      ? client.withValues("string")
-      : new TitanClient({ ...client, keys: "string", values: "string" });
-  const bytes = text.withValues("bytes");
+  const text = textOf(client);
+  const bytes = "view" in client ? text.view({ values: "bytes" }) : text.withValues("bytes");
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
@@ -127,10 +133,16 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
     },
     async dispose() {
       for (const stop of watches) stop.abort();
-      if (!("withValues" in client)) await text.close();
+      if (!("withValues" in client || "view" in client)) await text.close();
     },
     watch: (callback) => watchKeys(stringKeys, prefix, callback, watches),
   };
+}
+
+function textOf(client: NonNullable<TitanDriverOptions["client"]>): Api {
+  if ("withValues" in client) return client.withValues("string");
+  if ("view" in client) return client.view({ values: "string" } as never) as Api;
+  return new TitanClient({ ...client, keys: "string", values: "string" });
 }
 
 /** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
@@ -191,10 +203,10 @@ async function watchKeys(
         for await (const event of watch) report(event);
         return;
       } catch (error) {
-        const code = isClientError(error) ? error.code : undefined;
-        if (signal.aborted || code === "CLIENT_CLOSED") return;
+        const code = posixCode(error)?.replace(/^(CLIENT|BITCASK)_/, "");
+        if (signal.aborted || code === "CLOSED") return;
         // unstorage has no way to report missed changes, so the watch begins again from now.
-        if (code === "CLIENT_COMPACTED") {
+        if (code === "COMPACTED") {
           process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
           continue;
         }

@@ -68,6 +68,12 @@ export class Takes {
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
   }
 
+  /** Restores a hold, before any write is queued. */
+  hold(key: Uint8Array, holdMs: number): void {
+    const version = this.#state.find(key);
+    if (version !== undefined) this.#holds.add([version], holdMs);
+  }
+
   /** Resolves once there is something to take, without taking it. */
   async awaitEntry(range: BoundedRange, signal: AbortSignal): Promise<void> {
     const peek = (): Decision<ByteEntry[]> => {

@@ -40,6 +40,8 @@ export interface DirectoryContext {
 
 /** Marks a checkpoint or restore until it is complete, so that half a copy never opens. */
 export const INCOMPLETE_NAME = "copy.incomplete";
+/** The holds of `take` in a shared store. */
+export const HOLDS_NAME = "holds";
 const DATA_NAME = /^(\d{10})\.data$/;
 const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
@@ -195,7 +197,7 @@ async function judge(
   listed: ReadonlySet<number>,
   name: string,
 ): Promise<"ours" | "leftover" | "foreign"> {
-  const isOurs = name === MANIFEST_NAME || name === IMAGE_NAME || name === SPARE_NAME;
+  const isOurs = [MANIFEST_NAME, IMAGE_NAME, SPARE_NAME, HOLDS_NAME].includes(name);
   if (isOurs || DirectoryLock.owns(name)) return "ours";
   if (ASIDE_NAME.test(name)) return "leftover";
   // A disk index removes its own leftovers.
