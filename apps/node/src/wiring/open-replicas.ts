@@ -48,6 +48,8 @@ const MESSAGE_DELAYS = {
   /** How much longer a read takes when the follower that was quickest so far stalls. */
   readProbeDelayMs: 10,
 };
+/** Loading all of a child's index at once would delay its election and the calls that wait for it. */
+const CHILD_IMAGE_DELAY_MS = 1_000;
 
 export function layReplicas(
   setup: ReplicaSetup,
@@ -110,10 +112,12 @@ function replicaInit(
   const group = groupOfShard(shard);
   const windows = windowsOf(data.memory, map.current);
   const onOpenProgress = progressLogger(ports.clock, loggerOf(logger, "store"), { shard });
+  const isChild = map.current.shards[shard]?.origin !== undefined;
+  const imageReadDelayMs = isChild ? CHILD_IMAGE_DELAY_MS : 0;
   return {
     shard,
-    isChild: map.current.shards[shard]?.origin !== undefined,
-    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress } },
+    isChild,
+    options: { ...data.shard, store: { ...data.shard.store, onOpenProgress, imageReadDelayMs } },
     ports,
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),

@@ -170,6 +170,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly imageTailRecords?: number | undefined;
   /** Interval between checks whether an image is due. @default 1_000 */
   readonly imageCheckMs?: number | undefined;
+  /** How long after the first write the rest of an opened image is read. @default 0 */
+  readonly imageReadDelayMs?: number | undefined;
   /** Whether small writes may be synced on the event loop. @default true */
   readonly blockingSyncs?: boolean | undefined;
   /** The least size of the spare file. @default 65_536 (64 KiB) */
@@ -315,6 +317,7 @@ const DEFAULTS = {
   minImagedKeys: 16_384,
   imageTailRecords: 8_192,
   imageCheckMs: 1_000,
+  imageReadDelayMs: 0,
   blockingSyncs: true,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
@@ -365,6 +368,7 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   minImagedKeys: [0, 2 ** 31],
   imageTailRecords: [1, 2 ** 31],
   imageCheckMs: [1, 3_600_000],
+  imageReadDelayMs: [0, 3_600_000],
   minSpareBytes: [0, 2 ** 31],
   memtableEntries: [1, 2 ** 24],
   maxHolds: [1, 1_000_000],

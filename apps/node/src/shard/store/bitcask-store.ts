@@ -16,6 +16,7 @@ import type { ShardStore, StoreChange } from "./shard-store.js";
 export type EngineOptions = BitcaskOptions & {
   readonly cacheGroup?: object;
   readonly deferCounts?: boolean;
+  readonly imageReadDelayMs?: number;
 };
 export type EnginePorts = BitcaskPorts;
 export type StoreOptions = EngineOptions & { readonly ports: EnginePorts };

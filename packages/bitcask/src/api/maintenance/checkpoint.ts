@@ -18,6 +18,8 @@ import { type FrozenFile, type FrozenFiles, freezeFiles } from "./frozen-files.j
 
 /** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
 const MAX_COPIED_BYTES = 1024 * 1024;
+/** A copy with an image is about to be opened, which the hint of the sealed file would slow down. */
+const HINT_DELAY_MS = 2_000;
 
 export interface CheckpointOptions {
   /** The index of the copy. If it differs, the first opening builds it. @default the store's */
@@ -49,6 +51,7 @@ export async function makeCheckpoint(
   const { indexImage } = resolveOptions({ indexImage: options.indexImage ?? false });
   const copy = async (target: CopyTarget, freezeIndex?: () => ImageCopy | undefined) => {
     let image: ImageCopy | undefined;
+    if (freezeIndex !== undefined) store.merger.deferHints(HINT_DELAY_MS);
     const frozen = await freezeFiles(store, MAX_COPIED_BYTES, index === "disk", () => {
       image = freezeIndex?.();
     });

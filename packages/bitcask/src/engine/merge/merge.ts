@@ -77,6 +77,7 @@ export class Merger {
   readonly sweep: ExpirySweep;
   /** The cached result of `activeGarbageLimit`, which is too slow to compute for every write. */
   #garbageLimit = 0;
+  #hintsFromMs = Number.NEGATIVE_INFINITY;
   #cancelRetry: (() => void) | undefined;
   readonly #fullDisk: FullDiskWatch;
   /** The store notifies it of deletes and overwrites. */
@@ -225,6 +226,11 @@ export class Merger {
     if (this.#parts.flusher !== undefined) await this.sweep.settled();
   }
 
+  /** Postpones the hints of files that are sealed within `delayMs`, since they take much CPU time. */
+  deferHints(delayMs: number): void {
+    this.#hintsFromMs = this.#options.clock.monotonicMs() + delayMs;
+  }
+
   stats(): MergeStats {
     return {
       isRunning: this.#step !== undefined,
@@ -244,6 +250,9 @@ export class Merger {
     if (this.#isStopping) return;
     // Opening a disk index reads no hints.
     if (this.#parts.keydir.persistent !== undefined) return this.#mergeIfDue();
+    const { clock } = this.#options;
+    const delayMs = Math.ceil(this.#hintsFromMs - clock.monotonicMs());
+    if (delayMs > 0) return void clock.schedule(delayMs, () => this.#sealed(file));
     void this.#enqueue(async () => {
       if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
         return;

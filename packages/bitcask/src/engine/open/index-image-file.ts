@@ -13,6 +13,7 @@ import {
 import { IMAGE_NAME, type ImageHeader } from "../../files/format/image-format.js";
 import type { KeyIndex } from "../../index/key-index.js";
 import { TableWriter } from "../../index/tables/table-image.js";
+import type { ResolvedOptions } from "../../model/options.js";
 import type { StoreParts } from "../store-parts.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
 import { subjectOf, writeImage } from "./image-writer.js";
@@ -33,6 +34,7 @@ export interface OpenedImage {
 
 export class IndexImageFile {
   readonly #fileSystem: FileSystem;
+  readonly #options: ResolvedOptions;
   readonly #path: string;
   readonly #keydir: KeyIndex;
   /** What the keydir was filled from. */
@@ -44,16 +46,18 @@ export class IndexImageFile {
   readonly #appended = { records: 0, bytes: 0 };
   #removal: Promise<unknown> = Promise.resolve();
   #reading: Promise<unknown> | undefined;
+  #cancelDelay: (() => void) | undefined;
   #isStopped = false;
 
   constructor(
-    fileSystem: FileSystem,
+    options: ResolvedOptions,
     directory: string,
     keydir: KeyIndex,
     opened: OpenedImage | undefined,
   ) {
-    this.#fileSystem = fileSystem;
-    this.#path = fileSystem.join(directory, IMAGE_NAME);
+    this.#options = options;
+    this.#fileSystem = options.fileSystem;
+    this.#path = options.fileSystem.join(directory, IMAGE_NAME);
     this.#keydir = keydir;
     this.#source = opened?.source;
     this.#kept = opened;
@@ -75,7 +79,11 @@ export class IndexImageFile {
     this.#appended.records += records;
     this.#appended.bytes += bytes;
     if (freeBytes <= this.#header.contentsAt + MIN_FREE_BYTES) void this.remove();
-    void this.readAll();
+    const { clock, imageReadDelayMs } = this.#options;
+    if (imageReadDelayMs === 0) void this.readAll();
+    else if (this.#reading === undefined && !this.#isStopped) {
+      this.#cancelDelay ??= clock.schedule(imageReadDelayMs, () => void this.readAll());
+    }
   }
 
   /** Whether closing can leave the image as it is. */
@@ -174,6 +182,7 @@ export class IndexImageFile {
   /** Ends reading in the background, before the image is closed. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#cancelDelay?.();
     await this.#reading;
     await this.#removal;
   }

@@ -182,7 +182,7 @@ function createParts(
   const manifest = new ManifestStore(options.fileSystem, directory, health, found);
   const parts = { ...target, health, manifest, time, keydir };
   const log = new ActiveLog(parts, active, nextSequence, Math.max(found.nextFileId, minFileId));
-  const image = new IndexImageFile(options.fileSystem, directory, keydir, state.image);
+  const image = new IndexImageFile(options, directory, keydir, state.image);
   return { ...parts, log, image };
 }
 
