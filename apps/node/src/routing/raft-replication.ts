@@ -76,7 +76,8 @@ export function raftReplication(deps: RaftReplicationDeps, kvLimits: KvLimits): 
       };
       return replanning(deps, limits, (layout, left) => {
         const coordinator = new Coordinator(requests, clock, { ...call, limits: left });
-        return runTake(coordinator, take, { view, layout, shards: shardsOfRange(layout, request) });
+        const shards = shardsOfRange(layout, request);
+        return runTake(coordinator, take, { view, clock, layout, shards });
       });
     },
 

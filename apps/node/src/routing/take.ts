@@ -12,21 +12,21 @@
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  *
- * A recorded plan outlives splits: its shares come from what is left of its shards, and the last
- * phase also asks the shards that they have given keys to.
+ * A plan outlives splits: the shards that now own the tokens of a planned one take its place. They
+ * are asked in token order, so a retry never asks a new shard before one that has answered already.
  */
 
+import { toMapKey } from "../model/kv/keyspace.js";
+import { KvError } from "../model/kv/kv-error.js";
 import { takenBytes } from "../model/kv/limits.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import { lockTimeout } from "../shard/replica-errors.js";
-import type { ShardRange } from "../shard/shard-replica.js";
 import { withUnknownOutcome } from "./attempts.js";
 import { type Coordinator, settle } from "./coordinator.js";
 import type { MergedEntry } from "./merged-scan.js";
-import { awaitShardCount } from "./replan.js";
-import { behind } from "./scan-range.js";
-import type { ClusterView } from "./shard-routes.js";
+import { awaitShardCount, type ReplanDeps, replanning } from "./replan.js";
+import { planTake } from "./take-plan.js";
 
 interface Plan {
   readonly plan: readonly TakeShare[];
@@ -37,8 +37,7 @@ interface Plan {
 }
 
 /** The shards that can hold keys of the range. */
-interface Reach {
-  readonly view: ClusterView;
+interface Reach extends ReplanDeps {
   readonly layout: ShardLayout;
   readonly shards: readonly number[];
 }
@@ -58,7 +57,7 @@ export async function runTake(
   let { layout, shards: candidates } = reach;
   if (candidates.length > 1) {
     const planned = await agreeOnPlan(coordinator, take, reach);
-    const entries = await takeShares(coordinator.phase(SHARE_OF_TIME), take, planned);
+    const entries = await takeShares(coordinator.phase(SHARE_OF_TIME), take, planned, reach);
     if (entries.length > 0) return entries;
     layout = layoutOf(reach.view.map);
     candidates = planned.plan.flatMap(({ shard }) => ownersOf(shard, planned.layout, layout));
@@ -70,20 +69,19 @@ export async function runTake(
   return [];
 }
 
-/** In token order, so that a retry never meets a shard that was not asked before one that was. */
 function ownersOf(shard: number, before: ShardLayout, now: ShardLayout): number[] {
   const owners = [shard, ...now.descendantsOf(shard, before.generationOf(shard))];
   return owners.sort((a, b) => now.positionOf(a) - now.positionOf(b));
 }
 
 async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, reach: Reach): Promise<Plan> {
-  const { view, layout } = reach;
+  const { view, layout, shards } = reach;
   const { count, foundingCount } = layout;
-  let plan = await planTake(coordinator, take, reach);
+  let plan = await planTake(coordinator, take, layout, shards);
   while (plan === undefined) {
     if (coordinator.deadline.leftMs < 3 * LOCK_POLL_MS) throw lockTimeout();
     await coordinator.deadline.pause(LOCK_POLL_MS);
-    plan = await planTake(coordinator, take, reach);
+    plan = await planTake(coordinator, take, layout, shards);
   }
   if (coordinator.writeId === undefined) return { plan, isRepeated: false, layout };
   if (count > foundingCount) plan = [...plan, { shard: COUNT_MARK, limit: 0, maxBytes: count }];
@@ -101,18 +99,25 @@ async function agreeOnPlan(coordinator: Coordinator, take: ShardTake, reach: Rea
   return { plan: shares, isRepeated, layout: layoutAt(view.map, plannedCount) };
 }
 
-async function takeShares(coordinator: Coordinator, take: ShardTake, planned: Plan) {
-  const { plan, isRepeated } = planned;
-  // Only a plan that is not recorded can be made again.
-  const layout = coordinator.writeId === undefined ? planned.layout : undefined;
+async function takeShares(
+  coordinator: Coordinator,
+  take: ShardTake,
+  { plan, isRepeated, layout }: Plan,
+  deps: ReplanDeps,
+) {
   const { answers, failures } = await settle(
     plan
       .filter(({ limit }) => limit > 0)
       .map(({ shard, limit, maxBytes }) =>
-        takeFrom(coordinator, shard, { ...take, phase: "share", limit, maxBytes }, layout),
+        takeShare(
+          coordinator,
+          { ...take, phase: "share", limit, maxBytes },
+          { shard, layout },
+          deps,
+        ),
       ),
   );
-  const entries = answers.flatMap(entriesOf);
+  const entries = answers.flat();
   const [failure] = failures;
   if (entries.length === 0 && failure !== undefined)
     throw isRepeated ? withUnknownOutcome(failure) : failure;
@@ -123,15 +128,54 @@ async function takeShares(coordinator: Coordinator, take: ShardTake, planned: Pl
   return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
 }
 
+/** If the planned shard has split, its share is divided among the new owners of its tokens. */
+async function takeShare(
+  coordinator: Coordinator,
+  share: ShardTake,
+  planned: { readonly shard: number; readonly layout: ShardLayout },
+  deps: ReplanDeps,
+): Promise<MergedEntry[]> {
+  // Both halves of a split repeat what was taken before it.
+  const taken = new Map<string, MergedEntry>();
+  const run = async (layout: ShardLayout): Promise<void> => {
+    const owners = ownersOf(planned.shard, planned.layout, layout);
+    const parts =
+      owners.length === 1
+        ? [{ shard: planned.shard, limit: share.limit }]
+        : await planTake(coordinator, restOf(share, taken), layout, owners);
+    for (const shard of owners) {
+      const rest = restOf(share, taken);
+      // A shard without a part may still have an answer to repeat.
+      const limit = Math.min(rest.limit, parts?.find((one) => one.shard === shard)?.limit ?? 0);
+      for (const entry of entriesOf(await takeFrom(coordinator, shard, { ...rest, limit }, layout)))
+        taken.set(toMapKey(entry.key), entry);
+    }
+  };
+  await replanning(deps, coordinator.deadline.limits(), run).catch((error: unknown) => {
+    throw taken.size > 0 && error instanceof KvError ? withUnknownOutcome(error) : error;
+  });
+  return [...taken.values()];
+}
+
+function restOf(share: ShardTake, taken: ReadonlyMap<string, MergedEntry>): ShardTake {
+  let { maxBytes } = share;
+  for (const entry of taken.values()) maxBytes -= takenBytes(entry);
+  return {
+    ...share,
+    limit: Math.max(0, share.limit - taken.size),
+    maxBytes: Math.max(0, maxBytes),
+  };
+}
+
 /** Proposes again only if a command reached its bound on expired keys alone. */
 async function takeFrom(
   coordinator: Coordinator,
   shard: number,
   take: ShardTake,
-  layout: ShardLayout | undefined,
+  layout: ShardLayout,
 ) {
   while (coordinator.deadline.leftMs > 0) {
-    const result = await coordinator.propose(shard, take, layout?.generationOf(shard));
+    const result = await coordinator.propose(shard, take, layout.generationOf(shard));
     if (!result.isUnfinished) return result;
   }
   throw coordinator.deadline.timedOut(`nothing was taken from shard ${shard}`);
@@ -139,84 +183,4 @@ async function takeFrom(
 
 function entriesOf({ entries, nowMs }: TakeResult): MergedEntry[] {
   return entries.map((entry) => ({ ...entry, nowMs }));
-}
-
-/** A shard with its free entries that were read but not planned yet, and its share so far. */
-interface Source {
-  readonly shard: number;
-  entries: { readonly key: Uint8Array; readonly bytes: number; readonly isLock: boolean }[];
-  unread: ShardRange | undefined;
-  limit: number;
-  bytes: number;
-}
-
-/** Twice a shard's even share is read at once, which avoids most second reads. */
-const READ_AHEAD = 2;
-/** Each read may return a value of the largest size. */
-const PARALLEL_READS = 16;
-
-/**
- * Works out how many of the first free keys of a range each shard has. It only reads.
- * @returns every shard that has a free key, in the order of the keys that are left on them;
- *   undefined if an overdue transaction has locked what comes first
- */
-async function planTake(
-  coordinator: Coordinator,
-  { range, limit, maxBytes, stopsAtLock = false }: ShardTake,
-  { layout, shards }: Reach,
-): Promise<readonly TakeShare[] | undefined> {
-  const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
-  const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
-  const fill = async (source: Source): Promise<Source> => {
-    if (source.entries.length > 0 || source.unread === undefined) return source;
-    const size = { ...page, freeOnly: true, stopsAtLock };
-    const { shard, unread } = source;
-    const read = await coordinator.read(shard, layout.generationOf(shard), unread, size);
-    const last = read.entries.at(-1);
-    // Views would keep the values in memory, of which only the sizes are needed.
-    source.entries = read.entries.map((one) => ({
-      key: Buffer.from(one.key),
-      bytes: takenBytes(one),
-      isLock: one.revision === 0,
-    }));
-    source.unread =
-      read.isMore && last !== undefined ? behind(range, Buffer.from(last.key)) : undefined;
-    return source;
-  };
-  const sources: Source[] = [];
-  for (let at = 0; at < shards.length; at += PARALLEL_READS) {
-    const reads = shards
-      .slice(at, at + PARALLEL_READS)
-      .map((shard) => fill({ shard, entries: [], unread: range, limit: 0, bytes: 0 }));
-    sources.push(...(await Promise.all(reads)).filter(({ entries }) => entries.length > 0));
-    coordinator.deadline.memory?.reuse?.();
-  }
-  const byNextKey = ({ entries: [a] }: Source, { entries: [b] }: Source): number => {
-    if (a === undefined || b === undefined) return Number(!a) - Number(!b);
-    return Buffer.compare(a.key, b.key) * (range.reverse ? -1 : 1);
-  };
-  let count = 0;
-  let roomBytes = maxBytes;
-  while (count < limit) {
-    const [source] = sources.sort(byNextKey);
-    const entry = source?.entries[0];
-    // If the very first entry is too large, no shard gets a share, and its shard is asked first.
-    if (source === undefined || entry === undefined || entry.bytes > roomBytes) break;
-    // Behind a lock, it is not known which key comes next.
-    if (entry.isLock && count === 0) return undefined;
-    if (entry.isLock) break;
-    source.entries.shift();
-    source.limit += 1;
-    source.bytes += entry.bytes;
-    roomBytes -= entry.bytes;
-    count += 1;
-    if (count < limit) await fill(source);
-  }
-  // Under contention a shard gives other entries than were read, so the spare room is shared out.
-  const spareBytes = Math.floor(roomBytes / Math.max(1, count));
-  return sources.sort(byNextKey).map((source) => ({
-    shard: source.shard,
-    limit: source.limit,
-    maxBytes: source.bytes + source.limit * spareBytes,
-  }));
 }

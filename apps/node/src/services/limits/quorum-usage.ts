@@ -22,7 +22,8 @@ const NOTHING = new Uint8Array(0);
 
 export class QuorumUsage {
   readonly #quorum: Pick<Quorum, "store" | "placement">;
-  readonly #counts = new Map<number, Count>();
+  readonly #all = new Map<number, Count>();
+  #shardCount = 0;
 
   constructor(quorum: Pick<Quorum, "store" | "placement">) {
     this.#quorum = quorum;
@@ -35,6 +36,18 @@ export class QuorumUsage {
     });
     // The size of a damaged record is unknown, so the next `track` starts the count again.
     quorum.store.onDamage((storeKey) => this.#counts.delete(keyspaceOfRecord(storeKey)));
+  }
+
+  /** By keyspace. They start again after a split, which moves keys to another shard. */
+  get #counts(): Map<number, Count> {
+    const { count: shardCount } = this.#quorum.placement.table;
+    if (shardCount === this.#shardCount) return this.#all;
+    this.#shardCount = shardCount;
+    for (const count of this.#all.values()) {
+      count.shards.clear();
+      count.cursor = NOTHING;
+    }
+    return this.#all;
   }
 
   /** Counts exactly these keyspaces from now on. */

@@ -191,7 +191,15 @@ export class Gateway {
       const deadline = new Deadline(this.path.ports.clock, scope);
       const write = async (r: number) => {
         const seen = given.clock && (await this.#clamp(key, given.clock, r, deadline.limits()));
-        const options = { ...quorum, r, context: seen && this.#seal(key, seen) };
+        // With R and W both 1, a write during a move would skip the new replicas, where reads at the
+        // real R must find it. So the versions are read here, and the write keeps that R.
+        const keepsR = r === 1 && r !== quorum.r;
+        const replaced = seen ?? (keepsR ? await this.#read(key, r, deadline.limits()) : undefined);
+        const options = {
+          ...quorum,
+          r: keepsR ? quorum.r : r,
+          context: replaced && this.#seal(key, replaced),
+        };
         const response = await call.serve({ ...request, quorum: options }, deadline.limits());
         // A write that leaves siblings gets no context, because its client has not seen them.
         const { context } = response.versions ?? {};
@@ -219,16 +227,21 @@ export class Gateway {
    * invented counter would otherwise discard writes that have not been made yet.
    */
   async #clamp(key: Uint8Array, clock: Clock, r: number, scope: RequestScope) {
-    const { router } = this.path.cluster();
-    const keyspace = router.keyspace(this.#keyspace);
-    const { context } = await router.quorum.get(keyspace, key, { r: r || undefined }, scope);
-    const stored = this.#open(key, context);
+    const stored = await this.#read(key, r, scope);
     const seen = new Map<string, number>();
     for (const [actor, counter] of clock) {
       const clamped = Math.min(counter, stored.get(actor) ?? 0);
       if (clamped > (seen.get(actor) ?? 0)) seen.set(actor, clamped);
     }
     return seen;
+  }
+
+  /** @returns the clock that covers what `r` replicas hold */
+  async #read(key: Uint8Array, r: number, scope: RequestScope): Promise<VersionVector> {
+    const { router } = this.path.cluster();
+    const keyspace = router.keyspace(this.#keyspace);
+    const { context } = await router.quorum.get(keyspace, key, { r: r || undefined }, scope);
+    return this.#open(key, context);
   }
 
   #options(key: Uint8Array, given: KeyRequest): QuorumOptions | undefined {
