@@ -29,6 +29,7 @@ const CONSTANTS: Readonly<Record<string, readonly [file: string, ...names: strin
   runs: [`${STORE}/files/format/run-format.ts`, "VERSION"],
   hints: [`${STORE}/files/format/hint-format.ts`, "PLAIN_VERSION", "PACKED_VERSION"],
   "index image": [`${STORE}/files/format/image-format.ts`, "IMAGE_VERSION", "ONLINE_IMAGE_VERSION"],
+  "protocol of a shared store": [`${STORE}/shared/wire/protocol.ts`, "PROTOCOL_VERSION"],
   "backup of a store": [STORE_VERSIONS, "BACKUP_VERSIONS"],
   "backup of a cluster": ["packages/client/src/backup/frames.ts", "FORMAT_VERSION"],
 };

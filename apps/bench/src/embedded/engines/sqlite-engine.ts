@@ -51,6 +51,8 @@ export function openNodeSqlite(settings: EngineSettings): Engine {
 
 function open<Statement>(Database: Driver<Statement>, settings: EngineSettings) {
   const db = new Database(join(settings.directory, "data.db"));
+  // Only matters when several processes write.
+  db.exec("PRAGMA busy_timeout = 60000");
   db.exec("PRAGMA journal_mode = WAL");
   db.exec(`PRAGMA synchronous = ${settings.isDurable ? "FULL" : "OFF"}`);
   db.exec(`PRAGMA cache_size = -${PEER_CACHE_BYTES / 1024}`);
