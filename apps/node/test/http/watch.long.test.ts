@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { partsOf } from "../../src/wiring/running-node.js";
+import { until } from "../tls/rig.js";
 import { ApiClient, type ServerEvent } from "./api-client.js";
 
 const SETTINGS = { apiAddr: "127.0.0.1:0", shards: 4, scanPageBytes: 256, requestTimeout: "60s" };
@@ -41,7 +43,8 @@ test("a watch resumes on any node after each event, also within a batch", async 
     const keys = Array.from({ length: 12 }, (_, at) => `r/{${at % 2}}${round}-${at}`);
     await cluster.client().batch(keys.map((key) => ({ type: "put", key, value })));
   }
-  const keysOf = (events: ServerEvent[]): string[] => events.map(({ data }) => data.key).toSorted();
+  const keysOf = (events: ServerEvent[]): string[] =>
+    events.map(({ data }) => String(data.key)).toSorted();
   const resumed: ServerEvent[] = [];
   for (let at = 0; at < 24; at += 1) {
     // An EventSource keeps its URL when it reconnects.
@@ -51,6 +54,38 @@ test("a watch resumes on any node after each event, also within a batch", async 
   }
   expect(keysOf(resumed)).toEqual(keysOf(await first.take(24)));
   expect(new Set(keysOf(resumed)).size).toBe(24);
+});
+
+test("a watch continues and resumes across a split, with frames of many changes", async () => {
+  await using growing = await TestCluster.start({
+    ...SETTINGS,
+    nodes: 1,
+    shards: 1,
+    scanPageBytes: 65_536,
+  });
+  const client = growing.client();
+  using live = await apiOf(0, growing).watch("keysOnly");
+  const start = (await live.next())?.id;
+  const keys = Array.from({ length: 3000 }, (_, at) => `key-${1000 + at}`);
+  const write = (some: string[]) =>
+    client.batch(some.map((key) => ({ type: "put", key, value: "" })));
+  await write(keys.slice(0, 2900));
+  await until(() =>
+    client.alter.growShards(2).then(
+      () => true,
+      () => false,
+    ),
+  );
+  await until(
+    () => partsOf(growing.node(growing.nodes[0] ?? "")).cluster.map.current.shards.length === 2,
+  );
+  await write(keys.slice(2900));
+  using resumed = await apiOf(0, growing).watch(`keysOnly&from=${start}`);
+  for (const watch of [live, resumed]) {
+    const changes = (await watch.take(keys.length)).map(({ data }) => data);
+    expect(changes.map(({ key }) => String(key)).toSorted()).toEqual(keys);
+    expect(new Set(changes.map(({ shard }) => shard)).size).toBe(2);
+  }
 });
 
 test("a position from another cluster or keyspace is refused for good", async () => {

@@ -24,8 +24,7 @@ const MAX_PIPELINED = 32;
 type Phase = "idle" | "head" | "body" | "serving" | "unread" | "linger";
 
 const LIMIT_MS: Readonly<Record<Phase, number>> = {
-  // Node closes idle connections, after it has told clients when it will.
-  idle: 2 * IDLE_MS,
+  idle: IDLE_MS,
   head: HEAD_MS,
   body: BODY_MS,
   serving: Infinity,
@@ -44,15 +43,14 @@ export class ApiConnection {
   readonly #serve: (exchange: Exchange, connection: ApiConnection) => void;
   /** Pipelined requests are served one at a time, so each sees the effect of those before it. */
   readonly #queue: Exchange[] = [];
-  /** An answered request whose body is still arriving. */
-  #unfinished: Exchange["request"] | undefined;
+  /** The latest request, until a check finds that it has arrived whole. */
+  #latest: Exchange["request"] | undefined;
   #isDraining = false;
   #phase: Phase = "head";
   #lateMs = 0;
   #movedBytes = 0;
-  /** `bytesRead` when the last exchange was over; undefined until the next check. */
-  #idleBytes: number | undefined = 0;
-  #hasServed = false;
+  /** What `bytesRead` has beyond this belongs to the headers of the next request. */
+  #parsedBytes = 0;
 
   constructor(
     socket: Socket,
@@ -71,7 +69,7 @@ export class ApiConnection {
 
   /** Whether part of a response has been written, so that nothing else may be. */
   get isResponding(): boolean {
-    return this.#unfinished !== undefined || this.#queue[0]?.response.headersSent === true;
+    return this.#queue[0]?.response.headersSent ?? this.#latest?.complete === false;
   }
 
   /** Whether the current request has arrived whole, and so may have been applied. */
@@ -81,11 +79,16 @@ export class ApiConnection {
 
   /** About how much Node holds of requests that are not being served yet. */
   get heldBytes(): number {
-    if (this.isBusy) return this.#queue.reduce((sum, one, at) => sum + sizeOf(one, at > 0), 0);
-    return this.#phase === "head" ? this.socket.bytesRead - (this.#idleBytes ?? 0) : 0;
+    const headBytes = Math.max(0, this.socket.bytesRead - this.#parsedBytes);
+    return this.#queue.reduce((sum, one, at) => sum + sizeOf(one, at > 0), headBytes);
   }
 
   add(exchange: Exchange): void {
+    const { headers } = exchange.request;
+    const bodyBytes =
+      "transfer-encoding" in headers ? Infinity : Number(headers["content-length"] ?? 0);
+    this.#parsedBytes = this.socket.bytesRead + bodyBytes;
+    this.#latest = exchange.request;
     const position = this.#queue.push(exchange);
     if (position === 1) this.#start(exchange);
     else if (position > MAX_PIPELINED) this.socket.destroy();
@@ -101,6 +104,10 @@ export class ApiConnection {
 
   /** @returns whether the headers of a request are overdue, which the caller answers */
   check(): boolean {
+    if (this.#latest?.complete === true) {
+      this.#parsedBytes = Math.min(this.#parsedBytes, this.socket.bytesRead);
+      this.#latest = undefined;
+    }
     const phase = this.#currentPhase();
     const moved = phase === "unread" ? deliveredBytes(this.socket) : this.socket.bytesRead;
     if (phase !== this.#phase) this.#lateMs = 0;
@@ -125,15 +132,12 @@ export class ApiConnection {
       const isReading = !current.request.complete && current.body?.isWaiting === false;
       return isReading ? "body" : "serving";
     }
-    if (this.#unfinished?.complete === false) return "linger";
-    this.#unfinished = undefined;
-    this.#idleBytes ??= this.socket.bytesRead;
-    return this.#hasServed && this.socket.bytesRead === this.#idleBytes ? "idle" : "head";
+    if (this.#latest !== undefined) return "linger";
+    return this.#parsedBytes > 0 && this.socket.bytesRead === this.#parsedBytes ? "idle" : "head";
   }
 
   #start(exchange: Exchange): void {
     this.#phase = "serving";
-    this.#unfinished = undefined;
     exchange.response.on("close", () => this.#finish(exchange));
     this.#serve(exchange, this);
   }
@@ -141,9 +145,6 @@ export class ApiConnection {
   #finish(exchange: Exchange): void {
     exchange.onClose();
     this.#queue.shift();
-    this.#hasServed = true;
-    this.#idleBytes = undefined;
-    if (!exchange.request.complete) this.#unfinished = exchange.request;
     const [next] = this.#queue;
     if (this.#isDraining) this.socket.destroySoon();
     if (!this.socket.writable) this.#queue.length = 0;

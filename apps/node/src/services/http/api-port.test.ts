@@ -7,7 +7,7 @@ import { silentLogger } from "../../model/logger.js";
 import { MemoryBudget, Reservation } from "../../model/memory-budget.js";
 import { settingsSchema } from "../../model/settings/settings.js";
 import { RpcErrors } from "../rpc/rpc-error.js";
-import { BODY_MS, CHECK_MS, HEAD_MS, LINGER_MS, UNREAD_MS } from "./api-connection.js";
+import { BODY_MS, CHECK_MS, HEAD_MS, IDLE_MS, LINGER_MS, UNREAD_MS } from "./api-connection.js";
 import { ApiPort } from "./api-port.js";
 import type { Exchange } from "./exchange.js";
 import { requestTooLarge } from "./http-failure.js";
@@ -72,6 +72,23 @@ test("a connection without whole headers is closed", async () => {
     const { socket } = open(first);
     expect(await passUntil(() => socket.closed)).toBeGreaterThanOrEqual(HEAD_MS);
   }
+});
+
+test("an idle connection is kept for longer than proxies keep theirs", async () => {
+  const { open, passUntil } = await openPort();
+  const client = open(`${put(1)}x`);
+  await until(() => client.received.endsWith("length 1"));
+  expect(await passUntil(() => client.socket.closed)).toBeGreaterThanOrEqual(IDLE_MS);
+});
+
+test("incomplete headers are bounded over all connections, also behind a request", async () => {
+  const { open, clock, exchanges } = await openPort(async () => undefined);
+  const sockets = Array.from({ length: 10 }, () => open(put(0)).socket);
+  await until(() => exchanges.length === sockets.length);
+  for (const socket of sockets) socket.write(`GET /${"k".repeat(30 * KiB)}`);
+  await until(() => exchanges.every(({ request }) => request.socket.bytesRead > 30 * KiB));
+  clock.advance(CHECK_MS);
+  expect(exchanges.filter(({ request }) => !request.socket.destroyed)).toHaveLength(8);
 });
 
 test("oversized headers are refused with a reason", async () => {
@@ -149,6 +166,16 @@ test("closing waits for a request in flight, and serves none behind it", async (
   await once(client.socket, "close");
   expect(client.received).toMatch(/^HTTP\/1.1 200 .*connection: close.*length 1$/is);
   expect([await closing, exchanges.length]).toEqual([true, 1]);
+});
+
+test("closing lets a client read its response to the end", async () => {
+  const { open, port, exchanges } = await openPort(async (one) => one.send(200, [], UNREADABLE));
+  const { socket } = open(put(0));
+  socket.removeAllListeners("data").pause();
+  await until(() => exchanges.length > 0);
+  const closing = port.close(600_000);
+  await once(socket.resume(), "close");
+  expect([await closing, socket.bytesRead > UNREADABLE.length]).toEqual([true, true]);
 });
 
 test("closing cuts off a request that outlasts its time limit", async () => {

@@ -78,14 +78,16 @@ export class ApiPort {
     this.#maxHeaderBytes = HEADER_BYTES + 3 * settings.maxKeyBytes;
     const server = createServer({
       maxHeaderSize: this.#maxHeaderBytes,
-      keepAliveTimeout: IDLE_MS,
-      // `ApiConnection` has limits that allow for slow links and for waiting on memory.
+      // The limits of `ApiConnection` allow for slow links, and need no timer for each request.
+      keepAliveTimeout: 0,
       headersTimeout: 0,
       requestTimeout: 0,
       keepAlive: true,
       keepAliveInitialDelay: IDLE_MS,
     });
     this.#server = server;
+    // Node would also close those whose last response is not sent yet.
+    server.closeIdleConnections = () => undefined;
     server.on("request", (_request, response) => this.#receive(response, false));
     server.on("checkContinue", (_request, response) => this.#receive(response, true));
     server.on("clientError", (error, socket) => this.#onMalformed(error, socket as Socket));

@@ -34,17 +34,13 @@ export function toBase64Url(bytes: Uint8Array): string {
 }
 
 type Field = "key" | "value";
-type Fields<Name extends Field> = { readonly [One in Name | `${Name}Base64`]?: string | undefined };
+type Fields = { readonly [Name in Field | `${Field}Base64`]?: string | undefined };
 
 /**
  * Reads the field `NAME`, which is text, or `NAMEBase64`.
  * @param path of `source` in the request @throws KvError `FIELD_INVALID`
  */
-export function readBytes<Name extends Field>(
-  source: Fields<Name>,
-  name: Name,
-  path: string,
-): Buffer {
+export function readBytes(source: Fields, name: Field, path: string): Buffer {
   const text: string | undefined = source[name];
   const encoded: string | undefined = source[`${name}Base64`];
   if (text === undefined && encoded !== undefined) {
@@ -58,15 +54,11 @@ export function readBytes<Name extends Field>(
 }
 
 /** The field `NAME` if the bytes are text, and otherwise `NAMEBase64`. */
-export function showBytes<Name extends Field>(
-  name: Name,
-  bytes: Uint8Array,
-  isAlwaysBase64 = false,
-): Fields<Name> {
+export function showBytes(name: Field, bytes: Uint8Array, isAlwaysBase64 = false): Fields {
   const buffer = bufferOf(bytes);
   const text = !isAlwaysBase64 && isUtf8(buffer) ? buffer.toString() : undefined;
-  if (text !== undefined && !CONTROL.test(text)) return { [name]: text } as Fields<Name>;
-  return { [`${name}Base64`]: buffer.toString("base64") } as Fields<Name>;
+  if (text !== undefined && !CONTROL.test(text)) return { [name]: text };
+  return { [`${name}Base64`]: buffer.toString("base64") };
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {

@@ -50,7 +50,7 @@ export interface Route<Shape extends Parameters = Parameters> {
 }
 
 export function route<Shape extends Parameters>(declared: Route<Shape>): Route {
-  return declared as Route<never>;
+  return declared;
 }
 
 export function json(schema: z.ZodType): Content {
