@@ -2,6 +2,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
+import { TitanClient as FetchClient } from "@titan/client/fetch";
 import { createTestServer } from "@titan/client/testing";
 import { TestCluster } from "@titan/node/testing";
 
@@ -26,6 +27,15 @@ export const BACKENDS: Readonly<Record<string, () => Promise<Backend>>> = {
     const server = createTestServer();
     const client = server.client({ timeoutMs });
     return { view: (values) => client.view({ values }), close: () => server.close() };
+  },
+  async "fetch client"() {
+    const options = { apiAddr: "127.0.0.1:0", requestTimeout: timeoutMs, waitTimeoutMs: timeoutMs };
+    const cluster = await TestCluster.start({ nodes: 1, ...options });
+    const client = new FetchClient({ url: `http://${cluster.node("n1").apiAddress}`, timeoutMs });
+    return {
+      view: (values) => client.view({ values }),
+      close: () => client.close().then(() => cluster.shutdown()),
+    };
   },
   node: () => startCluster(1),
 };

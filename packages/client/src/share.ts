@@ -16,7 +16,7 @@ import { Watcher } from "./watch/watcher.js";
 export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
   const caller = new Caller(options, ports);
   const build = <Part extends object>(create: () => Part): Part =>
-    options.isolatesCalls === true ? perCall(create) : create();
+    options.isolatesCalls === true ? perTurn(create) : create();
   const scanner = build(() => new Scanner(caller));
   return {
     caller,
@@ -31,11 +31,16 @@ export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
   };
 }
 
-/** Runs each method call on a new instance, so that calls share none of its queues and counters. */
-function perCall<Part extends object>(create: () => Part): Part {
+/**
+ * Runs method calls on a new instance, so that they share its queues and counters only with those
+ * of the same microtask. These belong to the same request, and so are dropped together if at all.
+ */
+function perTurn<Part extends object>(create: () => Part): Part {
+  let part: Part | undefined;
   return new Proxy({} as Part, {
     get(_target, name) {
-      const part = create();
+      if (part === undefined) queueMicrotask(() => (part = undefined));
+      part ??= create();
       const member: unknown = Reflect.get(part, name);
       return typeof member === "function" ? (member.bind(part) as unknown) : member;
     },

@@ -17,6 +17,7 @@ export {
 } from "./process/process-cluster.js";
 export { withTemporaryDirectory } from "./process/temporary-directory.js";
 export { type WaitOptions, waitUntil } from "./process/wait-until.js";
+export { HttpBalancer, type HttpFault } from "./proxy/http-balancer.js";
 export { type Place, ProxyNetwork } from "./proxy/proxy-network.js";
 export {
   type Direction,

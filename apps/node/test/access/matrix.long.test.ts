@@ -1,5 +1,9 @@
-/** Every RPC, by every kind of caller, at the node that has the keys and at one that forwards. */
+/**
+ * Every RPC, by every kind of caller, over gRPC and gRPC-Web, at the node that has the keys and at
+ * one that forwards.
+ */
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { Agent } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -12,6 +16,7 @@ import { TestCluster } from "../../src/testing/index.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
 import { type RawClient, rawClient, statusOf } from "./raw-client.js";
+import { webClient } from "./web-client.js";
 
 const ROOT = "r".repeat(32);
 const PIPELINED = new Set(
@@ -19,7 +24,10 @@ const PIPELINED = new Set(
 );
 const DENIALS = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
 const channels: Channel[] = [];
-const callers: { name: string; node: string; client: RawClient }[] = [];
+/** These are not served on the API port. */
+const BETWEEN_NODES = new Set(["hello", "join"]);
+const agents: Agent[] = [];
+const callers: { name: string; node: string; client: RawClient; isWeb?: true }[] = [];
 let directory: string;
 let cluster: TestCluster;
 
@@ -33,6 +41,7 @@ beforeAll(async () => {
     nodes: 2,
     shards: 1,
     replicationFactor: 1,
+    apiAddr: "127.0.0.1:0",
     rootTokenFile,
     ...tls,
     requestTimeout: 60_000,
@@ -52,18 +61,32 @@ beforeAll(async () => {
       channels.push(channel);
       return channel;
     };
-    const shared = connect();
-    for (const [name, token] of tokens)
+    const agentOf = (key?: Buffer, cert?: Buffer): Agent => {
+      const options = { ca: ca.pem, servername: "localhost", key, cert };
+      const agent = new Agent({ ...options, keepAlive: true, maxSockets: 2 });
+      agents.push(agent);
+      return agent;
+    };
+    const addWeb = (name: string, agent: Agent, token?: string): void => {
+      const client = webClient(cluster.node(node).apiAddress!, agent, token);
+      callers.push({ name, node, client, isWeb: true });
+    };
+    const [shared, sharedAgent] = [connect(), agentOf()];
+    for (const [name, token] of tokens) {
       callers.push({ name, node, client: rawClient(shared, token) });
+      addWeb(name, sharedAgent, token);
+    }
     for (const [name, { keyFile, certFile }] of Object.entries(certificates)) {
-      const channel = connect(await readFile(keyFile), await readFile(certFile));
-      callers.push({ name, node, client: rawClient(channel) });
+      const [key, cert] = [await readFile(keyFile), await readFile(certFile)];
+      callers.push({ name, node, client: rawClient(connect(key, cert)) });
+      addWeb(name, agentOf(key, cert));
     }
   }
 });
 
 afterAll(async () => {
   for (const channel of channels) channel.close();
+  for (const agent of agents) agent.destroy();
   await cluster.shutdown();
   await rm(directory, { recursive: true });
 });
@@ -122,13 +145,24 @@ test.each(Object.entries<readonly Case[]>(CASES))(
     const wrong: string[] = [];
     for (const send of PIPELINED.has(method) ? [alone, pipelined] : [alone]) {
       for (const [at, { request, allowed, succeeds = false }] of cases.entries()) {
-        const checks = callers.map(async ({ name, node, client }) => {
-          const status = await send(client, method, request);
+        const checks = callers.map(async ({ name, node, client, isWeb }) => {
+          let status = await send(client, method, request);
+          // A busy node that cannot confirm its rules gives no verdict.
+          if (status === "UNAVAILABLE" && (succeeds || !allowed.includes(name))) {
+            await cluster.until("a verdict", async () => {
+              status = await send(client, method, request);
+              return status !== "UNAVAILABLE";
+            });
+          }
           const got = succeeds || DENIALS.has(status) ? status : "OK";
           const isForbidden = USERS.includes(name) || allowed.includes("node");
           const denial = isForbidden ? "PERMISSION_DENIED" : "UNAUTHENTICATED";
-          if (got === (allowed.includes(name) ? "OK" : denial)) return;
-          wrong.push(`case ${at}, ${send.name}, ${name} at ${node}: ${status}`);
+          const expected = allowed.includes(name) ? "OK" : denial;
+          if (isWeb && BETWEEN_NODES.has(method) ? status === "UNIMPLEMENTED" : got === expected)
+            return;
+          wrong.push(
+            `case ${at}, ${send.name}, ${name} at ${node}${isWeb ? " (web)" : ""}: ${status}`,
+          );
         });
         await Promise.all(checks);
       }

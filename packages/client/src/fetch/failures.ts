@@ -7,8 +7,10 @@
 
 import { isRecord, posixCode, reasonOf } from "@titan/platform";
 import { ERROR_DOMAIN, type PipelineFailure } from "@titan/proto";
+import { READ } from "../call/natures.js";
 import { RpcFailure } from "../ports.js";
-import { connectionLost, STATUS } from "../retry/failure-mapping.js";
+import { connectionLost, judge, STATUS } from "../retry/failure-mapping.js";
+import type { ResolvedFetchOptions } from "./fetch-options.js";
 
 type Details = Pick<RpcFailure, "info" | "retryAfterMs">;
 
@@ -67,16 +69,27 @@ export function proxyFailure({ status, type, headers }: Response): RpcFailure {
   });
 }
 
-/** @param isSentOnce whether `fetch` is known to have made only one attempt */
-export function networkFailure(error: unknown, isSentOnce: boolean): RpcFailure {
+/** The failure for a `fetch` that has rejected. */
+export function networkFailure(error: unknown, options: ResolvedFetchOptions): RpcFailure {
   const cause = isRecord(error) ? error["cause"] : undefined;
   const code = posixCode(cause) ?? "";
   const why = cause === undefined ? "" : ` (${reasonOf(cause).trim() || code})`;
-  // Browsers hide the reason, which is most often this one.
-  const advice =
-    "isSecureContext" in globalThis ? "; a page of another origin needs --api-origins" : "";
-  const neverSent = isSentOnce && UNCONNECTED.test(code);
+  // Browsers hide the reason.
+  const advice = options.isBrowser ? "; a page of another origin needs --api-origins" : "";
+  // A custom function may have made an earlier attempt.
+  const neverSent = options.fetch === undefined && UNCONNECTED.test(code);
   return connectionLost(`${reasonOf(error)}${why}${advice}`, neverSent, error);
+}
+
+/**
+ * A browser silently resends a request whose connection breaks. A node that is too busy to look at
+ * the write's id then says "not applied" of the second copy, although the first may have been.
+ */
+export function ofResendableWrite(failure: RpcFailure): RpcFailure {
+  const { status, message, info, retryAfterMs } = failure;
+  if (info === undefined || !judge(failure, READ).retry) return failure;
+  const unsure = { ...info, metadata: { ...info.metadata, outcome: "unknown" } };
+  return new RpcFailure({ status, message, info: unsure, retryAfterMs }, { cause: failure });
 }
 
 /** The failure of one call or watch within a stream. */

@@ -26,6 +26,7 @@ import {
   checkStatus,
   innerFailure,
   networkFailure,
+  ofResendableWrite,
   proxyFailure,
 } from "./failures.js";
 import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
@@ -83,7 +84,12 @@ export class FetchConnection implements Connection {
   ): Promise<UnaryCalls[M][1]> {
     const endMs = this.#clock.monotonicMs() + timeLeftMs;
     if (this.#isInDoubt && CALLS[method].kind === "write") await this.#probe(signal, endMs);
-    return this.#callOnce(method, request as never, signal, endMs) as Promise<never>;
+    try {
+      return (await this.#callOnce(method, request as never, signal, endMs)) as never;
+    } catch (error) {
+      const mayBeResent = this.#options.isBrowser && Reflect.get(request, "writeId") !== undefined;
+      throw mayBeResent && error instanceof RpcFailure ? ofResendableWrite(error) : error;
+    }
   }
 
   async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
@@ -243,7 +249,7 @@ export class FetchConnection implements Connection {
       const init = { method: "POST", redirect: "manual", headers, signal } as const;
       response = await send(`${url}/${path}`, { ...init, body: toFrame(message) });
     } catch (error) {
-      throw networkFailure(error, send === globalFetch && !("isSecureContext" in globalThis));
+      throw networkFailure(error, this.#options);
     }
     try {
       if (response.headers.has("grpc-status")) checkStatus(response.headers);

@@ -62,6 +62,7 @@ export interface ResolvedFetchOptions extends ResolvedOptions {
   readonly headers: Readonly<Record<string, string>>;
   readonly token: ClientOptions["token"];
   readonly multiplexing: boolean;
+  readonly isBrowser: boolean;
 }
 
 const NAMES: OptionNames<ClientOptions> = {
@@ -91,7 +92,7 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
   checkOptions(options, NAMES, "a fetch client");
   // In Workers, I/O and timers belong to one request, and end with it.
   const isolatesCalls = "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
-  const isBrowser = !isolatesCalls && "isSecureContext" in globalThis;
+  const isBrowser = !isolatesCalls && "isSecureContext" in globalThis && !("Deno" in globalThis);
   const {
     url: given,
     fetch,
@@ -118,7 +119,7 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
   });
   const base = `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
   const own = { url: base, fetch, headers: checkHeaders(headers), token, multiplexing };
-  return { ...common, ...own, isolatesCalls };
+  return { ...common, ...own, isolatesCalls, isBrowser };
 }
 
 /** Messages leave the URL out, since it may hold a secret. */

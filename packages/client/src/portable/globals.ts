@@ -1,9 +1,12 @@
 /** Replaces the globals of Node.js in the bundle of `@titan/client/fetch`, and only there. */
+import { builtIn } from "./async-context.js";
 import { Bytes } from "./bytes.js";
 
 const host = {
   nextTick: (run: () => void) => queueMicrotask(run),
   emitWarning(warning: string | Error, type = "Warning"): void {
+    const native = builtIn<NodeJS.Process>("process");
+    if (native !== undefined) return native.emitWarning(warning, type);
     // oxlint-disable-next-line no-console -- the web's only channel for warnings
     console.warn(typeof warning === "string" ? `${type}: ${warning}` : warning);
   },

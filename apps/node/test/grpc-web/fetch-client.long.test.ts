@@ -1,0 +1,168 @@
+/** The fetch client on three nodes, behind a load balancer with a path prefix. */
+import { type ClientOptions, TitanClient } from "@titan/client/fetch";
+import { HttpBalancer } from "@titan/testkit";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { BEHAVIOURS } from "../../../../packages/client/test/testing/behaviours/all-behaviours.js";
+import { TestCluster } from "../../src/testing/index.js";
+
+const timeoutMs = 120_000;
+let cluster: TestCluster;
+let balancer: HttpBalancer;
+
+const addressesOf = (some: TestCluster) => some.running.map((id) => some.node(id).apiAddress!);
+const connect = (options: Partial<ClientOptions<"string", "string">> = {}) =>
+  new TitanClient({ url: balancer.url, timeoutMs, ...options });
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const openStreams = () => [...balancer.open.values()].filter((path) => /Watch|Scan/.test(path));
+
+beforeAll(async () => {
+  const options = { apiAddr: "127.0.0.1:0", requestTimeout: timeoutMs, waitTimeoutMs: timeoutMs };
+  cluster = await TestCluster.start({ nodes: 3, shards: 4, ...options });
+  balancer = await HttpBalancer.start(addressesOf(cluster), "/kv/titan");
+});
+
+afterEach(() => {
+  balancer.targets = addressesOf(cluster);
+});
+
+afterAll(async () => {
+  await balancer[Symbol.asyncDispose]();
+  await cluster.shutdown();
+});
+
+describe("the behaviour of a single node", () => {
+  let client: TitanClient;
+  beforeAll(async () => {
+    const single = await TestCluster.start({ nodes: 1, shards: 16, apiAddr: "127.0.0.1:0" });
+    client = connect({ url: `http://${addressesOf(single)[0]}` });
+    return () => client.close().then(() => single.shutdown());
+  });
+
+  for (const [what, cases] of BEHAVIOURS) {
+    test.each(cases.map((one, at) => ({ ...one, at })))(`${what}: $title`, async (one) => {
+      const prefix = `${what.replaceAll(" ", "-")}-${one.at}-`;
+      const passTime = async (): Promise<void> => undefined;
+      expect(await one.run({ client, prefix, passTime })).toEqual(one.gives);
+    });
+  }
+});
+
+test.each([502, 503, 504, "drop"] as const)(
+  "a write whose answer becomes %s is unknown, and with exactlyOnce happens once",
+  async (fault) => {
+    await using plain = connect();
+    await using once = connect({ exactlyOnce: true });
+    const key = `counter-${fault}`;
+    balancer.failNext("/Increment", fault);
+    await expect(plain.increment(key)).rejects.toMatchObject({
+      code: "CLIENT_UNAVAILABLE",
+      outcome: "unknown",
+    });
+    balancer.failNext("/Increment", fault);
+    await once.increment(key);
+    balancer.failNext("/Get", fault);
+    expect(await plain.get(key)).toBe("2");
+  },
+);
+
+test("a transaction whose commit loses its answer is applied once", async () => {
+  await using client = connect();
+  balancer.failNext("/Commit", 504);
+  await client.transaction(async (tx) => {
+    for (const key of ["a", "b", "c"]) tx.put(`tx-${key}`, `${(await tx.get(`tx-${key}`)) ?? ""}x`);
+  });
+  expect(await client.getMany(["tx-a", "tx-b", "tx-c"])).toEqual(["x", "x", "x"]);
+});
+
+test("a prefix that the proxy does not remove is named as the cause", async () => {
+  await using client = connect({ url: `${balancer.url}/extra` });
+  await expect(client.put("k", "v")).rejects.toMatchObject({
+    code: "CLIENT_UNIMPLEMENTED",
+    outcome: "not-applied",
+    message: expect.stringContaining("must remove its path prefix"),
+  });
+});
+
+test("a refused connection has certainly applied nothing", async () => {
+  const gone = await HttpBalancer.start([], "/");
+  const { origin } = gone;
+  await gone[Symbol.asyncDispose]();
+  await using client = connect({ url: origin, retry: { maxAttempts: 2 } });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied", attempts: 2 });
+});
+
+describe.each([false, true])("with multiplexing %s", (multiplexing) => {
+  test("scans yield each key once, although their streams are cut", async () => {
+    await using client = connect({ multiplexing });
+    const keys = range(60).map((at) => `scan-${multiplexing}-${String(at).padStart(2, "0")}`);
+    await client.putMany(keys.map((key) => ({ key, value: "v".repeat(20_000) })));
+    const scan = async (): Promise<string[]> => {
+      const found: string[] = [];
+      for await (const { key } of client.scan({ prefix: `scan-${multiplexing}-`, pageSize: 7 })) {
+        if (found.push(key) % 20 === 1) balancer.cutStreams();
+      }
+      return found;
+    };
+    expect(await Promise.all(range(5).map(scan))).toEqual(range(5).map(() => keys));
+  });
+
+  test("watches yield each change once, while others come and go and streams are cut", async () => {
+    await using client = connect({ multiplexing });
+    const prefix = `{watch-${multiplexing}}`;
+    const written: string[] = [];
+    const readers: Promise<{ readonly from: number; readonly keys: string[] }>[] = [];
+    for (const round of range(12)) {
+      const watch = client.watch({ prefix });
+      await watch.next();
+      const from = written.length;
+      const read = async () => {
+        const keys: string[] = [];
+        for await (const event of watch) {
+          if (event.type === "delete") break;
+          if (event.type === "put") keys.push(event.key);
+        }
+        return { from, keys };
+      };
+      readers.push(read());
+      // One revision in several frames.
+      const keys = range(4).map((at) => `${prefix}${round}-${at}`);
+      await client.batch(keys.map((key) => ({ type: "put", key, value: "v".repeat(40_000) })));
+      written.push(...keys);
+      if (round % 4 === 1) balancer.cutStreams();
+    }
+    await expect.poll(() => openStreams().length).toBe(multiplexing ? 1 : 12);
+    await client.delete(written[0]!);
+    for (const { from, keys } of await Promise.all(readers))
+      expect(keys).toEqual(written.slice(from));
+    await expect.poll(openStreams).toEqual([]);
+  });
+
+  test("a reader that pauses misses nothing, and holds up no other watch", async () => {
+    await using client = connect({ multiplexing });
+    const prefix = `{paused-${multiplexing}}`;
+    const keys = range(12).map((at) => `${prefix}${at}`);
+    const [paused, busy] = [client.watch({ prefix }), client.watch({ prefix })];
+    await Promise.all([paused.next(), busy.next()]);
+    const read = async (watch: typeof busy): Promise<string[]> => {
+      const seen: string[] = [];
+      for await (const event of watch)
+        if (event.type === "put" && seen.push(event.key) === 12) break;
+      return seen;
+    };
+    const reading = read(busy);
+    for (const key of keys) await client.put(key, "v".repeat(200_000));
+    expect(await reading).toEqual(keys);
+    expect(await read(paused)).toEqual(keys);
+  });
+});
+
+test("reads, writes and a watch go on when a node stops before the balancer knows", async () => {
+  await using client = connect({ exactlyOnce: true });
+  await using watch = client.watch({ key: "failover" });
+  await watch.next();
+  await cluster.stop("n2");
+  for (const count of range(9)) expect((await client.increment("failover")).value).toBe(count + 1);
+  const seen: string[] = [];
+  for await (const event of watch) if (event.type === "put" && seen.push(event.value) === 9) break;
+  expect(seen).toEqual(range(9).map((count) => String(count + 1)));
+});

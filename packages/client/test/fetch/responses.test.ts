@@ -1,0 +1,245 @@
+/** What the fetch client makes of each response that a node, a proxy or the network can give. */
+import { GetResponse, OpenSessionResponse, PutResponse } from "@titan/proto";
+import fc from "fast-check";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { toFrame } from "../../src/fetch/frames.js";
+import { type ClientOptions, isClientError, TitanClient } from "../../src/fetch/index.js";
+
+const url = "https://kv.example.com/titan/";
+const GRPC_WEB = { "content-type": "application/grpc-web+proto" };
+const trailer = (text: string) => toFrame(Buffer.from(text)).fill(0x80, 0, 1);
+const OK = trailer("grpc-status:0\r\n");
+const STORED = toFrame(PutResponse.encode(PutResponse.create({ revision: 7 })).finish());
+const FOUND = toFrame(
+  GetResponse.encode(GetResponse.create({ found: true, value: Buffer.from("v") })).finish(),
+);
+
+const frames = (...parts: Uint8Array[]) =>
+  new Response(Buffer.concat(parts), { headers: GRPC_WEB });
+const page = (status: number, headers = {}) =>
+  new Response("<h1>Oops</h1>", { status, headers: { "content-type": "text/html", ...headers } });
+
+/** A google.rpc.Status with an ErrorInfo, as a node sends it. */
+function refusal(status: number, reason: string): Response {
+  const field = (number: number, ...parts: (string | Buffer)[]): Buffer => {
+    const bytes = Buffer.concat(parts.map((part) => Buffer.from(part)));
+    return Buffer.concat([Buffer.of(number * 8 + 2, bytes.length), bytes]);
+  };
+  const outcome = field(3, field(1, "outcome"), field(2, "not-applied"));
+  const info = field(2, field(1, reason), field(2, "titan.v1"), outcome);
+  const details = field(3, field(1, "type.googleapis.com/google.rpc.ErrorInfo"), info);
+  const lines = [`grpc-status:${status}`, "grpc-message:caf%C3%A9"];
+  return frames(
+    trailer([...lines, `grpc-status-details-bin:${details.toString("base64")}`].join("\r\n")),
+  );
+}
+
+/** A client that gets these responses in turn, and retries without a pause. */
+function answered(
+  responses: (Response | Error)[],
+  options: Partial<ClientOptions<"string", "string">> = {},
+) {
+  const sent: { readonly url: string; readonly headers: Headers }[] = [];
+  const fetch = (to: string, init: RequestInit): Promise<Response> => {
+    sent.push({ url: to, headers: new Headers(init.headers) });
+    const next = responses.shift() ?? new Error("no further response");
+    return next instanceof Error ? Promise.reject(next) : Promise.resolve(next);
+  };
+  const clock = { monotonicMs: () => 0, schedule: () => () => undefined };
+  const retry = { maxAttempts: responses.length };
+  const client = new TitanClient(
+    { url, fetch, retry, ...options },
+    { clock, random: { nextInt: () => 0 } },
+  );
+  return { client, sent, methods: () => sent.map((one) => one.url.split("/").at(-1)) };
+}
+
+test("a call is one request below the URL's path, with the deadline, token and headers", async () => {
+  const { client, sent } = answered([frames(STORED, OK)], {
+    token: "t",
+    headers: { "X-Gate": "g" },
+  });
+  expect(await client.put("k", "v")).toEqual({ revision: 7 });
+  expect(sent.map((one) => [one.url, Object.fromEntries(one.headers)])).toEqual([
+    [
+      "https://kv.example.com/titan/titan.v1.KvService/Put",
+      {
+        ...GRPC_WEB,
+        authorization: "Bearer t",
+        "grpc-timeout": "5000m",
+        "x-gate": "g",
+        "x-grpc-web": "1",
+      },
+    ],
+  ]);
+});
+
+describe.each<[string, () => Response | Error]>([
+  ["502", () => page(502)],
+  ["503", () => page(503)],
+  ["504", () => page(504)],
+  ["Cloudflare's 524", () => page(524)],
+  ["429", () => page(429)],
+  ["a failed fetch", () => new TypeError("Failed to fetch")],
+  ["an empty body", () => frames()],
+  ["half a frame", () => frames(STORED.subarray(0, 6))],
+  ["an answer without a status", () => frames(STORED)],
+  ["a status without an answer", () => frames(OK)],
+  ["HTML of the right type", () => frames(Buffer.from("<html></html>"))],
+  ["a gateway's bare status", () => new Response(null, { headers: { "grpc-status": "14" } })],
+])("after %s", (_what, failure) => {
+  test("a write is unknown and not sent again", async () => {
+    const { client, sent } = answered([failure(), frames(STORED, OK)]);
+    const error = {
+      code: "CLIENT_UNAVAILABLE",
+      outcome: "unknown",
+      endpoint: "kv.example.com:443",
+    };
+    await expect(client.put("k", "v")).rejects.toMatchObject(error);
+    expect(sent.length).toBe(1);
+  });
+
+  test("a read is tried again", async () => {
+    expect(await answered([failure(), frames(FOUND, OK)]).client.get("k")).toBe("v");
+  });
+});
+
+test.each([
+  [200, "CLIENT_UNIMPLEMENTED", /200 with text\/html.*--api-addr/],
+  [301, "CLIENT_UNIMPLEMENTED", /redirect/],
+  [401, "CLIENT_PERMISSION_DENIED", /401/],
+  [403, "CLIENT_PERMISSION_DENIED", /403/],
+  [404, "CLIENT_UNIMPLEMENTED", /404.*--api-addr/],
+  [413, "CLIENT_INVALID_ARGUMENT", /raise its limit/],
+])("a page with status %i is %s, at once", async (status, code, message) => {
+  const { client } = answered([page(status), frames(FOUND, OK)]);
+  await expect(client.get("k")).rejects.toMatchObject({
+    code,
+    message: expect.stringMatching(message),
+  });
+});
+
+test("a proxy's Retry-After is passed on", async () => {
+  const { client } = answered([page(503, { "retry-after": "30" })]);
+  await expect(client.get("k")).rejects.toMatchObject({ retryAfterMs: 30_000 });
+});
+
+test("during an outage, later writes wait for a probe and so are known not to be applied", async () => {
+  const responses = [
+    page(503),
+    page(503),
+    page(503),
+    frames(toFrame(Buffer.of()), OK),
+    frames(STORED, OK),
+  ];
+  const { client, methods } = answered(responses, { retry: { maxAttempts: 2 } });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied", attempts: 2 });
+  expect(await client.put("k", "v")).toEqual({ revision: 7 });
+  expect(methods()).toEqual(["Put", "GetClusterMap", "GetClusterMap", "GetClusterMap", "Put"]);
+});
+
+test("a node's refusal keeps its reason and outcome, and a temporary one is retried", async () => {
+  const { client } = answered([refusal(14, "NO_LEADER"), refusal(8, "DISK_FULL")]);
+  await expect(client.put("k", "v")).rejects.toMatchObject({
+    reason: "DISK_FULL",
+    outcome: "not-applied",
+    attempts: 2,
+    message: "kv.example.com:443: café",
+  });
+});
+
+test("in a browser, which may have resent a write, a temporary refusal leaves it unknown", async () => {
+  vi.stubGlobal("isSecureContext", true);
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
+  const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+  const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
+  const { client, methods } = answered(responses, { retry: { maxAttempts: 1 } });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+  expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
+});
+
+test("a refused token is replaced from its function, and a fixed one is not sent again", async () => {
+  const tokens = ["old", "new"];
+  const responses = () => [refusal(16, "UNAUTHENTICATED"), frames(STORED, OK)];
+  const { client, sent } = answered(responses(), { token: async () => tokens.shift()! });
+  await client.put("k", "v");
+  expect(sent.map(({ headers }) => headers.get("authorization"))).toEqual([
+    "Bearer old",
+    "Bearer new",
+  ]);
+  await expect(answered(responses(), { token: "old" }).client.put("k", "v")).rejects.toMatchObject({
+    code: "CLIENT_PERMISSION_DENIED",
+    attempts: 1,
+  });
+});
+
+test("an answer beyond maxMessageBytes is refused before it is read", async () => {
+  const { client } = answered([frames(Buffer.of(0, 255, 255, 255, 255))]);
+  await expect(client.get("k")).rejects.toMatchObject({ code: "CLIENT_RESOURCE_EXHAUSTED" });
+});
+
+test("a call ends with its signal or with close(), even if fetch ignores that", async () => {
+  const client = new TitanClient({ url, timeoutMs: 300_000, fetch: () => new Promise(() => {}) });
+  const stop = new AbortController();
+  const calls = Promise.allSettled([client.get("k", { signal: stop.signal }), client.get("k")]);
+  stop.abort();
+  await client.close();
+  expect(await calls).toMatchObject([
+    { reason: { code: "CLIENT_ABORTED" } },
+    { reason: { code: "CLIENT_CLOSED" } },
+  ]);
+});
+
+test("arbitrary bytes in any chunks give an answer or an error that claims no outcome", async () => {
+  const bytes = fc.uint8Array({ maxLength: 24 });
+  const details = bytes.map((some) =>
+    trailer(`grpc-status:3\r\ngrpc-status-details-bin:${Buffer.from(some).toString("base64")}`),
+  );
+  const part = fc.oneof(bytes, bytes.map(toFrame), details, fc.constantFrom(STORED, OK));
+  const property = fc.asyncProperty(
+    fc.array(part, { maxLength: 3 }),
+    fc.nat(8),
+    async (parts, size) => {
+      const whole = Buffer.concat(parts);
+      const body = new ReadableStream({
+        start(queue) {
+          for (let at = 0; at < whole.length; at += size + 1)
+            queue.enqueue(whole.subarray(at, at + size + 1));
+          queue.close();
+        },
+      });
+      const { client } = answered([new Response(body, { headers: GRPC_WEB })], {
+        maxMessageBytes: 65_536,
+      });
+      const end: unknown = await client.put("k", "v").catch((error: unknown) => error);
+      if (whole.equals(Buffer.concat([STORED, OK]))) expect(end).toEqual({ revision: 7 });
+      else if (isClientError(end)) expect(end.outcome).toBe("unknown");
+      else
+        expect([whole.includes(Buffer.from(OK)), end]).toEqual([
+          true,
+          { revision: expect.any(Number) },
+        ]);
+    },
+  );
+  const seed = process.env["TITAN_SEED"];
+  const numRuns = Number(process.env["TITAN_RUNS"] ?? 200);
+  await fc.assert(property, { numRuns, ...(seed !== undefined && { seed: Number(seed) }) });
+});
+
+test.each<[object | undefined, RegExp]>([
+  [undefined, /url must be a string/],
+  [{ url: "kv.example.com:7480" }, /must begin with http/],
+  [{ url: "/titan" }, /must begin with http/],
+  [{ url: "https://user:secret@kv.example.com" }, /^url cannot have credentials/],
+  [{ endpoints: [url] }, /no option "endpoints"/],
+  [{ url, tls: true }, /no option "tls"/],
+  [{ url, token: "two words" }, /one word/],
+  [{ url, headers: new Headers() }, /plain object/],
+  [{ url, headers: { a: "line\nbreak" } }, /does not allow/],
+  [{ url, timeoutMs: 0 }, /timeoutMs/],
+])("the options %o are refused", (options, message) => {
+  expect(() => new TitanClient(options as never)).toThrow(message);
+});
