@@ -6,12 +6,14 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { BACKENDS } from "./backends.js";
 
-/** A new node for each case would take too long. */
-const { node: _, ...IN_PROCESS } = BACKENDS;
+/** A new node for each case takes long, so `npm test` leaves the fetch client to `test:long`. */
+const { node: _, ...ALL } = BACKENDS;
+const { "fetch client": _fetch, ...IN_PROCESS } = ALL;
+const TARGETS = process.env["MODE"] === "quick" ? IN_PROCESS : ALL;
 const PATIENT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 
-describe.each(Object.entries(IN_PROCESS))("on the %s", (_, start) => {
+describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
   /** Gives a function that makes views of one new store. */
   async function open() {
     const backend = await start();

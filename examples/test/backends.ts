@@ -5,6 +5,7 @@ import { TitanClient } from "@titan/client";
 import { TitanClient as FetchClient } from "@titan/client/fetch";
 import { createTestServer } from "@titan/client/testing";
 import { TestCluster } from "@titan/node/testing";
+import { startShared } from "./shared-backend.js";
 
 /** The store has the same calls as far as these tests use them, without revisions. */
 export type Db = TitanClient<unknown>;
@@ -23,6 +24,8 @@ export const BACKENDS: Readonly<Record<string, () => Promise<Backend>>> = {
     const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
     return { view: (values) => db.view({ values }) as never, close: () => db.close() };
   },
+  "shared store": () => startShared("follower"),
+  "owner of a shared store": () => startShared("owner"),
   async "test server"() {
     const server = createTestServer();
     const client = server.client({ timeoutMs });
