@@ -27,7 +27,7 @@ export function registerCluster(program: CliCommand): void {
   program
     .define("leave", "<node> [options]", "remove a node from the cluster")
     .description(
-      "Drains a node, one replica at a time, and removes it from the cluster; its process then exits. " +
+      "Drains a node, a few replicas at a time, and removes it from the cluster; its process then exits. " +
         "Returns immediately; `titan members` shows the progress.",
     )
     .argument("<node>", "the node's id")

@@ -16,7 +16,7 @@ import type { CallOptions } from "../requests.js";
  */
 export interface ClusterAdmin {
   /**
-   * Drains a node, one replica at a time, and removes it from the cluster. Its process then ends.
+   * Drains a node, a few replicas at a time, and removes it from the cluster. Its process then ends.
    * @returns how many replicas still have to move
    */
   leave(nodeId: string, options?: LeaveOptions): Promise<{ readonly replicas: number }>;
