@@ -167,7 +167,7 @@ function stateOf(node: SimNode, group: number): MachineInternals["state"] | unde
 /** Holds up single requests of a coordinator, so that whole transactions pass between its steps. */
 function stallRequests({ ShardRequests }: Release): void {
   if (ShardRequests === undefined) return;
-  for (const method of ["write", "inspect", "validate"]) {
+  for (const method of ["write", "writeKey", "inspect", "validate"]) {
     const send = ShardRequests.prototype[method];
     if (send === undefined) throw new Error(`ShardRequests has no method ${method}`);
     ShardRequests.prototype[method] = function stalled(...args) {
