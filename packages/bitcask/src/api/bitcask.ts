@@ -304,11 +304,15 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    * Reclaims space: rewrites the live records of files that have dead bytes or an old encryption
    * key, and removes those files. The active file is sealed first if it has dead bytes. Reads and
    * writes go on. A call joins a merge under way, unless it asks for `all` and that one does not.
+   * With `all`, a memory index that has lost a quarter of its keys also shrinks, in one blocking step.
    * @throws BitcaskError `BITCASK_DISK_FULL` when there is no room; the store is unharmed
    */
   async merge(options: MergeOptions = {}): Promise<MergeResult> {
     checkOptions(options, MERGE_OPTIONS, "merge()");
-    return this.#writable().merger.mergeAll(options.all === true);
+    const { merger, saver } = this.#writable();
+    if (options.all !== true) return merger.mergeAll(false);
+    const [, result] = await Promise.all([saver.shrinkIndex(), merger.mergeAll(true)]);
+    return result;
   }
 
   /**

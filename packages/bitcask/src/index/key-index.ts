@@ -244,6 +244,13 @@ export interface ImagedIndex {
   restore(image: TableReader): boolean;
   /** The approximate size of an image made by `freeze`. */
   savedBytes(): number;
+  /** Shortens a following `shrink`, in steps. */
+  sweep(): Generator<void>;
+  /**
+   * Releases the memory of deleted keys, in one step. `readRest` must have finished.
+   * @returns false if a snapshot, a walk or a frozen view prevents that
+   */
+  shrink(): boolean;
   /** Puts the tables into an image while they stay in use. `readRest` must have finished. */
   freeze(image: TableWriter, maxCopiedBytes: number): FrozenTables;
   /** Releases the view that `freeze` returned, if any. */

@@ -221,7 +221,7 @@ export interface ScanOptions {
 }
 
 export interface MergeOptions {
-  /** Rewrites every file, whatever it holds. @default false */
+  /** Rewrites every file, whatever it holds, and shrinks the index. @default false */
   readonly all?: boolean | undefined;
 }
 

@@ -59,7 +59,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
       await db.checkpoint(target, { indexImage: true });
     },
     async reclaim() {
-      await db.merge();
+      await db.merge({ all: true });
     },
     async reencrypt() {
       const keyId = options.encryption?.keyId;

@@ -9,7 +9,7 @@
  * So a crash at any point leaves a valid image, and no image refers to records that can be lost.
  */
 
-import { type FileHandle, sleep } from "@titan/platform";
+import { type FileHandle, sleep, turnOfEventLoop } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import type { ImageHeader } from "../../files/format/image-format.js";
@@ -40,6 +40,8 @@ const MIN_COPY_LIMIT_BYTES = 32 * MIB;
 /** A save needs free space for this many images, so that it does not cause a write to fail. */
 const FREE_IMAGES = 4;
 const MAX_BACKOFF_CHECKS = 64;
+/** An index is shrunk on request if deleted keys take this share of it, and this many bytes. */
+const SHRINK = { share: 0.25, bytes: MIB };
 /** A checkpoint waits this long for a merge to finish moving keys, and then has no image. */
 const MERGE_WAIT = { pauseMs: 5, pauses: 200 };
 
@@ -76,6 +78,8 @@ export class ImageSaver {
   #capture: Capture | undefined;
   #hasCaptured = false;
   #isLent = false;
+  #isClosing = false;
+  #owesShrink = false;
   #isStopped: boolean;
 
   constructor(parts: SaverParts, queue: WriteQueue) {
@@ -147,8 +151,32 @@ export class ImageSaver {
     return used;
   }
 
+  /**
+   * Releases the memory of deleted keys, which also makes later images smaller. If a snapshot or a
+   * save prevents that, each following save tries again.
+   * @returns undefined if too few keys were deleted
+   */
+  shrinkIndex(): Promise<void> | undefined {
+    const { keydir } = this.#parts;
+    const savedBytes = keydir.image?.savedBytes() ?? 0;
+    const vacantBytes = savedBytes - keydir.usedBytes;
+    this.#owesShrink = vacantBytes >= Math.max(SHRINK.bytes, SHRINK.share * savedBytes);
+    if (!this.#owesShrink) return undefined;
+    return keydir.image && this.#shrink(keydir.image);
+  }
+
+  async #shrink(index: ImagedIndex): Promise<void> {
+    const { image, health } = this.#parts;
+    const mayChange = (): boolean => !this.#isClosing && !health.isPoisoned;
+    await image.readAll();
+    const steps = index.sweep();
+    while (mayChange() && steps.next().done !== true) await turnOfEventLoop();
+    if (mayChange()) this.#owesShrink = !index.shrink();
+  }
+
   /** Cancels the save in flight. Never rejects. */
   async stop(): Promise<void> {
+    this.#isClosing = true;
     this.#isStopped = true;
     this.#cancelTimer?.();
     this.#release();
@@ -204,6 +232,7 @@ export class ImageSaver {
       throw new Error("there is too little free space for an index image");
     }
     await image.readAll();
+    if (this.#owesShrink) await this.shrinkIndex();
     const capture = await this.#queue.exclusively(async () => this.#freeze(index));
     if (capture === undefined) return;
     this.#checks = 0;

@@ -102,8 +102,19 @@ export class KeyOrder {
 
   /** Frees all dead records. */
   sweepAll(): void {
+    this.sweepSome(Infinity);
+  }
+
+  /** Frees about `count` dead records. @returns whether there may be more */
+  sweepSome(count: number): boolean {
     this.settle();
-    for (const leaf of this.#leaves) this.#sweep(leaf);
+    let left = count;
+    for (const leaf of this.#leaves) {
+      if (left <= 0) return true;
+      left -= leaf.dead;
+      this.#sweep(leaf);
+    }
+    return false;
   }
 
   /** Gives each record `id` from `end` on the number `numbers[id - end]`. */

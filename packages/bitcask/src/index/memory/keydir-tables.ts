@@ -10,6 +10,8 @@ import type { ResolvedKeydirOptions } from "./keydir-options.js";
 import { RecordTable } from "./record-table.js";
 import { VersionHistory } from "./version-history.js";
 
+const SWEPT_PER_STEP = 16_384;
+
 /**
  * The tables of a keydir, and their way into an image and out of it. Long work is a generator whose
  * steps take up to a few milliseconds, so that the caller can let the event loop turn in between.
@@ -59,28 +61,36 @@ export class KeydirTables {
     if (this.order !== undefined) yield* this.order.readRest();
   }
 
+  get #isHeld(): boolean {
+    const { snapshots, walks, budget, records } = this;
+    return snapshots.size > 0 || walks > 0 || budget.frozen !== undefined || records.isUnread;
+  }
+
+  /** Does a part of the work of `shrink` in advance, in steps between which writes may happen. */
+  *sweep(): Generator<void> {
+    while (!this.#isHeld && this.order?.sweepSome(SWEPT_PER_STEP) === true) yield;
+  }
+
   /**
    * Releases the memory of free records, in one step, unless something holds record numbers.
-   * @param probe is overwritten
+   * @param isThorough rebuilds the hash table even if it is not sparse
+   * @returns whether nothing did
    */
-  shrink(probe: KeyProbe): void {
-    const { records, order, budget } = this;
-    const isHeld = this.snapshots.size > 0 || this.walks > 0 || budget.frozen !== undefined;
-    if (isHeld || records.isUnread) return;
+  shrink(isThorough = false): boolean {
+    const { records, order } = this;
+    if (this.#isHeld) return false;
     this.history.trim(Infinity);
     order?.sweepAll();
-    const numbers = records.shrink((from, to) => {
-      probe.loadWords(records.keyWords(from));
-      this.hash.find(probe);
-      this.hash.replaceFound(to);
-    });
+    const numbers = records.shrink();
+    this.hash.replaceFrom(records.end, numbers);
     order?.replaceFrom(records.end, numbers);
     this.hidden.clear();
-    if (!this.hash.isSparse) return;
+    if (!isThorough && !this.hash.isSparse) return true;
     const steps = this.hash.compacted();
     let step = steps.next();
     while (step.done !== true) step = steps.next();
     this.hash = step.value;
+    return true;
   }
 
   /**

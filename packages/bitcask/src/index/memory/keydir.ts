@@ -86,6 +86,8 @@ export class Keydir implements MemoryIndex {
     save: (writer) => this.save(writer),
     restore: (reader) => this.restore(reader),
     savedBytes: () => this.#records.savedBytes,
+    sweep: () => this.tables.sweep(),
+    shrink: () => this.#shrink(true),
     freeze: (writer, maxCopiedBytes) => {
       this.save(writer);
       writer.number(this.#records.deadBytes, this.#tombstones, this.#history.oldestVersion);
@@ -380,13 +382,16 @@ export class Keydir implements MemoryIndex {
     return this.#records.vacantCount * BYTES_PER_KEY >= MIN_VACANT_SHARE * maxBytes;
   }
 
+  #shrink(isThorough: boolean): boolean {
+    const isDone = this.tables.shrink(isThorough);
+    this.#hash = this.tables.hash;
+    return isDone;
+  }
+
   #insertFresh(location: Location): void {
     const { probe } = this;
     const records = this.#records;
-    if (probe.length > 16 && this.#isWasteful()) {
-      this.tables.shrink(this.#ownProbe);
-      this.#hash = this.tables.hash;
-    }
+    if (probe.length > 16 && this.#isWasteful()) this.#shrink(false);
     this.#hash.reserve(probe.hash);
     records.reserve(1, probe.length);
     // Nothing below can be refused.

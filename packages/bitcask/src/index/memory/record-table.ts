@@ -397,23 +397,18 @@ export class RecordTable {
   /**
    * Moves the highest records into the free ones, and releases the chunks that this empties. All
    * records must be free or the head of a live key.
-   * @param onCopied called while both records have the key
    * @returns the new number of each record from the new `end` on
    */
-  shrink(onCopied: (from: number, to: number) => void): Int32Array {
+  shrink(): Int32Array {
     const end = this.#next - this.#freeCount;
     const numbers = new Int32Array(this.#freeCount);
-    const holes = Int32Array.from(this.freeIds()).sort();
-    // The free records from `end` on follow the holes in that array.
-    let nextFree = holes.findIndex((id) => id >= end);
-    for (let from = end, used = 0; from < this.#next; from++) {
-      if (holes[nextFree] === from) {
-        nextFree++;
-        continue;
-      }
-      const to = holes[used++] as number;
+    const isFree = new Uint8Array(this.#next);
+    for (const id of this.freeIds()) isFree[id] = 1;
+    for (let from = end, to = 0; from < this.#next; from++) {
+      if (isFree[from] === 1) continue;
+      do to++;
+      while (isFree[to] === 0);
       this.#copy(from, to);
-      onCopied(from, to);
       numbers[from - end] = to;
     }
     this.#expiry.truncate(end);
@@ -422,11 +417,13 @@ export class RecordTable {
   }
 
   #copy(from: number, to: number): void {
+    const source = this.chunkOf(from);
+    const target = this.chunkOf(to);
     const base = this.baseOf(from);
-    const record = this.chunkOf(from).subarray(base, base + RECORD_WORDS);
-    this.chunkOf(to).set(record, this.baseOf(to));
+    const targetBase = this.baseOf(to);
+    for (let at = 0; at < RECORD_WORDS; at++) target[targetBase + at] = source[base + at] as number;
     this.#expiry.set(to, this.expiryOf(from));
-    if (this.keyLength(to) > 16) this.#suffixes.setOwner(record[9] as number, to);
+    if (this.keyLength(to) > 16) this.#suffixes.setOwner(source[base + 9] as number, to);
   }
 
   /** For when no record below `end` is free. */

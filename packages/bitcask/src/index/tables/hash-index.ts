@@ -284,6 +284,17 @@ export class HashIndex {
     }
   }
 
+  /** Gives each record `id` from `end` on the number `numbers[id - end]`. `end` must be above 0. */
+  replaceFrom(end: number, numbers: Int32Array): void {
+    for (const index of this.#slabs.keys()) {
+      const slab = this.#slabAt(index);
+      for (let at = 1; at < slab.length; at += 2) {
+        const id = slab[at] as number;
+        if (id >= end) slab[at] = numbers[id - end] as number;
+      }
+    }
+  }
+
   /** The slab that holds a segment. The segment is read from the image if necessary. */
   #slabOf(segment: number): Int32Array {
     const unread = this.#unread;
