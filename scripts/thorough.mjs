@@ -23,6 +23,7 @@ const FOREGROUND = [
     ? [["//#test:kubernetes"], ["test:browser"], ["//#test:containers"], ["//#test:runtimes"]]
     : []),
   ["//#install-check"],
+  ["//#test:frameworks"],
   ["//#test:docs:long"],
   ["//#test:site"],
   ["//#pack-check"],

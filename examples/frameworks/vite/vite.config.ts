@@ -1,0 +1,20 @@
+import { defineConfig } from "vite";
+
+export default defineConfig({
+  appType: "custom",
+  // The store's files are not source code.
+  server: { watch: { ignored: ["**/data/**"] } },
+  plugins: [
+    {
+      name: "visits",
+      configureServer(server): void {
+        server.middlewares.use("/visits", (_request, response, next) => {
+          server
+            .ssrLoadModule("/src/visits.ts")
+            .then(async ({ countVisit }) => response.end(await countVisit()))
+            .catch(next);
+        });
+      },
+    },
+  ],
+});
