@@ -136,6 +136,8 @@ export const shardStatusSchema = z.object({
   lag: countsByNode,
   /** The following are absent unless they apply. */
   generation: count.optional(),
+  /** How far revisions are ahead of log indexes, after a split or a restore. */
+  revisionOffset: count.optional(),
   isSealed: z.boolean().optional(),
   /** Foreign keys remain. The figures leave them out, in a large store by an estimate. */
   isTrimming: z.boolean().optional(),

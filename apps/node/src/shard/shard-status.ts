@@ -8,7 +8,10 @@ import { isStoreError } from "./store/store-errors.js";
 /** Up to this many keys, the foreign ones are counted instead of estimated. */
 const MAX_COUNTED_KEYS = 8192;
 
-type Machine = Pick<ShardMachine, "stats" | "ownRecords" | "layout" | "db">;
+type Machine = Pick<
+  ShardMachine,
+  "stats" | "ownRecords" | "layout" | "db" | "revision" | "appliedIndex"
+>;
 
 export function shardStatus(shard: number, status: NodeStatus, machine: Machine): ShardStatus {
   // A failed store has no figures, but its replica still reports a status.
@@ -17,6 +20,7 @@ export function shardStatus(shard: number, status: NodeStatus, machine: Machine)
   const { generation = 0, seal, trim } = machine.layout ?? {};
   const stored = Math.max(0, (store?.keys ?? 0) - machine.ownRecords);
   const keys = trim === undefined || stored === 0 ? stored : ownKeys(machine, stored, trim.removed);
+  const revisionOffset = machine.revision - machine.appliedIndex;
   return {
     shard,
     role: roleOf(status),
@@ -34,6 +38,7 @@ export function shardStatus(shard: number, status: NodeStatus, machine: Machine)
     lag: new Map(
       status.members.map(({ id, match }) => [id, Math.max(0, status.lastIndex - match)]),
     ),
+    ...(revisionOffset > 0 && { revisionOffset }),
     ...(generation > 0 && { generation }),
     ...(seal !== undefined && { isSealed: true }),
     ...(trim !== undefined && { isTrimming: true }),

@@ -44,6 +44,16 @@ test("a cluster grows on request, once that is possible, and restarts with its f
   await cluster.settled();
   expect((await status())?.shards[2]?.origin).toMatchObject({ reason: "requested" });
 
+  // The child's log starts anew, but its revisions continue the parent's.
+  for (const key of KEYS) {
+    const { revision } = await client.put(key, key);
+    const shard = cluster.shardOf(key);
+    await cluster.until(
+      "the revision is shown",
+      async () => ((await status())?.shards[shard]?.commitIndex ?? 0) >= revision,
+    );
+  }
+
   await cluster.crash("n2");
   await cluster.start("n2");
   await cluster.add();

@@ -86,7 +86,7 @@ export type ShardSplit = z.output<typeof splitSchema>;
 /** Where a shard that a split made comes from. */
 const originSchema = record({
   parent: z.int().min(0),
-  /** The index of the parent's seal, at which the child's log begins. */
+  /** The index of the seal in the parent's log. */
   index: count,
   /** The revision of that entry. The child's own changes have higher ones. */
   revision: count,

@@ -199,7 +199,7 @@ function toShard(place: MapShard, reports: ReadonlyMap<number, NodeReport>): Wir
     shard: place.shard,
     leader: (best?.role === "leader" ? undefined : best?.leader) ?? leaderAmong(seen),
     term: best?.term ?? 0,
-    commitIndex: best?.commitIndex ?? 0,
+    commitIndex: (best?.commitIndex ?? 0) + (best?.revisionOffset ?? 0),
     keys: best?.keys ?? 0,
     liveBytes: best?.liveBytes ?? 0,
     replicas: replicas.sort(

@@ -114,6 +114,9 @@ export class ToyCluster {
       }
       case "change-voters":
         return this.#changeVoters(step);
+      case "begin-split":
+      case "grow-shards":
+        throw new Error("this cluster does not split: see splitting-cluster.ts");
       case "transfer-leaders":
         for (const { shard, to } of step.transfers) this.#shard(shard).leader = to;
         return undefined;
