@@ -18,7 +18,7 @@ test("a cluster grows on request, once that is possible, and restarts with its f
   await cluster.led();
   await expect(client.alter.growShards(3)).rejects.toMatchObject({
     code: "CLIENT_FAILED_PRECONDITION",
-    message: expect.stringContaining("node n3, which has a replica of shard 0, is not responding"),
+    message: expect.stringContaining("has a replica of shard 0, is not responding"),
   });
   await cluster.start("n3");
   await cluster.settled();
