@@ -17,7 +17,9 @@ const SERVICES = [
   "backup",
   "monitoring",
   "console",
+  "http",
   "grpc",
+  "grpc-web",
 ];
 const STORE_LAYERS = ["model", "files", "index", "engine", "api"];
 const SERVER = "^apps/node/src/";
