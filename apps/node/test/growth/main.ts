@@ -10,13 +10,15 @@ import { TitanClient } from "@titan/client";
 import { type ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { Dice } from "@titan/testkit/world";
 import type * as Installer from "../releases/install-release.mjs";
-import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
+import { openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 import { crashesOf, runSuite, SEED_FLAG, say, withCluster } from "../support/process-suite.js";
 import { Workload } from "./workload.js";
 
 const { values: flags } = parseArgs({
   options: {
     keys: { type: "string", default: "2000000" },
+    // More than 4. Each doubling waits ten seconds for the one before.
+    shards: { type: "string", default: "16" },
     // At most one for each split on six nodes.
     kills: { type: "string", default: "8" },
     index: { type: "string", default: "memory" },
@@ -30,11 +32,12 @@ const STAGES = [
   { nodes: 1, shards: 1, keyShare: 0.5, kills: 0 },
   { nodes: 1, shards: 2, keyShare: 0.6, kills: 0 },
   { nodes: 3, shards: 4, keyShare: 0.7, kills: 0 },
-  { nodes: 6, shards: 16, keyShare: 1, kills: Number(flags.kills) },
+  { nodes: 6, shards: Number(flags.shards), keyShare: 1, kills: Number(flags.kills) },
 ] as const;
 const WAIT = { timeoutMs: 600_000 };
 const CALL_MS = 120_000;
 const REPLICAS = 3;
+const TRANSFER_LOOPS = 2;
 
 class Trial {
   readonly #cluster: ProcessCluster;
@@ -71,7 +74,7 @@ class Trial {
   }
 
   async #underLoad(stage: (typeof STAGES)[number]): Promise<void> {
-    const [today, released] = this.#clients;
+    const before = this.#workloads.map(({ transfers }) => transfers);
     const beganMs = performance.now();
     const over = new AbortController();
     const grow = async (): Promise<void> => {
@@ -81,9 +84,14 @@ class Trial {
       const filling = this.#workloads.map((one) => one.fill(stage.keyShare));
       await Promise.all([this.#split(stage.shards, stage.kills), ...filling]);
       await this.#settled();
+      const haveCommitted = () => this.#workloads.every((one, at) => one.transfers !== before[at]);
+      await waitUntil(haveCommitted, { what: "a transfer by each SDK", ...WAIT });
     };
     await Promise.all([
-      duringTransfers(today, () => duringTransfers(released, grow)).finally(() => over.abort()),
+      grow().finally(() => over.abort()),
+      ...this.#workloads.flatMap((one) =>
+        Array.from({ length: TRANSFER_LOOPS }, () => one.transfer(this.#dice.fork(), over.signal)),
+      ),
       ...this.#workloads.map((one) => one.count(over.signal)),
     ]);
     for (const client of this.#clients) {
@@ -153,6 +161,7 @@ class Trial {
 await runSuite({ success: "No call failed, nothing was lost or repeated.", seed: flags.seed }, () =>
   withTemporaryDirectory("titan-release", async (directory) => {
     assert.ok(Number(flags.keys) >= 2, "--keys must be at least 2");
+    assert.ok(Number(flags.shards) > 4, "--shards must be more than 4");
     // It finds its archives beside itself, so it must stay out of this suite's bundle.
     const { href } = pathToFileURL(resolve("test", "releases", "install-release.mjs"));
     const { sdk } = ((await import(href)) as typeof Installer).installRelease(

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { waitUntil } from "@titan/testkit";
+import type { Dice } from "@titan/testkit/world";
+import { ACCOUNTS } from "../support/accounts.js";
 
 const COUNTERS = 16;
 const PAUSE_MS = 20;
@@ -20,6 +22,7 @@ export class Workload {
   #written = 0;
   #watched = 0;
   slowestMs = 0;
+  transfers = 0;
 
   constructor(client: TitanClient, name: string, keys: number) {
     this.#client = client;
@@ -76,6 +79,24 @@ export class Workload {
       assert.equal((await this.#client.increment(key)).value, next, `${key} was miscounted`);
       this.slowestMs = Math.max(this.slowestMs, performance.now() - beganMs);
       this.#counts[at] = next;
+      await sleep(PAUSE_MS);
+    }
+  }
+
+  async transfer(dice: Dice, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const from = dice.pick(ACCOUNTS);
+      const keys = [from, dice.pick(ACCOUNTS.filter((key) => key !== from))];
+      const entries = await Promise.all(keys.map((key) => this.#client.getEntry(key)));
+      const amount = dice.between(1, 100);
+      const { succeeded } = await this.#client.txn({
+        if: keys.map((key, at) => ({ key, revision: entries[at]?.revision ?? 0 })),
+        then: keys.map((key, at) => {
+          const balance = Number(entries[at]?.value) + (at === 0 ? -amount : amount);
+          return { type: "put", key, value: String(balance) };
+        }),
+      });
+      if (succeeded) this.transfers += 1;
       await sleep(PAUSE_MS);
     }
   }

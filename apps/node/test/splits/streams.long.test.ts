@@ -4,14 +4,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { TitanClient, type WatchPosition } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
+import { waitUntil } from "@titan/testkit";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { layoutOf } from "../../src/model/map/shard-layout.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { installRelease } from "../releases/install-release.mjs";
 import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 
-vi.setConfig({ testTimeout: 180_000 });
+const WAIT_MS = 120_000;
+vi.setConfig({ testTimeout: 2 * WAIT_MS });
 
 const directory = await mkdtemp(join(tmpdir(), "titan-splits-"));
 const at = (name: string) => join(directory, name);
@@ -34,7 +39,7 @@ const [first, second, third] = [
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
 function start(nodes = 3): Promise<TestCluster> {
-  return TestCluster.start({ nodes, shards: 1, waitTimeoutMs: 120_000 });
+  return TestCluster.start({ nodes, shards: 1, waitTimeoutMs: WAIT_MS });
 }
 
 function connect(cluster: TestCluster, sdk = today): TitanClient {
@@ -44,16 +49,21 @@ function connect(cluster: TestCluster, sdk = today): TitanClient {
   return client;
 }
 
+/** Unlike the balancer, it does not wait until a shard is trimmed before it splits it again. */
 async function grow(cluster: TestCluster, count: number): Promise<void> {
-  const client = connect(cluster);
-  const isAccepted = () =>
-    client.alter.growShards(count).then(
-      () => true,
-      () => false,
-    );
-  await cluster.until("the growth is accepted", isAccepted);
-  const isDone = async () => (await client.status()).cluster?.shards.length === count;
-  await cluster.until(`there are ${count} shards`, isDone);
+  const parts = () => cluster.running.map((id) => partsOf(cluster.node(id)).cluster);
+  const isDone = async (): Promise<boolean> => {
+    const { map, meta } = parts()[0]!;
+    const { shards } = map.current;
+    if (shards.length === count)
+      return parts().every((one) => one.map.current.shards.length === count);
+    const { sizes } = layoutOf(map.current);
+    const shard = sizes.indexOf(Math.max(...sizes));
+    if (shards.some(({ split }) => split !== undefined)) return false;
+    await meta.change({ type: "begin-split", shard }, { timeoutMs: WAIT_MS });
+    return false;
+  };
+  await waitUntil(isDone, { what: `${count} shards`, timeoutMs: WAIT_MS });
 }
 
 function putAll(client: TitanClient, value: string): Promise<unknown> {
@@ -64,7 +74,7 @@ function putAll(client: TitanClient, value: string): Promise<unknown> {
 async function countDuring(client: TitanClient, work: Promise<unknown>): Promise<number> {
   const state = { round: 0, isOver: false };
   const count = async (): Promise<void> => {
-    while (!state.isOver) await putAll(client, String(++state.round));
+    while (!state.isOver) await putAll(client, String(++state.round)).then(() => sleep(20));
     await putAll(client, String(++state.round));
   };
   await Promise.all([work.finally(() => (state.isOver = true)), count()]);
@@ -92,10 +102,8 @@ test("live and resumed watches of every release see each change of a key once an
   const [client = connect(cluster)] = clients;
   const watches = clients.map((one) => one.watch({ prefix: "key/" }));
   const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
-  await Promise.all([...watches, ...single].map((watch) => watch.next()));
-  const saved = watches.map(
-    ({ position }) => JSON.parse(JSON.stringify(position)) as WatchPosition,
-  );
+  const begun = await Promise.all([...watches, ...single].map((watch) => watch.next()));
+  const saved = begun.map(({ value }) => (value as { position: WatchPosition }).position);
   const live = Promise.all([
     ...watches.map((watch) => valuesOf(watch)),
     ...single.map((watch) => valuesOf(watch, 1)),
@@ -196,7 +204,7 @@ test("a backup has every key once when its shards split while it is copied", asy
 });
 
 test("an interrupted backup resumes after a split, and an earlier release starts it over", async () => {
-  await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: 120_000 });
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: WAIT_MS });
   await putAll(connect(cluster), "v");
   let count = 2;
   for (const [sdk, stale] of [

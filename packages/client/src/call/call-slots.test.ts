@@ -85,3 +85,17 @@ test("shards that stop answering together leave a slot to each of the others", a
     (await next).release(true);
   }
 });
+
+test("shards that are split off get shares of the same reserve", () => {
+  const slots = new CallSlots(LIMIT, 100);
+  const numbered = shards.map(({ start }, at) => ({
+    start,
+    shard: at % 2 ? 8 + (at >> 1) : at / 2,
+  }));
+  slots.learn({ shards: numbered.filter(({ shard }) => shard < 8) } as GetClusterMapResponse);
+  slots.learn({ shards: numbered } as GetClusterMapResponse);
+  const taken = shards.map((_, position) => takeAll(slots, position).length);
+  expect(new Set(taken.slice(1)).size).toBe(1);
+  expect(taken[1]).toBeGreaterThan(0);
+  expect(taken.reduce((sum, count) => sum + count)).toBeLessThan(LIMIT);
+});

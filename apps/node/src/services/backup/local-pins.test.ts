@@ -1,6 +1,10 @@
 import type { Clock } from "@titan/platform";
+import { tokenOf } from "@titan/ring";
 import { expect, test } from "vitest";
+import { toStoreKey } from "../../model/kv/keyspace.js";
+import { toRevision } from "../../model/kv/requests.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
+import { encodeStoredRecord } from "../../shard/state/stored-record.js";
 import { HEAD_KEY } from "../../shard/state/system-keys.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
 import { LocalPins } from "./local-pins.js";
@@ -67,4 +71,30 @@ test("a retry that pins a later cut leaves the earlier pin readable", async () =
     sinceRevision: 0,
   };
   expect(await pins.read({ backupId: "id", pin, ...range })).toMatchObject({ lost: "" });
+});
+
+test("a stale pin covers its range exactly, whether its replica is behind a split or past it", async () => {
+  const keys = Array.from({ length: 20 }, (_, at) => Buffer.from(`k${at}`));
+  const value = encodeStoredRecord(toRevision(1), 0, Uint8Array.of());
+  const entriesSync = () => keys.map((key) => ({ key: toStoreKey(1, key), value }));
+  const view = { isOpen: true, getSync: () => {}, release: () => {}, entriesSync };
+  let layout: object | undefined;
+  const replica = () => ({
+    status: () => ({ keys: 0 }) as ShardStatus,
+    pin: async () => ({ view, nowMs: 0, layout }) as never,
+  });
+  const clock = { schedule: () => () => {}, wallMs: () => 0 } as unknown as Clock;
+  const pins = new LocalPins({ self: 1, clock, replica });
+  const lowerHalf = { shard: 0, shardCount: 2, endToken: "8000000000000000" };
+
+  const pin = await pins.pin("behind", lowerHalf, true, { timeoutMs: 1 });
+  const all = { keyspaceId: 1, prefix: Uint8Array.of(), after: Uint8Array.of(), sinceRevision: 0 };
+  const { entries } = await pins.read({ backupId: "behind", pin, ...all });
+  const own = keys.filter((key) => tokenOf(key) < 2n ** 63n);
+  expect(entries.map(({ key }) => Buffer.from(key))).toEqual(own);
+  expect(own.length).toBeLessThan(keys.length);
+
+  layout = { generation: 2, end: 2n ** 62n };
+  const past = pins.pin("past", lowerHalf, true, { timeoutMs: 1 });
+  await expect(past).rejects.toMatchObject({ metadata: { snapshot: "lost" } });
 });
