@@ -8,8 +8,8 @@ import type { ShardStatus } from "../shard-replica.js";
 
 /** Until then, watches that lag can still read the other half's large values from the parent. */
 const TRIM_DELAY_MS = 10_000;
-/** A restart within this time of a split may have interrupted the reclaiming of space. */
-const RECLAIM_WITHIN_MS = 3_600_000;
+/** So much garbage, so soon after a split, shows that a restart has interrupted its merge. */
+const RECLAIM = { withinMs: 3_600_000, deadShare: 0.1 };
 
 export class ReplicaSplit {
   /** What this replica waits for as the leader of a split. */
@@ -26,8 +26,9 @@ export class ReplicaSplit {
     this.#machine = machine;
     this.#group = group;
     const { layout, nowMs } = machine;
-    const isRecent = layout !== undefined && nowMs - layout.splitAtMs < RECLAIM_WITHIN_MS;
-    let hasGarbage = isRecent;
+    const isRecent = layout !== undefined && nowMs - layout.splitAtMs < RECLAIM.withinMs;
+    const { deadBytes = 0, liveBytes = 0 } = (isRecent ? machine.stats() : undefined) ?? {};
+    let hasGarbage = deadBytes > RECLAIM.deadShare * liveBytes;
     const reclaimIfTrimmed = (): void => {
       const now = machine.layout;
       if (now === undefined || hasGarbage === (now.trim !== undefined)) return;
