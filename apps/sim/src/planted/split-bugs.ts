@@ -52,8 +52,7 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     before: "await this.#remove(child);\n      return false;",
     after: `await this.#remove(child);
       return this.#deps.map.current.shards[child].founders.includes(this.#deps.self);`,
-    needs: ["interrupted split", "full disk"],
-    suits: isReplicated,
+    suits: script(95),
   },
   {
     name: "replayed-seal-overwrites-the-child",

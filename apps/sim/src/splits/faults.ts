@@ -1,5 +1,5 @@
 /** Splits, and faults that are aimed at their steps. */
-import { type ClusterMap, internalsOf, META_GROUP } from "../cluster/replica-checker.js";
+import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
 import type { SimNode } from "../cluster/sim-node.js";
 import { FAULTS, type Strike } from "../faults.js";
 import { isolate } from "../quorum/faults.js";
@@ -37,7 +37,7 @@ function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | unde
   const { world, replicas, releases, scenario } = cluster;
   const delayMs = dice.pick([0, dice.between(0, 3 * scenario.latencyMs + 6)]);
   const count = replicas.map?.shards.length ?? 0;
-  let skipped = dice.nextInt(20);
+  let skipped = dice.nextInt(40);
   return new Promise((resolve) => {
     const reach = (node: SimNode): void => world.after(delayMs, () => resolve(node));
     const onCommand = (node: SimNode, _group: number, command: Uint8Array): void => {
@@ -48,10 +48,12 @@ function nextStep({ cluster, dice }: Strike, step: Step): Promise<SimNode | unde
       if (step === "publication" && shards.length > count) reach(node);
     };
     if (step === "clone") {
-      const node = dice.pick(cluster.nodes.filter((one) => internalsOf(one, META_GROUP + 1)));
-      if (node === undefined) return resolve(undefined);
+      const holders = cluster.nodes.filter((one) => internalsOf(one, FIRST_SHARD_GROUP));
+      if (holders.length === 0) return resolve(undefined);
+      const node = dice.pick(holders);
       node.machine.disk.onOperation = ({ path }) => {
-        if (path.includes("clone") && skipped-- === 0) world.after(0, () => resolve(node));
+        const isOfChild = `${path}/`.startsWith(`/data/shards/${count}/`);
+        if (isOfChild && skipped-- === 0) world.after(0, () => resolve(node));
       };
     }
     replicas.listeners.add(onCommand);

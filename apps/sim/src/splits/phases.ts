@@ -8,8 +8,8 @@ const REQUEST_WITHIN_MS = 15_000;
 const GROW_WITHIN_MS = 120_000;
 
 /** The number of shards that the cluster has, or is growing to. */
-export function wantedShards({ replicas: { map } }: SimCluster): number {
-  return map?.growth?.target ?? map?.shards.length ?? 0;
+export function wantedShards({ replicas: { map }, scenario }: SimCluster): number {
+  return map?.growth?.target ?? map?.shards.length ?? scenario.settings.shards;
 }
 
 /** `titan shards grow`, repeated for a while. The faults may keep the cluster from accepting it. */
@@ -18,9 +18,11 @@ export function requestShards(cluster: SimCluster, count: number, withinMs = REQ
   const endMs = operator.nowMs + withinMs;
   return runClient(operator, async () => {
     while (wantedShards(cluster) < count && operator.nowMs < endMs) {
-      // An automatic target may overtake the request, and a smaller count is refused.
       const result = await operator.call(`grow to ${count} shards`, (sdk, options) =>
-        sdk.alter.growShards(Math.max(count, wantedShards(cluster)), options),
+        sdk.alter.growShards(count, options).catch((error: unknown) => {
+          // Another request may have overtaken this one, and a smaller count is refused.
+          if ((cluster.replicas.map?.shards.length ?? 0) <= count) throw error;
+        }),
       );
       if (result.outcome !== "ok") await operator.sleep(500);
     }

@@ -169,6 +169,30 @@ async function listAcrossSplit(stage: Stage): Promise<void> {
   await listed;
 }
 
+/** One replica has no room for its clone. It must join the child empty, and is then made its leader. */
+async function failOneClone(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const keys = await putKeys(stage, "default");
+  const node = cluster.nodes.find(
+    ({ raft }) => raft?.group(FIRST_SHARD_GROUP)?.role !== "leader",
+  ) as SimNode;
+  const fault = { type: "error", code: "ENOSPC" } as const;
+  const path = /shards\/2\/clone/;
+  const disarm = node.machine.disk.files.faults.add({ kind: "write", path, fault, times: 1_000 });
+  await grow(stage, 3);
+  await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
+  disarm();
+  await stage.until("a snapshot was sent", () => "snapshots installed" in cluster.counts);
+  cluster.transfers.add(`2 ${node.id}`);
+  await stage.at(node, async (client) => {
+    await client.insist("transfer", (sdk) => sdk.admin.transferLeader(2, node.id));
+    for (const key of keys) {
+      const isFound = await client.insist(`has ${key}`, (sdk) => sdk.has(key));
+      if (!isFound) client.fail("nothing lost", `${key} is missing`);
+    }
+  });
+}
+
 interface SplitScript {
   readonly run: (stage: Stage) => Promise<void>;
   readonly usesQuorum?: true;
@@ -180,4 +204,5 @@ export const SPLIT_SCRIPTS: Readonly<Record<number, SplitScript>> = {
   92: { run: decideAcrossSplit },
   93: { run: backupAcrossSplit },
   94: { run: listAcrossSplit, usesQuorum: true },
+  95: { run: failOneClone },
 };
