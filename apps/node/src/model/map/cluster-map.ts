@@ -81,7 +81,6 @@ const splitSchema = record({
   epoch: count,
   reason: splitReason,
 });
-export type ShardSplit = z.output<typeof splitSchema>;
 
 /** Where a shard that a split made comes from. */
 const originSchema = record({
@@ -92,7 +91,6 @@ const originSchema = record({
   revision: count,
   reason: splitReason,
 });
-export type ShardOrigin = z.output<typeof originSchema>;
 
 const shardSchema = record({
   shard: z.int().min(0),
