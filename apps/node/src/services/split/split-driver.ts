@@ -7,6 +7,7 @@
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
 import { decodeCall, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
 import type { MapShard } from "../../model/map/cluster-map.js";
 import { layoutOf, parseToken } from "../../model/map/shard-layout.js";
 import { splittingShard } from "../../model/map/splits.js";
@@ -46,7 +47,10 @@ export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void
     const replica = replicas.replica(shard);
     if (replica === undefined) throw notLeader(undefined);
     await replica.split.cloned(revision, limits).catch((error: unknown) => {
-      throw toShardError(error, replica.leader);
+      const known = toShardError(error, replica.leader);
+      if (known instanceof KvError) throw known;
+      // The disk's error has been logged here, and the leader needs it as the reason to cancel.
+      throw new KvError({ code: "NOT_SERVING", message: reasonOf(error) }, { cause: error });
     });
     return new Uint8Array(0);
   });
