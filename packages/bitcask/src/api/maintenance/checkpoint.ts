@@ -107,7 +107,11 @@ async function copyImage(image: ImageCopy, target: CopyTarget): Promise<number |
   const path = target.claim(IMAGE_NAME);
   try {
     const handle = await fileSystem.open(path, "create-exclusive");
-    return (await image(handle).finally(() => handle.close())).contentsCrc;
+    try {
+      return (await image(handle)).contentsCrc;
+    } finally {
+      await handle.close();
+    }
   } catch {
     await unlinkIfPresent(fileSystem, path);
     return undefined;

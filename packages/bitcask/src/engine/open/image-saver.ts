@@ -138,9 +138,13 @@ export class ImageSaver {
       synced = this.#capture?.synced;
       return copy;
     };
-    const used = this.#awaitWholeIndex()
-      .then(() => use(freeze))
-      .finally(() => synced);
+    const used = this.#awaitWholeIndex().then(async () => {
+      try {
+        return await use(freeze);
+      } finally {
+        await synced;
+      }
+    });
     const end = (): void => {
       this.#release();
       this.#isLent = false;
