@@ -37,7 +37,7 @@ import type {
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";
-import { PART_FIELDS } from "../shard/transaction-types.js";
+import { PART_FIELDS, type Part } from "../shard/transaction-types.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;
@@ -232,6 +232,9 @@ export function encodeHistory(history: ShardHistory): Uint8Array {
 export function decodeHistory(body: Uint8Array): ShardHistory {
   return decode(HISTORY, body);
 }
+
+/** A part of a transaction, with its shard's generation in the plan. */
+export type PlannedPart = Part & { readonly shard: number; readonly generation: number };
 
 /** The request of `validate`, and with a revision of 0 that of `inspect`. */
 const PART = struct({

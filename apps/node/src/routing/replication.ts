@@ -9,7 +9,6 @@ import type { AnswerTo } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { ShardWrite } from "../shard/commands/key-writes.js";
 import type { ReadEntry } from "../shard/shard-replica.js";
-import type { Part } from "../shard/transaction-types.js";
 import type { MergedEntry, MergedPage } from "./merged-scan.js";
 import type { Watch, WatchRequest } from "./watch/watch.js";
 
@@ -42,8 +41,6 @@ export interface WriteCall extends QuorumLevels {
 }
 
 export type Located<Answer> = Answer & { readonly shard: number };
-/** A part of a transaction, with its shard's generation in the plan. */
-export type PlannedPart = Located<Part> & { readonly generation: number };
 export type ShardPosition = Located<{ readonly revision: Revision }>;
 export type SingleKeyWrite = ShardWrite & { readonly key: Uint8Array };
 export type Written<Type extends ShardWrite["type"]> = Promise<Located<AnswerTo<Type>>>;

@@ -42,10 +42,10 @@ import {
   encodeReadEntries,
   encodeScan,
   PART_CALL,
+  type PlannedPart,
   type ReadCall,
   type ScanCall,
 } from "./peer-bodies.js";
-import type { PlannedPart } from "./replication.js";
 import type { ClusterView } from "./shard-routes.js";
 
 const ANSWER_BYTES = 1024 * 1024;

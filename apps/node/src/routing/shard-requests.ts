@@ -22,9 +22,9 @@ import {
   withUnknownOutcome,
 } from "./attempts.js";
 import { MAX_SHARED_GETS } from "./get-batcher.js";
-import type { ReadCall, ScanCall } from "./peer-bodies.js";
+import type { PlannedPart, ReadCall, ScanCall } from "./peer-bodies.js";
 import { replanning } from "./replan.js";
-import type { Located, PlannedPart, SingleKeyWrite, Written } from "./replication.js";
+import type { Located, SingleKeyWrite, Written } from "./replication.js";
 
 /** A refusal speaks of one attempt only, and an earlier one may have been applied. */
 function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {

@@ -5,7 +5,7 @@
 
 import type { Deadline } from "../../model/request-scope.js";
 import { checkResponse } from "../../shard/commands/branch-run.js";
-import type { PlannedPart } from "../replication.js";
+import type { PlannedPart } from "../peer-bodies.js";
 import type { Plan } from "./plan.js";
 import { type CommitDeps, TwoPhaseCommit } from "./two-phase-commit.js";
 import {

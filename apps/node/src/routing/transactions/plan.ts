@@ -9,7 +9,7 @@ import { checkRangeCopies } from "../../model/kv/limits.js";
 import type { Compare, Txn, TxnOperation } from "../../model/kv/requests.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import type { Part, PartRange } from "../../shard/transaction-types.js";
-import type { PlannedPart } from "../replication.js";
+import type { PlannedPart } from "../peer-bodies.js";
 import { toKeySpan } from "../scan-range.js";
 import { shardsOfRange } from "../shard-table.js";
 

@@ -9,7 +9,7 @@ import { toMapKey } from "../../model/kv/keyspace.js";
 import type { Deadline } from "../../model/request-scope.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import type { Usage } from "../../shard/state/shard-usage.js";
-import type { PlannedPart } from "../replication.js";
+import type { PlannedPart } from "../peer-bodies.js";
 import type { ShardRequests } from "../shard-requests.js";
 import { emptyPart, hasWrites, type Plan } from "./plan.js";
 
