@@ -172,7 +172,11 @@ await runSuite({ success: "No call failed, nothing was lost or repeated.", seed:
     const shape = { nodes: 1, shards: 1, args: ["--index", flags.index], verbose: flags.verbose };
     return withCluster(shape, async (cluster) => {
       const trial = new Trial(cluster, released.TitanClient);
-      await trial.run().finally(() => trial.close());
+      try {
+        await trial.run();
+      } finally {
+        await trial.close();
+      }
       return crashesOf(cluster);
     });
   }),

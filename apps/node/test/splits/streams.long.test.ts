@@ -150,6 +150,22 @@ test("mirrors stay current, and entries and locations name the shard that has th
   expect(new Set(shards.map(([, shard]) => shard)).size).toBe(5);
 });
 
+test("the replicas of both halves have equal checksums", async () => {
+  await using cluster = await start();
+  await putAll(connect(cluster), "v");
+  await grow(cluster, 2);
+  await cluster.settled();
+  for (const shard of [0, 1]) {
+    const audit = async () => {
+      const { auditor } = partsOf(cluster.node(await cluster.leaderOf(shard))).cluster;
+      const verdict = await auditor.audit(shard);
+      return (verdict.type !== "same" || verdict.compared === 3) && verdict;
+    };
+    const verdict = await waitUntil(audit, { what: "all replicas' checksums", timeoutMs: WAIT_MS });
+    expect(verdict).toEqual({ type: "same", compared: 3 });
+  }
+});
+
 test("a position from before a split outlives a crash of every replica", async () => {
   await using cluster = await start(1);
   const client = connect(cluster);
