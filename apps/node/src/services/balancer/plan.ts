@@ -52,12 +52,11 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const isEarly = (move: Move): boolean => isChanging(facts, move.shard, isRepair(move, map));
   const possible = moves.filter((move) => !isEarly(move) && isPossible(move, facts));
   const split = splitting?.plan ?? nextSplit(facts, options);
-  if (split?.type === "step" && !possible.some((move) => isRepair(move, map))) {
-    return nodeThatMayGo(facts) ?? split;
-  }
+  const splitsFirst = split?.type === "step" && !possible.some((move) => isRepair(move, map));
   return (
-    batchOf(waveOf(byUrgency(possible, map), facts), map) ??
+    (splitsFirst ? undefined : batchOf(waveOf(byUrgency(possible, map), facts), map)) ??
     nodeThatMayGo(facts) ??
+    (splitsFirst ? split : undefined) ??
     batchOf(preferences(map, target), map) ??
     batchOf(transfers(facts), map) ??
     underWay[0]?.plan ??
