@@ -22,10 +22,12 @@ export function toJson(result: unknown): string {
   });
 }
 
-export const CASES: readonly (Behaviour & { readonly prefix: string })[] = [...BEHAVIOURS].flatMap(
-  ([what, cases]) =>
+/** Watches come first: one of their cases needs shards on which no earlier case's keys expire. */
+export const CASES: readonly (Behaviour & { readonly prefix: string })[] = [...BEHAVIOURS]
+  .reverse()
+  .flatMap(([what, cases]) =>
     cases.map((one, at) => ({ ...one, prefix: `${what.replaceAll(" ", "-")}-${at}-` })),
-);
+  );
 
 export const SCENARIOS = {
   behaviour(client: TitanClient, at: string): Promise<unknown> {

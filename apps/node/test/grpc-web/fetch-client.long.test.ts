@@ -38,7 +38,8 @@ describe("the behaviour of a single node", () => {
     return () => client.close().then(() => single.shutdown());
   });
 
-  for (const [what, cases] of BEHAVIOURS) {
+  // Watches come first: one of their cases needs shards on which no earlier case's keys expire.
+  for (const [what, cases] of [...BEHAVIOURS].reverse()) {
     test.each(cases.map((one, at) => ({ ...one, at })))(`${what}: $title`, async (one) => {
       const prefix = `${what.replaceAll(" ", "-")}-${one.at}-`;
       const passTime = async (): Promise<void> => undefined;
