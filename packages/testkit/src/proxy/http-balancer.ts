@@ -89,6 +89,8 @@ export class HttpBalancer {
     response.on("close", () => {
       this.open.delete(response);
       forwarded.destroy();
+      // After an early answer, the rest of the body must not block the client's next request.
+      request.unpipe(forwarded).resume();
     });
     forwarded.on("error", () => errorPage(response, 502));
     forwarded.on("response", (answer) => {
