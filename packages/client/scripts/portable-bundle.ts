@@ -36,8 +36,9 @@ const replace: Plugin = {
 
 export const portableBundle: Plugin = {
   name: "portable-bundle",
-  setup({ esbuild, onLoad }) {
-    onLoad({ filter: /src[\\/]fetch[\\/]index\.ts$/ }, async ({ path }) => {
+  setup(build) {
+    const { esbuild } = build;
+    build.onLoad({ filter: /src[\\/]fetch[\\/]index\.ts$/ }, async ({ path }) => {
       const common = { bundle: true, format: "esm", target: "es2022", write: false } as const;
       const used = await esbuild.build({
         ...common,

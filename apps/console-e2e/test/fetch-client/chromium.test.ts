@@ -1,3 +1,4 @@
+import type { RetryOptions } from "@titan/client/fetch";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import { test as base } from "../support/fixtures.js";
@@ -47,14 +48,15 @@ const test = base.extend<{ rig: Rig; page: Page }>({
 });
 
 /** Makes the page's client. */
-async function connect(page: Page, url = "/titan", maxAttempts?: number): Promise<Run> {
-  await page.evaluate((all) => titan.connect(...all), [url, { retry: { maxAttempts } }] as const);
+async function connect(page: Page, url = "/titan", retry: RetryOptions = {}): Promise<Run> {
+  await page.evaluate((all) => titan.connect(...all), [url, { retry }] as const);
   return async (...given) =>
     JSON.parse(await page.evaluate((all) => titan.run(...all), given)) as unknown;
 }
 
 test("the client behaves as the gRPC client does, through a relative URL", async ({ page }) =>
-  checkBehaviours(await connect(page)));
+  // A slow write would be sent to a second node too, after which no refusal can be certain.
+  checkBehaviours(await connect(page, "/titan", { budget: 0 })));
 
 test("tokens, JSON and mirrors work without Node.js", async ({ page, rig }) =>
   checkPortableParts(await connect(page), rig));
@@ -79,7 +81,7 @@ test("a write happens once although the browser resends it on a new connection",
 
 test("a page of an origin that is not allowed writes nothing", async ({ page }) => {
   await using other = await startRig();
-  const run = await connect(page, `http://${other.api}`, 1);
+  const run = await connect(page, `http://${other.api}`, { maxAttempts: 1 });
   expect(await run("increment", "foreign")).toEqual({
     code: "CLIENT_UNAVAILABLE",
     outcome: "not-applied",

@@ -48,6 +48,7 @@ const MEDIA_TYPE = /^application\/grpc-web(?:\+proto)?\s*(?:;|$)/i;
 const MAX_TIMEOUT_MS = 99_999_999;
 /** With the stream of the watches, these leave calls three of a browser's six connections. */
 const STREAMED_SCANS = 2;
+const LARGE_BYTES = 64 * 1024;
 /** No map is this new, so a probe's answer has none. */
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
 
@@ -61,7 +62,7 @@ export class FetchConnection implements Connection {
   #streamedScans = 0;
   /** Whether the last request that ended got no answer from a node. */
   #isInDoubt = false;
-  /** How many calls have an answer that has begun to arrive. */
+  /** How many calls are sending a large request, or have an answer that has begun to arrive. */
   #answering = 0;
 
   constructor(options: ResolvedFetchOptions, clock: Clock) {
@@ -199,10 +200,16 @@ export class FetchConnection implements Connection {
     const { authorization } = this.#token;
     const headers = this.#headers(request, endMs);
     let answering = 0;
+    const count = (): void => {
+      if (endMs === undefined || answering > 0) return;
+      answering = 1;
+      this.#answering += 1;
+    };
     try {
+      // A second copy of a large request would only slow a slow link down further.
+      if (message.length > LARGE_BYTES) count();
       const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
-      answering = endMs === undefined ? 0 : 1;
-      this.#answering += answering;
+      count();
       for await (const bytes of messagesOf(body, this.#options.maxMessageBytes, signal)) {
         this.#isInDoubt = false;
         yield decode(responseType, bytes) as ResponseOf<M>;

@@ -172,7 +172,7 @@ export class SharedWatches {
         error instanceof RpcFailure &&
         (error.status === STATUS.UNIMPLEMENTED || ANSWER_TOO_LARGE.test(error.message));
       if (needsOwn) this.isUsable = false;
-      const fail = (): Promise<void> => Promise.reject(error as Error);
+      const fail = (): Promise<void> => Promise.reject(error);
       for (const watch of stream.watches.values()) this.#end(watch, needsOwn ? undefined : fail);
     }
   }

@@ -11,11 +11,17 @@ interface StorageClass {
   bind<Callback>(callback: Callback): Callback;
 }
 
+interface BuiltIns {
+  readonly async_hooks: { readonly AsyncLocalStorage: StorageClass };
+  readonly events: { setMaxListeners(count: number, target: EventTarget): void };
+  readonly process: Pick<NodeJS.Process, "emitWarning">;
+}
+
 /** A module of Node.js, if the runtime has it. Bundlers do not see this as an import. */
-export function builtIn<Module>(name: string): Module | undefined {
+export function builtIn<Name extends keyof BuiltIns>(name: Name): BuiltIns[Name] | undefined {
   const host = Reflect.get(globalThis, "process") as Partial<NodeJS.Process> | undefined;
   try {
-    return host?.getBuiltinModule?.(name) as Module | undefined;
+    return host?.getBuiltinModule?.(name) as BuiltIns[Name] | undefined;
   } catch {
     // Some edge runtimes have the function only to refuse it.
     return undefined;
@@ -24,7 +30,7 @@ export function builtIn<Module>(name: string): Module | undefined {
 
 const Native =
   (Reflect.get(globalThis, "AsyncLocalStorage") as StorageClass | undefined) ??
-  builtIn<{ AsyncLocalStorage: StorageClass }>("async_hooks")?.AsyncLocalStorage;
+  builtIn("async_hooks")?.AsyncLocalStorage;
 
 export class AsyncLocalStorage<Store> implements Storage<Store> {
   readonly #native = Native && new Native<Store>();

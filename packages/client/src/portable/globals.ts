@@ -5,7 +5,7 @@ import { Bytes } from "./bytes.js";
 const host = {
   nextTick: (run: () => void) => queueMicrotask(run),
   emitWarning(warning: string | Error, type = "Warning"): void {
-    const native = builtIn<NodeJS.Process>("process");
+    const native = builtIn("process");
     if (native !== undefined) return native.emitWarning(warning, type);
     // oxlint-disable-next-line no-console -- the web's only channel for warnings
     console.warn(typeof warning === "string" ? `${type}: ${warning}` : warning);
