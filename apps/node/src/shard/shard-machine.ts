@@ -155,9 +155,9 @@ export class ShardMachine implements OnDiskStateMachine {
   /** Frees the disk space of the keys that were trimmed. */
   async reclaim(): Promise<void> {
     const { db, store } = this.#lifecycle.require();
+    await store.write();
     // Loading the history holds a view of the store, which keeps its files.
     await this.loadWatchHistory();
-    await store.write();
     await db.reclaim();
   }
 

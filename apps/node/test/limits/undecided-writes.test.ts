@@ -11,7 +11,7 @@ async function setUp() {
   const all: Quotas[] = [];
   const current = {
     nodes: [],
-    shards: [{ shard: 0, replicas: [1, 2, 3] }],
+    shards: [{ shard: 0, start: "0000000000000000", replicas: [1, 2, 3] }],
     keyspaces: [{ name: "default", number: 1, quota: { maxKeys: 1, maxBytes: 0, maxRate: 0 } }],
   };
   const quotas = (self: number): Quotas => {
