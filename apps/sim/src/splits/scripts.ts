@@ -98,7 +98,10 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
     throw Object.assign(error as Error, { outcome: "unknown" });
   };
   const [first = "", , , last = ""] = tagsOfRanges(cluster, 4);
-  await stage.at(coordinator, async (client) => {
+  // A decision is repeated only if it has a write ID.
+  const options = { endpoints: [coordinator.address], discovery: false, exactlyOnce: true };
+  const client = new SimClient(cluster, "c1", options);
+  await runClient(client, async () => {
     const result = await client.call("create", (sdk) => createAll(sdk, [first, last]));
     const isDenied =
       result.outcome === "ok" ? !result.answer.succeeded : result.outcome !== "unknown";
