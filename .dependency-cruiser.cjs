@@ -6,6 +6,7 @@ const SERVICES = [
   "tls",
   "encryption",
   "cluster",
+  "split",
   "join",
   "balancer",
   "integrity",
