@@ -111,6 +111,22 @@ test("a body that trickles is refused, its memory is freed, and its connection c
   );
 });
 
+test("a body that has arrived in pieces before its turn is read whole", async () => {
+  const { open, exchanges } = await openPort(async (exchange) => {
+    const { request } = exchange;
+    await until(() => request.complete);
+    // As in Node 26, a read without a size returns one chunk.
+    const read = request.read.bind(request);
+    request.read = (size = 3) => read(size);
+    await echoLength(exchange);
+  });
+  const client = open(`${put(6)}one`);
+  await until(() => exchanges[0]?.request.readableLength === 3);
+  client.socket.write("two");
+  await until(() => /length \d$/.test(client.received));
+  expect(client.received).toMatch(/length 6$/);
+});
+
 test("a slow but steady body may take long", async () => {
   const { open, clock, exchanges } = await openPort();
   const header = put(100 * KiB);

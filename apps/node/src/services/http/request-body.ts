@@ -69,7 +69,8 @@ export class RequestBody implements Stallable {
     this.#mostBytes = announced === undefined ? limit.bytes : Number(announced);
     if (this.#mostBytes > limit.bytes) return Promise.reject(limit.exceeded(this.#mostBytes));
     if (request.complete && announced !== undefined && this.#mostBytes <= SMALL_BYTES) {
-      return Promise.resolve((request.read() as Buffer | null) ?? EMPTY);
+      // Without a size, Node 26 returns only the first chunk.
+      return Promise.resolve((request.read(this.#mostBytes) as Buffer | null) ?? EMPTY);
     }
     return new Promise((resolve, reject) => {
       this.#reject = reject;
