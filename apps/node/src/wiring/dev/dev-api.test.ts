@@ -1,5 +1,5 @@
 import { withTemporaryDirectory } from "@titan/testkit";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { webNotice } from "./dev-banner.js";
 import { parseDevOptions, planDevCluster } from "./dev-plan.js";
 
@@ -18,3 +18,14 @@ test("each node gets its own port for the HTTP API, and the banner shows them", 
     );
     expect(webNotice(await plan(), false)).toBe("");
   }));
+
+test("two clusters that start together choose different ports", async () => {
+  const choose = async (): Promise<string> => {
+    // A fresh copy of the module stands for another process.
+    vi.resetModules();
+    return (await import("./dev-ports.js")).freeAddressFor("apiAddr", []);
+  };
+  const [first, second] = [await choose(), await choose()];
+  // With port 0, the system chooses.
+  expect(first === second && !first.endsWith(":0")).toBe(false);
+});
