@@ -102,7 +102,7 @@ export class ShardRequests {
     const toAnswer = (bytes: Uint8Array): Answer => {
       const answer = decodeResult(bytes);
       if (answer.type !== type && !(type === "decide" && UNSPLIT_TYPES.has(answer.type)))
-        throw new Error(`assertion: expected a ${type} result`);
+        throw writeId ? reusedWriteId() : new Error(`assertion: expected a ${type} result`);
       return { shard, ...(answer as WriteAnswer<Command["type"]>) };
     };
     const { view, access, routes, clock } = this.#deps;
@@ -201,4 +201,14 @@ export class ShardRequests {
       mayBeApplied ? refuseWithUnknownOutcome(result) : result,
     );
   }
+}
+
+/** The outcome is unknown, since a retry that was planned in another way looks the same. */
+function reusedWriteId(): KvError {
+  return new KvError({
+    code: "FIELD_INVALID",
+    message: "write_id: was used for another request; each new write needs a new sequence number",
+    metadata: { field: "write_id" },
+    outcome: "unknown",
+  });
 }

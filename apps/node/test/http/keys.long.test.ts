@@ -201,6 +201,22 @@ describe("preconditions", () => {
     expect((await api.send(`DELETE /v1/sessions/${session}`)).status).toBe(204);
     expect((await create(258)).brief).toBe("409 SESSION_EXPIRED");
   });
+
+  test("refuse an Idempotency-Key that was used for another kind of request", async () => {
+    const headers = {
+      "idempotency-key": `${(await api.send("POST /v1/sessions")).json.session}:1`,
+    };
+    await api.send("PUT /v1/kv/reused", "v", headers);
+    const operations = [{ type: "delete", key: "reused" }];
+    for (const answer of [
+      await api.send("DELETE /v1/kv/reused", undefined, headers),
+      await api.send("PUT /v1/kv/reused", "w", { ...headers, "if-match": "*" }),
+      await api.send("POST /v1/batch", { operations }, headers),
+    ]) {
+      expect(answer.json.error).toMatchObject({ reason: "FIELD_INVALID", outcome: "unknown" });
+    }
+    expect(await client.get("reused")).toBe("v");
+  });
 });
 
 describe("a listing", () => {
