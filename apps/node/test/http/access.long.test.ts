@@ -142,6 +142,12 @@ test.each<[Headers, number]>([
   [{ origin: "http://app.example" }, 403],
   [{ origin: "http://localhost:3000" }, 403],
   [{ origin: "null" }, 403],
+  [{ "sec-fetch-site": "cross-site", "sec-fetch-dest": "image" }, 403],
+  [{ "sec-fetch-site": "cross-site", "sec-fetch-dest": "document" }, 403],
+  [{ "sec-fetch-site": "same-site", "sec-fetch-dest": "iframe", "sec-fetch-user": "?1" }, 403],
+  [{ "sec-fetch-site": "cross-site", "sec-fetch-dest": "document", "sec-fetch-user": "?1" }, 200],
+  [{ "sec-fetch-site": "cross-site", origin: "https://app.example" }, 200],
+  [{ "sec-fetch-site": "same-origin" }, 200],
 ])("%j is answered with %i", async (headers, status) => {
   const answer = await as("both").send("GET /v1/kv?prefix=in/", undefined, headers);
   const allowedOrigin = status === 200 ? headers["origin"] : undefined;
@@ -181,7 +187,8 @@ test("watches count toward their user's limit, and end with their token", async 
     // An EventSource would give up after an error status.
     const reconnected = await api.send("GET /v1/watch?prefix=in/", undefined, headers);
     expect(reconnected.status).toBe(200);
-    expect(reconnected.text).toMatch(/^retry: 1000\nevent: failure\n.*RATE_LIMITED/);
+    expect(reconnected.text).toMatch(/^retry: 1000\nevent: failure\n.*\n.*RATE_LIMITED/);
+    expect(reconnected.text).toContain(`\nid: ${headers["last-event-id"]}\n`);
   }
   await until(async () => (await api.send("HEAD /v1/watch?prefix=in/")).status === 200);
   await root.access.revokeToken(id);

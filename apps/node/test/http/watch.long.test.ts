@@ -114,7 +114,11 @@ test("a watch ends with a failure when its node stops", async () => {
   await api.send("GET /readyz");
   await alone.stop(alone.nodes[0] ?? "");
   expect(await watch.take(1)).toMatchObject([
-    { event: "failure", data: { error: { reason: "NOT_SERVING" } } },
+    {
+      event: "failure",
+      id: expect.stringMatching(/^[\da-f]{8}-/),
+      data: { error: { reason: "NOT_SERVING" } },
+    },
   ]);
   expect(await watch.next()).toBeUndefined();
 });

@@ -10,6 +10,8 @@ import type { Exchange, HeaderList } from "./exchange.js";
 const METHODS = "GET, HEAD, PUT, DELETE, POST";
 /** The longest that Chromium accepts. */
 const PREFLIGHT_SECONDS = "7200";
+const EMBEDDED =
+  "a page of another origin may not embed or open this: use fetch, with its origin in --api-origins";
 
 export class ApiOrigins {
   readonly #sameOrigin: SameOrigin;
@@ -33,7 +35,7 @@ export class ApiOrigins {
       }
       connection.allowedHost = host;
     }
-    if (origin === undefined) return undefined;
+    if (origin === undefined) return isFromOtherPage(exchange) ? EMBEDDED : undefined;
     if (!this.#sameOrigin.allowsOrigin(origin, host)) {
       return `the origin ${quote(origin)} is not allowed: if its pages may use the API, add it to --api-origins`;
     }
@@ -65,6 +67,16 @@ export function preflightHeaders({ request, corsHeaders }: Exchange): HeaderList
     ...["access-control-allow-headers", "*, authorization"],
     ...["access-control-max-age", PREFLIGHT_SECONDS],
   ];
+}
+
+/**
+ * Frames, images and scripts are requested without an Origin, and a page can tell from them whether
+ * a key exists. A link that the user follows is allowed.
+ */
+function isFromOtherPage({ request: { headers } }: Exchange): boolean {
+  const site = headers["sec-fetch-site"];
+  if (site !== "cross-site" && site !== "same-site") return false;
+  return headers["sec-fetch-user"] === undefined || headers["sec-fetch-dest"] !== "document";
 }
 
 function quote(text: string): string {

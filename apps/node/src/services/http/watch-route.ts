@@ -82,7 +82,9 @@ export const WATCH_KEYS = route({
       // An EventSource never reconnects after an error status, as while its node restarts.
       if (lastId !== "" && TRANSIENT.has(failure.status)) begin(exchange);
       if (!response.headersSent) throw error;
-      response.end(`event: failure\ndata: ${JSON.stringify(errorBodyOf(failure))}\n\n`);
+      // Without an ID, a client that keeps that of each event would reconnect from now on.
+      const data = JSON.stringify(errorBodyOf(failure));
+      response.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
     }
   },
 });
