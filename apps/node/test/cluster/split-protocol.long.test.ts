@@ -11,6 +11,7 @@ import { partsOf } from "../../src/wiring/running-node.js";
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key-${1000 + at}`);
 const PATIENCE_MS = 120_000;
+const PATIENT = { timeoutMs: PATIENCE_MS };
 const MAX_ROUNDS = 20_000;
 
 afterEach(() => void vi.restoreAllMocks());
@@ -20,7 +21,10 @@ async function start(options: TestClusterOptions = {}) {
   const cluster = await TestCluster.start({ shards: 1, waitTimeoutMs: PATIENCE_MS, ...options });
   const disks = [...new Set(ports.mock.contexts as MemoryDisk[])];
   const client = cluster.client();
-  await client.batch(KEYS.map((key) => ({ type: "put", key, value: key })));
+  await client.batch(
+    KEYS.map((key) => ({ type: "put", key, value: key })),
+    PATIENT,
+  );
   const parts = (id = cluster.running[0] ?? "") => partsOf(cluster.node(id)).cluster;
   const replicas = () => cluster.running.flatMap((id) => parts(id).replicas.replicas());
   return {
@@ -33,7 +37,10 @@ async function start(options: TestClusterOptions = {}) {
     begin: (shard = 0) =>
       parts().meta.change({ type: "begin-split", shard }, { timeoutMs: PATIENCE_MS }),
     ended: () =>
-      cluster.until("the split has ended", () => {
+      cluster.until("the split has ended", async () => {
+        const refreshes = cluster.running.map((id) => parts(id).meta.refresh({ timeoutMs: 5_000 }));
+        const outcomes = await Promise.allSettled(refreshes);
+        if (outcomes.some(({ status }) => status === "rejected")) return false;
         const maps = cluster.running.map((id) => parts(id).map.current);
         const isUnderWay = maps.some(({ shards }) => shards.some(({ split }) => split));
         const isOpen = cluster.running.every((id) => parts(id).replicas.isSettled);
@@ -45,9 +52,26 @@ async function start(options: TestClusterOptions = {}) {
 
 type Bench = Awaited<ReturnType<typeof start>>;
 
+/** On a slow machine a split may be cancelled, so it is begun again until the child exists. */
+async function split({ cluster, parts, begin }: Bench, shard: number): Promise<void> {
+  const count = parts().map.current.shards.length;
+  await cluster.until("the child exists", async () => {
+    const hasMap = await parts()
+      .meta.refresh(PATIENT)
+      .then(
+        () => true,
+        () => false,
+      );
+    const { shards } = parts().map.current;
+    const isDue = hasMap && shards.length === count && shards[shard]?.split === undefined;
+    if (isDue) await begin(shard).catch(() => undefined);
+    return shards.length > count;
+  });
+}
+
 async function expectAllKeys(client: TitanClient): Promise<void> {
   const found: string[] = [];
-  for await (const { key, value } of client.entries({ prefix: "key-" })) {
+  for await (const { key, value } of client.entries({ prefix: "key-", ...PATIENT })) {
     assert.equal(value, key);
     found.push(key);
   }
@@ -63,8 +87,12 @@ async function expectWholeReplicas({ cluster, parts, client }: Bench): Promise<v
   for (const id of cluster.running) {
     for (const replica of parts(id).replicas.replicas()) {
       const scan = () => replica.scan(all, size, { type: "linearizable" }, { timeoutMs: 5_000 });
-      await cluster.until("the replica answers", () => scan().catch(() => false));
-      const keys = (await scan()).entries.map(({ key }) => Buffer.from(key).toString());
+      let keys: string[] | undefined;
+      await cluster.until("the replica answers", async () => {
+        const page = await scan().catch(() => undefined);
+        keys = page?.entries.map(({ key }) => Buffer.from(key).toString());
+        return keys;
+      });
       expect(keys).toEqual(KEYS.filter((key) => cluster.shardOf(key) === replica.shard));
     }
   }
@@ -84,13 +112,13 @@ test.each(["memory", "disk"] as const)(
           assert.equal((await client.increment(key, 1, { timeoutMs: PATIENCE_MS })).value, round);
         }
       };
-      const split = async (): Promise<void> => {
+      const splitTwice = async (): Promise<void> => {
         for (const shard of [0, 1]) {
-          await bench.begin(shard);
+          await split(bench, shard);
           await bench.ended();
         }
       };
-      const splits = split().finally(() => (load.isStopping = true));
+      const splits = splitTwice().finally(() => (load.isStopping = true));
       await Promise.all([splits, ...["a", "b", "c", "d"].map(count)]);
       expect(bench.parts().map.current.shards).toHaveLength(3);
       await expectWholeReplicas(bench);
@@ -133,8 +161,7 @@ test(
     }
 
     freeOne?.();
-    await bench.begin();
-    await cluster.until("the child exists", () => bench.parts().map.current.shards.length === 2);
+    await split(bench, 0);
     freeOther?.();
     await bench.ended();
     await expectWholeReplicas(bench);
@@ -170,7 +197,7 @@ test(
     await using bench = await start();
     await bench.cluster.crash("n3");
     for (const shard of [0, 1]) {
-      await bench.begin(shard);
+      await split(bench, shard);
       await bench.ended();
     }
     await bench.cluster.start("n3");
