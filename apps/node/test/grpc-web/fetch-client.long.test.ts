@@ -157,6 +157,36 @@ describe.each([false, true])("with multiplexing %s", (multiplexing) => {
   });
 });
 
+test("writes and shared watches continue across a shard split", async () => {
+  await using client = connect({ multiplexing: true, exactlyOnce: true });
+  await using watch = client.watch({ prefix: "split-" });
+  await watch.next();
+  const keys: string[] = [];
+  const write = async (): Promise<void> => {
+    const key = `split-${keys.length}`;
+    keys.push(key);
+    await client.put(key, "v");
+    // Each new watch replaces the shared request.
+    await using other = client.watch({ key });
+    await other.next();
+  };
+  const grow = () =>
+    client.alter.growShards(5).then(
+      () => true,
+      () => false,
+    );
+  await cluster.until("the growth is accepted", grow);
+  await cluster.until("there are five shards", async () => {
+    await write();
+    return (await client.status()).cluster?.shards.length === 5;
+  });
+  for (const _ of range(20)) await write();
+  const seen: string[] = [];
+  for await (const event of watch)
+    if (event.type === "put" && seen.push(event.key) === keys.length) break;
+  expect(seen.toSorted()).toEqual(keys.toSorted());
+});
+
 test("reads, writes and a watch go on when a node stops before the balancer knows", async () => {
   await using client = connect({ exactlyOnce: true });
   await using watch = client.watch({ key: "failover" });
