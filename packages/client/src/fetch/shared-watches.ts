@@ -172,7 +172,9 @@ export class SharedWatches {
         error instanceof RpcFailure &&
         (error.status === STATUS.UNIMPLEMENTED || ANSWER_TOO_LARGE.test(error.message));
       if (needsOwn) this.isUsable = false;
-      const fail = (): Promise<void> => Promise.reject(error);
+      const fail = async (): Promise<void> => {
+        throw error;
+      };
       for (const watch of stream.watches.values()) this.#end(watch, needsOwn ? undefined : fail);
     }
   }
