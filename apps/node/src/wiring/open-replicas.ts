@@ -104,7 +104,7 @@ export function layReplicas(
 }
 
 function replicaInit(
-  { settings, data, log, logger }: ReplicaSetup,
+  { settings, data, log, logger, failure }: ReplicaSetup,
   { self, map, clusterClock }: Shared,
   shard: number,
 ) {
@@ -132,8 +132,11 @@ function replicaInit(
       logger.error({ error, shard }, "a replica is blocked by a full disk"),
     onCloseFailed: (error: unknown) =>
       logger.warn({ error, shard }, "a replica did not close cleanly"),
-    onReclaimFailed: (error: unknown) =>
-      logger.warn({ error, shard }, "could not free the disk space of keys that a split moved"),
+    onReclaimFailed: (error: unknown) => {
+      // A failed sync has stopped the store, which an idle shard would not notice.
+      failure.failBy(error);
+      logger.warn({ error, shard }, "could not free the disk space of keys that a split moved");
+    },
   };
 }
 
