@@ -17,7 +17,6 @@
  */
 
 import { toMapKey } from "../model/kv/keyspace.js";
-import { KvError } from "../model/kv/kv-error.js";
 import { takenBytes } from "../model/kv/limits.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
@@ -105,19 +104,21 @@ async function takeShares(
   { plan, isRepeated, layout }: Plan,
   deps: ReplanDeps,
 ) {
-  const { answers, failures } = await settle(
-    plan
-      .filter(({ limit }) => limit > 0)
-      .map(({ shard, limit, maxBytes }) =>
-        takeShare(
-          coordinator,
-          { ...take, phase: "share", limit, maxBytes },
-          { shard, layout },
-          deps,
-        ),
+  // By key, since both halves of a split repeat what was taken before it.
+  const shares = plan
+    .filter(({ limit }) => limit > 0)
+    .map((share) => ({ ...share, taken: new Map<string, MergedEntry>() }));
+  const { failures } = await settle(
+    shares.map(({ shard, limit, maxBytes, taken }) =>
+      takeShare(
+        coordinator,
+        { ...take, phase: "share", limit, maxBytes },
+        { shard, layout, taken },
+        deps,
       ),
+    ),
   );
-  const entries = answers.flat();
+  const entries = shares.flatMap(({ taken }) => [...taken.values()]);
   const [failure] = failures;
   if (entries.length === 0 && failure !== undefined)
     throw isRepeated ? withUnknownOutcome(failure) : failure;
@@ -128,15 +129,21 @@ async function takeShares(
   return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
 }
 
-/** If the planned shard has split, its share is divided among the new owners of its tokens. */
-async function takeShare(
+/**
+ * If the planned shard has split, its share is divided among the new owners of its tokens.
+ * `taken` keeps the entries of one owner even if the next fails.
+ */
+function takeShare(
   coordinator: Coordinator,
   share: ShardTake,
-  planned: { readonly shard: number; readonly layout: ShardLayout },
+  planned: {
+    readonly shard: number;
+    readonly layout: ShardLayout;
+    readonly taken: Map<string, MergedEntry>;
+  },
   deps: ReplanDeps,
-): Promise<MergedEntry[]> {
-  // Both halves of a split repeat what was taken before it.
-  const taken = new Map<string, MergedEntry>();
+): Promise<void> {
+  const { taken } = planned;
   const run = async (layout: ShardLayout): Promise<void> => {
     const owners = ownersOf(planned.shard, planned.layout, layout);
     const parts =
@@ -151,10 +158,7 @@ async function takeShare(
         taken.set(toMapKey(entry.key), entry);
     }
   };
-  await replanning(deps, coordinator.deadline.limits(), run).catch((error: unknown) => {
-    throw taken.size > 0 && error instanceof KvError ? withUnknownOutcome(error) : error;
-  });
-  return [...taken.values()];
+  return replanning(deps, coordinator.deadline.limits(), run);
 }
 
 function restOf(share: ShardTake, taken: ReadonlyMap<string, MergedEntry>): ShardTake {

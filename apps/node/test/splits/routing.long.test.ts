@@ -333,6 +333,21 @@ describe.each([0, 600_000])("a take that holds for %i ms", (holdMs) => {
     expect(await take(rig.router, 99, rig.call())).toEqual(names.slice(12));
   });
 
+  it("returns what one half of a planned shard gave when the other refuses", async () => {
+    const rig = await RoutingRig.start({ shards: 2 });
+    const keys = await fill(rig, 6);
+    let split: Promise<void> | undefined;
+    const router = rig.remote(async (step, send) => {
+      if (step === "take:share 1") await (split ??= rig.split(1));
+      if (step === "take:share 2") throw new KvError({ code: "OVERLOADED", message: "" });
+      return send();
+    });
+    const isLeft = (key: Uint8Array) => rig.router.shardOf(key) === 2;
+    const taken = await take(router, 6, rig.call());
+    expect(taken).toEqual(keys.filter((key) => !isLeft(key)).map(text));
+    expect(await take(rig.router, 6, rig.call())).toEqual(keys.filter(isLeft).map(text));
+  });
+
   it.each([true, false])(
     "keeps the order if a planned shard splits (write id: %s)",
     async (hasId) => {
