@@ -106,7 +106,14 @@ describe("after splits", () => {
     splitWorld(world, 0);
     const layout = layoutOf(world.node(1).map.current);
     const upper = NAMES.filter((name) => layout.shardOf(name) === 1).length;
-    expect(count()).toEqual([24 - upper, upper]);
+    expect([0, 1].map((shard) => usage.of(2, shard))).toMatchObject([
+      { keys: 24 - upper, cursor: undefined },
+      { keys: upper, cursor: undefined },
+    ]);
+    // The last of these divides a cell, so the keys are counted again.
+    splitWorld(world, ...Array.from({ length: 10 }, () => 0));
+    expect(usage.of(2, 1)?.cursor).toBeDefined();
+    expect(count()[1]).toBe(upper);
   });
 });
 

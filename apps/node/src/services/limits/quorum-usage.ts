@@ -3,14 +3,15 @@
  * walks over the existing keys, and every change to a key that it has passed adjusts the count.
  */
 
+import type { TokenRanges } from "@titan/ring";
 import type { Quorum } from "../../routing/quorum/quorum.js";
 import { type QuorumRecord, valueBytesOf } from "../../routing/quorum/record-codec.js";
 import { keyspaceOfRecord, recordKey, userKeyOf } from "../../routing/quorum/store-keys.js";
-import type { Usage } from "../../shard/state/shard-usage.js";
+import { CellUsage, cellsOf, type Usage } from "../../shard/state/cell-usage.js";
 import { NO_USAGE } from "./quota-gate.js";
 
 interface Count {
-  readonly shards: Map<number, Usage>;
+  shards: Map<number, CellUsage>;
   /** The growth of admitted writes that are not synced yet. */
   readonly reserved: Usage;
   /** Keys up to this one are counted; undefined once all are. */
@@ -24,6 +25,7 @@ export class QuorumUsage {
   readonly #quorum: Pick<Quorum, "store" | "placement">;
   readonly #all = new Map<number, Count>();
   #shardCount = 0;
+  #cells: TokenRanges | undefined;
 
   constructor(quorum: Pick<Quorum, "store" | "placement">) {
     this.#quorum = quorum;
@@ -38,14 +40,24 @@ export class QuorumUsage {
     quorum.store.onDamage((storeKey) => this.#counts.delete(keyspaceOfRecord(storeKey)));
   }
 
-  /** By keyspace. They start again after a split, which moves keys to another shard. */
+  /** By keyspace. After a split, each child takes its part from the shard that had its keys. */
   get #counts(): Map<number, Count> {
-    const { count: shardCount } = this.#quorum.placement.table;
-    if (shardCount === this.#shardCount) return this.#all;
-    this.#shardCount = shardCount;
+    const { layout } = this.#quorum.placement.table;
+    const known = this.#shardCount;
+    if (layout.count === known) return this.#all;
+    this.#shardCount = layout.count;
     for (const count of this.#all.values()) {
-      count.shards.clear();
-      count.cursor = NOTHING;
+      const divided = new Map<number, CellUsage>();
+      let isExact = true;
+      for (const shard of layout.order) {
+        const owner = [shard, ...layout.ancestorsOf(shard)].find((one) => one < known);
+        const whole = count.shards.get(owner ?? shard);
+        const part = whole?.within(layout.rangeOf(shard));
+        if (part !== undefined) divided.set(shard, part);
+        else if (whole !== undefined) isExact = false;
+      }
+      count.shards = isExact ? divided : new Map();
+      if (!isExact) count.cursor = NOTHING;
     }
     return this.#all;
   }
@@ -112,12 +124,12 @@ export class QuorumUsage {
   }
 
   #adjust({ shards }: Count, key: Uint8Array, before: number, after: number): void {
-    const shard = this.#quorum.placement.table.shardOf(key);
-    const { keys, bytes } = shards.get(shard) ?? NO_USAGE;
-    shards.set(shard, {
-      keys: keys + Math.sign(after) - Math.sign(before),
-      bytes: bytes + after - before,
-    });
+    const { layout } = this.#quorum.placement.table;
+    const shard = layout.shardOf(key);
+    this.#cells ??= cellsOf(layout);
+    const used = shards.get(shard) ?? new CellUsage(this.#cells);
+    used.adjust(key, before, after);
+    shards.set(shard, used);
   }
 }
 

@@ -4,6 +4,7 @@
  * While there are quotas, nodes ask each other every second for what they cannot see themselves.
  */
 
+import type { TokenRanges } from "@titan/ring";
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
@@ -16,6 +17,7 @@ import type { ReserveQuota } from "../../routing/quorum/write-quota.js";
 import { type CommandBody, decodeCommand, keyWriteIn } from "../../shard/commands/command-codec.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
+import { cellsOf } from "../../shard/state/cell-usage.js";
 import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { QuorumUsage } from "./quorum-usage.js";
@@ -79,6 +81,7 @@ export class Quotas {
   #cancel: (() => void) | undefined;
   #cancelCount: (() => void) | undefined;
   #isRunning = false;
+  #cells: TokenRanges | undefined;
 
   constructor(deps: QuotasDeps) {
     this.#deps = deps;
@@ -198,24 +201,29 @@ export class Quotas {
   /** This node's count for a shard. Quorum replicas have no log, so their index is always 0. */
   #ownCount({ number, isQuorum }: Limited, { shard, replicas: nodes }: MapShard) {
     const { self, map, replicas, quorumUsage } = this.#deps;
-    const generation = layoutOf(map.current).generationOf(shard);
+    const layout = layoutOf(map.current);
+    const generation = layout.generationOf(shard);
     if (isQuorum) {
       const own = nodes.includes(self) ? quorumUsage.of(number, shard) : undefined;
-      return { own, index: 0, generation };
+      return { own, index: 0, generation, isAhead: false };
     }
     const replica = replicas.replica(shard);
-    const isSameRange = (replica?.layout?.generation ?? 0) === generation;
-    const own = isSameRange ? replica?.usage?.of(number) : undefined;
-    return { own, index: replica?.appliedIndex ?? 0, generation };
+    const ahead = (replica?.layout?.generation ?? 0) - generation;
+    const range = ahead < 0 ? layout.rangeOf(shard) : undefined;
+    const own = ahead > 0 ? undefined : replica?.usage?.of(number, range);
+    return { own, index: replica?.appliedIndex ?? 0, generation, isAhead: ahead > 0 };
   }
 
   #usageOf(limited: Limited): Usage & { isCounted: boolean } {
     const total = { keys: 0, bytes: 0, isCounted: true };
     const { shards } = this.#deps.map.current;
+    const before = limited.lastCounted;
+    let hasSplit = before?.shards !== shards.length;
     for (const place of shards) {
-      const { own, index, generation } = this.#ownCount(limited, place);
+      const { own, index, generation, isAhead } = this.#ownCount(limited, place);
       const sample = limited.samples.get(place.shard);
       const told = (sample?.generation ?? 0) === generation ? sample : undefined;
+      hasSplit ||= isAhead || (sample?.generation ?? 0) > generation;
       const isComplete = own !== undefined && own.cursor === undefined;
       const isCurrent = isComplete && index >= (told?.index ?? 0);
       const best = isCurrent ? own : (told ?? own);
@@ -224,10 +232,9 @@ export class Quotas {
       total.isCounted &&= isComplete || told !== undefined;
     }
     const { keys, bytes, isCounted } = total;
-    const before = limited.lastCounted;
     if (isCounted) limited.lastCounted = { keys, bytes, shards: shards.length };
-    if (isCounted || before === undefined || before.shards === shards.length) return total;
-    // The halves of a split are still being counted.
+    if (isCounted || before === undefined || !hasSplit) return total;
+    // A half has yet to report, or this node has yet to receive the map with both.
     return { keys: Math.max(keys, before.keys), bytes: Math.max(bytes, before.bytes), isCounted };
   }
 
@@ -278,7 +285,14 @@ export class Quotas {
 
   #track(): void {
     const keyspaces = new Set(this.#byNumber.keys());
-    for (const { usage } of this.#deps.replicas.replicas()) usage?.track(keyspaces);
+    const { map, replicas } = this.#deps;
+    if (keyspaces.size > 0) this.#cells ??= cellsOf(layoutOf(map.current));
+    for (const { shard, usage } of replicas.replicas()) {
+      const origin = map.current.shards[shard]?.origin;
+      const parent = origin && replicas.replica(origin.parent)?.usage;
+      if (parent !== undefined) usage?.inherit(shard, parent);
+      usage?.track(keyspaces, this.#cells);
+    }
     const quorum = [...this.#byNumber.values()].filter(({ isQuorum }) => isQuorum);
     this.#deps.quorumUsage.track(new Set(quorum.map(({ number }) => number)));
     if (this.#cancelCount === undefined) this.#count();
@@ -351,8 +365,9 @@ export class Quotas {
         continue;
       }
       for (const sample of samples) {
-        const knownIndex = limited.samples.get(sample.shard)?.index ?? 0;
-        if (sample.index >= knownIndex) limited.samples.set(sample.shard, sample);
+        const { generation = 0, index = 0 } = limited.samples.get(sample.shard) ?? {};
+        const lead = (sample.generation ?? 0) - generation || sample.index - index;
+        if (lead >= 0) limited.samples.set(sample.shard, sample);
       }
     }
   }

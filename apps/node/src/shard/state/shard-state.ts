@@ -54,6 +54,7 @@ export class ShardState {
     this.#nowMs = head.nowMs;
     this.#expiring = head.expiring;
     this.#earliestExpiryMs = head.expiring > 0 ? earliestExpiry(db) : NO_EXPIRY;
+    db.usage.openedAt = this.revision;
   }
 
   /** Index of the command under way, or of the last one. */
@@ -76,7 +77,9 @@ export class ShardState {
     this.#layout = layout;
     this.putRecord(LAYOUT_KEY, encodeLayout(layout));
     this.#db.filter = filterOf(layout);
-    if (hasNarrowed) this.#db.usage.recount();
+    const { seal, end } = layout;
+    if (hasNarrowed) this.#db.usage.narrow(layout);
+    if (seal) this.#db.usage.seal(seal.child, seal.revision, { start: seal.middle, end });
   }
 
   /** False for a stored key that a split has given to another shard. */
