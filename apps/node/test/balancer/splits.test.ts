@@ -152,6 +152,16 @@ describe("the balancer", () => {
     expect(growthObstacle(cluster.facts().reports, cluster.map, 3)).toMatch(/has 512 MiB/);
   });
 
+  test("does not count the index of quorum keyspaces as part of a clone", () => {
+    const cluster = new SplittingCluster(3, 1);
+    cluster.statusOf = () => ({ keys: 1_000 });
+    cluster.reports.set(1, {
+      room: { keyMemory: { usedBytes: 0.6 * GIB, maxBytes: GIB } },
+      quorum: { keys: 10_000_000, tombstones: 0 } as SplitReport["quorum"],
+    });
+    expect(growthObstacle(cluster.facts().reports, cluster.map, 2)).toBeUndefined();
+  });
+
   test("reports a split that takes long, and waits longer after each cancelled one", () => {
     const cluster = new SplittingCluster(3, 1);
     const progress = new SplitProgress();
@@ -164,9 +174,9 @@ describe("the balancer", () => {
       progress.begun(0, 1);
       expect(after(0).stalled.size).toBe(0);
       expect(after(30_000).stalled.get(0)).toBe("shard 0 is being split: no clone");
-      cluster.apply({ type: "cancel-split", shard: 0, epoch: cluster.map.epoch });
+      cluster.apply({ type: "cancel-split", shard: 0, epoch: cluster.map.epoch, failure: "a; b" });
       expect(after(0).stalled.size).toBe(0);
-      expect(after(delayMs - 1).splitBackoff).toMatch(/cancelled \(no clone\)/);
+      expect(after(delayMs - 1).splitBackoff).toMatch(/cancelled \(a, b\)/);
       expect(after(1).splitBackoff).toBeUndefined();
     }
   });
@@ -198,6 +208,30 @@ describe("automatic splits", () => {
     cluster.reports.set(2, { room: { keyMemory: { usedBytes: 1, maxBytes: GIB } } });
     cluster.settle();
     expect(reasonsOf(cluster)).toEqual(["keys"]);
+  });
+
+  test.each(["keys", "size"])("keep ahead of a small node's limit on %s", (reason) => {
+    const cluster = new SplittingCluster(3, "auto");
+    const counts = [0, 10, 15, 30, 60, 90, 100].map((percent) => {
+      cluster.statusOf = (shard) => {
+        const part = 1_000 * percent * shareOf(cluster, shard);
+        return { keys: part, liveBytes: part };
+      };
+      const keyMemory = { usedBytes: percent, maxBytes: 100 };
+      const diskBytes = 1_000 * (100 - percent);
+      cluster.reports.set(2, { room: reason === "keys" ? { keyMemory } : { diskBytes } });
+      expect(cluster.settle()).toEqual({ type: "even" });
+      return cluster.map.shards.length;
+    });
+    expect(counts).toEqual([1, 1, 2, 4, 8, 8, 8]);
+    expect(new Set(reasonsOf(cluster))).toEqual(new Set([reason]));
+  });
+
+  test("do not begin because other files have filled a disk", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    cluster.statusOf = () => ({ liveBytes: 1_000 });
+    cluster.reports.set(2, { room: { diskBytes: -5 } });
+    expect(cluster.settle()).toEqual({ type: "even" });
   });
 
   test("end after one split if all data has one hash tag", () => {

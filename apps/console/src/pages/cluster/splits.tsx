@@ -6,8 +6,8 @@ import { Badge } from "../../ui/status.js";
 
 const REASONS: Readonly<Record<string, string>> = {
   requested: "Requested by an operator",
-  size: "Most shards exceeded 1 GiB",
-  keys: "Most shards exceeded a million keys",
+  size: "Most shards held too much data",
+  keys: "Most shards held too many keys",
   nodes: "Too few shards for the nodes",
   load: "A leader was saturated",
 };

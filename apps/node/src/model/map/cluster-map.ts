@@ -149,7 +149,12 @@ export const mapSchema = record({
   /** A shard's number is its index. After a split this is not the order of their tokens. */
   shards: z.array(shardSchema).min(1),
   /** The balancer splits shards until there are `target`. Absent once there are. */
-  growth: record({ target: count, reason: splitReason }).optional(),
+  growth: record({
+    target: count,
+    reason: splitReason,
+    /** Why the last split was cancelled, for people. Absent once the next one has begun. */
+    failure: z.string().optional(),
+  }).optional(),
   /** Whether the balancer sets `growth` by itself. */
   isAutoSplit: z.boolean().optional(),
   /** Sorted by number. */

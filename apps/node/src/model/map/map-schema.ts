@@ -105,7 +105,7 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     founders: replicas,
   }),
   // Only one of `finish-split` and `cancel-split` succeeds for an intent.
-  command("cancel-split", { shard: ofShard.shard, epoch: count }),
+  command("cancel-split", { shard: ofShard.shard, epoch: count, failure: z.string().optional() }),
   command("pause-balancer", { isPaused: z.boolean() }),
   // Every node in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),

@@ -19,6 +19,7 @@ import { formatToken, layoutOf } from "./shard-layout.js";
 /** The reason of a growth that an operator asked for. */
 export const REQUESTED = "requested";
 export const SPLIT_REASONS = [REQUESTED, "size", "keys", "nodes", "load"] as const;
+const MAX_FAILURE_LENGTH = 300;
 
 /** The shard that is being split, if any. */
 export function splittingShard({ shards }: Pick<ClusterMap, "shards">): MapShard | undefined {
@@ -65,7 +66,7 @@ export function beginSplit(map: ClusterMap, number: number): MapChange {
     epoch: map.epoch + 1,
     reason: map.growth?.reason ?? REQUESTED,
   };
-  return withShard(map, { ...shard, split });
+  return withFailure(withShard(map, { ...shard, split }), undefined);
 }
 
 function obstacleTo(map: ClusterMap, { shard, move }: MapShard): string | undefined {
@@ -105,10 +106,17 @@ export function finishSplit(
 /** Succeeds without a change if the intent is gone: the resulting map tells how it ended. */
 export function cancelSplit(
   map: ClusterMap,
-  { shard: number, epoch }: PartOf<MapCommand, "cancel-split">,
+  { shard: number, epoch, failure }: PartOf<MapCommand, "cancel-split">,
 ): MapChange {
   const { split, ...shard } = requireShard(map, number);
-  return split?.epoch === epoch ? withShard(map, shard) : done(map);
+  if (split?.epoch !== epoch) return done(map);
+  return withFailure(withShard(map, shard), failure?.slice(0, MAX_FAILURE_LENGTH));
+}
+
+function withFailure(change: MapChange, failure: string | undefined): MapChange {
+  if (change.map.growth === undefined) return change;
+  const { target, reason } = change.map.growth;
+  return withGrowth(change, { target, reason, ...(failure !== undefined && { failure }) });
 }
 
 function withGrowth({ map, number }: MapChange, growth: ClusterMap["growth"]): MapChange {

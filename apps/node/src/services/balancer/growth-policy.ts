@@ -12,14 +12,23 @@ import type { SPLIT_REASONS } from "../../model/map/splits.js";
 import type { ClusterFacts, Step } from "./facts.js";
 import { SATURATED } from "./leader-policy.js";
 import { leaderCounts } from "./leader-transfers.js";
+import { demandOf, type SplitReport } from "./split-obstacles.js";
 import { isChanging } from "./split-plan.js";
 
-const MAX_SHARD_BYTES = 1024 ** 3;
-/** An index in memory is loaded whenever a shard is opened or split. */
-const MAX_SHARD_KEYS = 1_000_000;
+export const GROWTH_LIMITS = {
+  maxShardBytes: 1024 ** 3,
+  /** An index in memory is loaded whenever a shard is opened or split. */
+  maxShardKeys: 1_000_000,
+  saturatedMs: 5 * 60_000,
+};
+
+/**
+ * A split needs room for a second copy, and new nodes relieve a full one only by whole shards. So a
+ * small node's shards are split while they still can be, until this many fit on it.
+ */
+const SHARDS_PER_FULL_NODE = 8;
 /** With fewer replicas per node, their shares of the data cannot be evened. */
 const MIN_REPLICAS_PER_NODE = 4;
-const SATURATED_MS = 5 * 60_000;
 /** A saturated period survives dips of this length, as when leaders move. */
 const DIP_MS = 15_000;
 
@@ -34,7 +43,7 @@ export class GrowthPolicy {
       this.#saturation = undefined;
       return undefined;
     }
-    const isSaturated = this.#saturatedMs(facts, nowMs) >= SATURATED_MS;
+    const isSaturated = this.#saturatedMs(facts, nowMs) >= GROWTH_LIMITS.saturatedMs;
     // The figures of a shard that has just been split are estimates.
     const isKnown = ({ shard }: { shard: number }) =>
       facts.shards.has(shard) && !isChanging(facts, shard);
@@ -62,6 +71,7 @@ function reasonToGrow(
   isSaturated: boolean,
 ): (typeof SPLIT_REASONS)[number] | undefined {
   const { map, reachable, reports } = facts;
+  const { maxShardBytes, maxShardKeys } = GROWTH_LIMITS;
   const count = map.shards.length;
   const all = [...(reports ?? [])];
   const led = all.flatMap(([node, { shards }]) =>
@@ -69,9 +79,11 @@ function reasonToGrow(
   );
   const mostExceed = (figure: "keys" | "liveBytes", limit: number): boolean =>
     2 * led.filter((status) => status[figure] > limit).length > count;
-  if (mostExceed("liveBytes", MAX_SHARD_BYTES)) return "size";
+  const mostCrowd = (resource: "disk" | "memory"): boolean =>
+    2 * new Set(all.flatMap(([, report]) => crowdingShards(report, resource))).size > count;
+  if (mostExceed("liveBytes", maxShardBytes) || mostCrowd("disk")) return "size";
   const hasMemoryIndex = all.some(([, { room }]) => room?.keyMemory !== undefined);
-  if (hasMemoryIndex && mostExceed("keys", MAX_SHARD_KEYS)) return "keys";
+  if ((hasMemoryIndex && mostExceed("keys", maxShardKeys)) || mostCrowd("memory")) return "keys";
   // A node that replaces a dead one does not make the cluster larger.
   const nodes = map.nodes.filter(
     ({ state, number }) => state === "active" && reachable.has(number),
@@ -79,6 +91,16 @@ function reasonToGrow(
   const factor = map.replicationFactor;
   if (nodes > factor && count * factor < MIN_REPLICAS_PER_NODE * nodes) return "nodes";
   return isSaturated && nodes > count ? "load" : undefined;
+}
+
+/** The shards that are too large for a node, and that it still has room to split. */
+function crowdingShards(report: SplitReport, resource: "disk" | "memory"): readonly number[] {
+  const missing = SHARDS_PER_FULL_NODE - report.shards.length;
+  if (missing <= 0 || report.shards.some(({ isTrimming }) => isTrimming)) return [];
+  return report.shards.flatMap(({ shard }) => {
+    const { needed = 0, free = 0 } = demandOf(report, shard)[resource] ?? {};
+    return needed <= free && free < missing * needed ? [shard] : [];
+  });
 }
 
 /** The next number of shards at which all ranges are equally wide. */

@@ -9,9 +9,15 @@ import type { NodeReport } from "../cluster/node-report.js";
 export type SplitReport = Pick<
   NodeReport,
   | ("version" | "featureLevel" | "troubles" | "divergent" | "shards")
-  | ("room" | "isDiskLow" | "isMemoryFull" | "writeRate")
+  | ("room" | "isDiskLow" | "isMemoryFull" | "writeRate" | "quorum")
 >;
 type Reports = ReadonlyMap<number, SplitReport>;
+
+/** The bytes that a node needs for one split, and those that it has. */
+interface Demand {
+  readonly needed: number;
+  readonly free: number;
+}
 
 /** The shards in the order in which they are split: the widest first, and then by number. */
 export function splitOrder(map: ClusterMap): readonly MapShard[] {
@@ -72,25 +78,34 @@ export function shardObstacle(
  * The clone shares its files with the parent until both halves have rewritten their keys, which
  * takes the shard's live bytes once more. It has a whole index of its own until it is trimmed.
  */
-function lackOfRoom(name: string, report: SplitReport, shard: number): string | undefined {
-  const { liveBytes = 0, keys = 0 } = report.shards.find((one) => one.shard === shard) ?? {};
-  const { diskBytes = Infinity, keyMemory } = report.room ?? {};
+export function demandOf(
+  { shards, room, quorum }: SplitReport,
+  shard: number,
+): { readonly disk: Demand; readonly memory: Demand | undefined } {
+  const { liveBytes = 0, keys = 0 } = shards.find((one) => one.shard === shard) ?? {};
+  const { diskBytes = Infinity, keyMemory } = room ?? {};
   // Earlier splits have yet to use the space that they were admitted with.
-  const promised = report.shards.reduce(
-    (sum, one) => sum + (one.isTrimming ? one.liveBytes : 0),
-    0,
-  );
-  const free = report.isDiskLow === true ? -1 : diskBytes - promised;
-  if (free < liveBytes) {
-    return `${name} needs ${needed(liveBytes)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(free)}: free some, or add nodes`;
+  const promised = shards.reduce((sum, one) => sum + (one.isTrimming ? one.liveBytes : 0), 0);
+  // Quorum keyspaces use key memory too, but are not cloned.
+  const quorumKeys = (quorum?.keys ?? 0) + (quorum?.tombstones ?? 0);
+  const allKeys = shards.reduce((sum, one) => sum + one.keys, quorumKeys);
+  return {
+    disk: { needed: liveBytes, free: diskBytes - promised },
+    memory: keyMemory && {
+      needed: (keyMemory.usedBytes * keys) / Math.max(1, allKeys),
+      free: keyMemory.maxBytes - keyMemory.usedBytes,
+    },
+  };
+}
+
+function lackOfRoom(name: string, report: SplitReport, shard: number): string | undefined {
+  const { disk, memory } = demandOf(report, shard);
+  const freeDisk = report.isDiskLow === true ? -1 : disk.free;
+  if (freeDisk < disk.needed) {
+    return `${name} needs ${needed(disk.needed)} of disk space above --min-free-bytes to split shard ${shard}, and has ${left(freeDisk)}: free some, or add nodes`;
   }
-  if (keyMemory !== undefined) {
-    const allKeys = report.shards.reduce((sum, one) => sum + one.keys, 0);
-    const cloneBytes = (keyMemory.usedBytes * keys) / Math.max(1, allKeys);
-    const freeBytes = keyMemory.maxBytes - keyMemory.usedBytes;
-    if (report.isMemoryFull === true || cloneBytes > freeBytes) {
-      return `${name} needs ${needed(cloneBytes)} of key memory to split shard ${shard}, and has ${left(freeBytes)}: raise --max-key-memory, or use --index disk`;
-    }
+  if (memory !== undefined && (report.isMemoryFull === true || memory.free < memory.needed)) {
+    return `${name} needs ${needed(memory.needed)} of key memory to split shard ${shard}, and has ${left(memory.free)}: raise --max-key-memory, or use --index disk`;
   }
   if (report.writeRate === undefined) return undefined;
   return `${name} is too near its memory limit to split shard ${shard}: raise --max-memory`;

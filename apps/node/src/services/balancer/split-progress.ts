@@ -20,13 +20,11 @@ export class SplitProgress {
   #since = new Map<number, { readonly epoch: number | undefined; readonly atMs: number }>();
   /** The last split that this balancer began, until it has ended. */
   #attempt: { readonly shard: number; readonly count: number } | undefined;
-  #problem: string | undefined;
   #backoff: { readonly reason: string; readonly atMs: number; readonly forMs: number } | undefined;
 
   /** @param count the number of shards before the split */
   begun(shard: number, count: number): void {
     this.#attempt = { shard, count };
-    this.#problem = undefined;
   }
 
   /** Takes the facts of each look. */
@@ -47,15 +45,16 @@ export class SplitProgress {
     return { stalled, splitBackoff: isWaiting ? backoff.reason : undefined };
   }
 
-  #noteOutcome({ map, shards }: Omit<ClusterFacts, "settling">, nowMs: number): void {
+  #noteOutcome({ map }: Omit<ClusterFacts, "settling">, nowMs: number): void {
     if (map.growth === undefined) this.#backoff = undefined;
     if (this.#attempt === undefined) return;
     const { shard, count } = this.#attempt;
-    this.#problem = shards.get(shard)?.splitProblem ?? this.#problem;
     if (splittingShard(map) !== undefined) return;
     this.#attempt = undefined;
     const forMs = Math.min(RETRY_MS.most, 2 * (this.#backoff?.forMs ?? RETRY_MS.first / 2));
-    const why = this.#problem === undefined ? "" : ` (${this.#problem})`;
+    // Semicolons separate the parts of the balancer's activity.
+    const failure = map.growth?.failure?.replaceAll(";", ",");
+    const why = failure === undefined ? "" : ` (${failure})`;
     const reason = `the split of shard ${shard} was cancelled${why}, and will be tried again`;
     this.#backoff = map.shards.length > count ? undefined : { reason, atMs: nowMs, forMs };
   }

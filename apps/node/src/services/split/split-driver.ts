@@ -218,7 +218,7 @@ export class SplitDriver {
 
   async #cancel(shard: number, { epoch }: Intent, reason: string): Promise<void> {
     const { meta, logger } = this.#deps;
-    await meta.change({ type: "cancel-split", shard, epoch }, this.#limits());
+    await meta.change({ type: "cancel-split", shard, epoch, failure: reason }, this.#limits());
     logger.warn({ shard, reason }, "cancelled the split of a shard; it will be tried again");
   }
 
