@@ -34,6 +34,10 @@ export function blocksOf(page: string): string[] {
   return [...page.matchAll(BLOCK)].map(([, , name = ""]) => name);
 }
 
+export function wordsOf(command: string): string[] {
+  return command.split(/[ ,]/);
+}
+
 /** Replaces the content of one block. */
 export function fill(page: string, name: string, content: string): string {
   return page.replaceAll(BLOCK, (block, start: string, found: string, end: string) =>
@@ -57,7 +61,7 @@ export function condense(output: string): string {
 export function headlinesOf(page: string): string {
   const blocks = [...page.matchAll(BLOCK)];
   const rows = HEADLINES.map(([title, name, row, peer]) => {
-    const block = blocks.find(([, , command = ""]) => command.split(/[ ,]/).includes(name));
+    const block = blocks.find(([, , command = ""]) => wordsOf(command).includes(name));
     const lines = block?.[0].split("\n").filter((line) => line.startsWith("| ")) ?? [];
     const columns = cellsOf(lines[0]).map((column) => column.toLowerCase());
     const cells = cellsOf(lines.find((line) => line.startsWith(`| ${row}`)));
