@@ -1,6 +1,8 @@
 /** Situations around a split that random faults hardly ever bring about. Each starts with two shards. */
 import type { TitanClient } from "@titan/client";
+import type { RunningNode } from "@titan/node";
 import { backupContents } from "@titan/testkit/transactions";
+import type { Process } from "@titan/testkit/world";
 import { FIRST_SHARD_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
@@ -78,9 +80,9 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
   const coordinator = cluster.nodes.find(
     ({ raft }) => raft?.group(FIRST_SHARD_GROUP + 1)?.role !== "leader",
   ) as SimNode;
-  const { calls } = releases.checkout.partsOf(coordinator.running!).cluster.quorum.parts;
+  const { calls } = releases.checkout.partsOf(coordinator.running as RunningNode).cluster.quorum.parts;
   const call = calls.call.bind(calls);
-  const process = coordinator.machine.process!;
+  const process = coordinator.machine.process as Process;
   let isDecided = false;
   replicas.listeners.add((_node, _group, command) => {
     if (isDecided || releases.checkout.decodeCommand(command).body.type !== "decide") return;
@@ -130,9 +132,10 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
   const keys = await putKeys(stage, "default");
   const client = new SimClient(cluster, "c1");
   let phase: "starting" | "paused" | "resumed" = "starting";
+  const isPaused = (): boolean => phase === "paused";
   const onProgress = async (): Promise<void> => {
     if (phase === "starting") phase = "paused";
-    while (phase === "paused") await client.sleep(100);
+    while (isPaused()) await client.sleep(100);
   };
   const done = runClient(client, async () => {
     const copy = (stream: Parameters<typeof backup>[1]) =>
@@ -141,7 +144,7 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
     const missing = found && keys.find((key) => !found.has(key));
     if (missing !== undefined) client.fail("backups", `the backup lacks ${missing}`);
   });
-  await stage.until("the backup began", () => phase === "paused");
+  await stage.until("the backup began", isPaused);
   await grow(stage, 4);
   await Promise.all(cluster.nodes.map((node) => node.restart("kill", async () => undefined)));
   await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
