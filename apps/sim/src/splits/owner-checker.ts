@@ -33,7 +33,8 @@ export class OwnerChecker {
     if (this.#writes.has(name)) return;
     const write = { by: node.id, shard, index, key };
     this.#writes.set(name, write);
-    this.#check(write);
+    // A new cluster's shards may take writes before its first map is applied.
+    if (this.#shards.length > 0) this.#check(write);
   }
 
   onMap({ shards }: ClusterMap): void {

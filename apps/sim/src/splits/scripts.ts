@@ -80,7 +80,8 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
   const coordinator = cluster.nodes.find(
     ({ raft }) => raft?.group(FIRST_SHARD_GROUP + 1)?.role !== "leader",
   ) as SimNode;
-  const { calls } = releases.checkout.partsOf(coordinator.running as RunningNode).cluster.quorum.parts;
+  const { calls } = releases.checkout.partsOf(coordinator.running as RunningNode).cluster.quorum
+    .parts;
   const call = calls.call.bind(calls);
   const process = coordinator.machine.process as Process;
   let isDecided = false;
