@@ -35,6 +35,12 @@ const forFetch: Options = {
   format: ["esm", "cjs"],
   platform: "neutral",
   esbuildPlugins: [portableBundle],
+  // Names stay for stack traces, and lines short since Node.js prints the one that threw.
+  minifyWhitespace: true,
+  minifySyntax: true,
+  esbuildOptions(options) {
+    options.lineLimit = 200;
+  },
 };
 
 export default defineConfig([forNode, forFetch]);
