@@ -127,6 +127,13 @@ export class ClientError extends Error {
     // Marks instances for `isClientError`, also across two installed copies of this package. A
     // declared member would make the types of those copies incompatible.
     Object.defineProperty(ClientError.prototype, MARK, { value: true });
+    // Each entry point and module format has its own copy of this class.
+    Object.defineProperty(ClientError, Symbol.hasInstance, {
+      value(this: object, error: unknown): boolean {
+        if (this === ClientError) return isClientError(error);
+        return Function.prototype[Symbol.hasInstance].call(this, error);
+      },
+    });
   }
 }
 

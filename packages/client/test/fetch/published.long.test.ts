@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
+import type * as Entry from "../../src/fetch/index.js";
 
 const PACKAGE = join(import.meta.dirname, "../..");
 
@@ -15,6 +16,21 @@ test("it loads without require, Buffer, process, timers or randomness", () => {
   const code = readFileSync(join(PACKAGE, "dist/fetch/index.cjs"), "utf8");
   runInNewContext(code, globals, { contextCodeGeneration: { strings: false, wasm: false } });
   expect(new module.exports.TitanClient({ url: "https://kv.example.com" })).toHaveProperty("put");
+});
+
+test("its errors are instances of the class of every entry point, but not of subclasses", async () => {
+  const load = createRequire(import.meta.url);
+  const [overFetch, overGrpc] = ["dist/fetch/index.cjs", "dist/index.cjs"].map(
+    (file) => load(join(PACKAGE, file)) as typeof Entry,
+  ) as [typeof Entry, typeof Entry];
+  const client = new overFetch.TitanClient({ url: "http://127.0.0.1:1" });
+  await client.close();
+  const error: unknown = await client.get("k").catch((thrown: unknown) => thrown);
+  class Own extends overGrpc.ClientError {}
+  expect(error).toBeInstanceOf(overGrpc.ClientError);
+  expect(error).not.toBeInstanceOf(Own);
+  expect(new Own({ code: "CLIENT_CLOSED", outcome: "unknown", message: "" })).toBeInstanceOf(Own);
+  expect(new Error("other")).not.toBeInstanceOf(overFetch.ClientError);
 });
 
 test.each([
