@@ -103,10 +103,12 @@ export class RpcFailure extends Error {
   readonly retryAfterMs: number | undefined;
   /** Whether it is certain that no server has begun with the call. */
   readonly neverSent: boolean;
+  /** Whether this may be the refusal of a second copy, which the runtime has sent by itself. */
+  declare readonly mayBeOfCopy?: true;
 
   constructor(
     init: Pick<RpcFailure, "status" | "message" | "info" | "retryAfterMs"> &
-      Partial<Pick<RpcFailure, "neverSent">>,
+      Partial<Pick<RpcFailure, "neverSent" | "mayBeOfCopy">>,
     options?: ErrorOptions,
   ) {
     super(init.message, options);
@@ -114,6 +116,7 @@ export class RpcFailure extends Error {
     this.info = init.info;
     this.retryAfterMs = init.retryAfterMs;
     this.neverSent = init.neverSent ?? false;
+    if (init.mayBeOfCopy) this.mayBeOfCopy = true;
   }
 }
 

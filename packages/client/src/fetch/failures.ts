@@ -76,20 +76,23 @@ export function networkFailure(error: unknown, options: ResolvedFetchOptions): R
   const why = cause === undefined ? "" : ` (${reasonOf(cause).trim() || code})`;
   // Browsers hide the reason.
   const advice = options.isBrowser ? "; a page of another origin needs --api-origins" : "";
-  // A custom function may have made an earlier attempt.
-  const neverSent = options.fetch === undefined && UNCONNECTED.test(code);
+  // The runtime or a custom function may have made an earlier attempt.
+  const neverSent = !options.mayResend && options.fetch === undefined && UNCONNECTED.test(code);
   return connectionLost(`${reasonOf(error)}${why}${advice}`, neverSent, error);
 }
 
 /**
- * A browser silently resends a request whose connection breaks. A node that is too busy to look at
- * the write's id then says "not applied" of the second copy, although the first may have been.
+ * Some runtimes silently resend a request whose connection breaks. A node then says "not applied"
+ * of the second copy, although the first may have been. This marks the refusals that the first
+ * copy need not have had: temporary ones, and without a write id those for lack of room.
  */
-export function ofResendableWrite(failure: RpcFailure): RpcFailure {
+export function ofResendable(failure: RpcFailure, hasId: boolean): RpcFailure {
   const { status, message, info, retryAfterMs } = failure;
-  if (info === undefined || !judge(failure, READ).retry) return failure;
-  const unsure = { ...info, metadata: { ...info.metadata, outcome: "unknown" } };
-  return new RpcFailure({ status, message, info: unsure, retryAfterMs }, { cause: failure });
+  if (info === undefined) return failure;
+  const isFull = !hasId && status === STATUS.RESOURCE_EXHAUSTED;
+  if (!isFull && !judge(failure, READ).retry) return failure;
+  const init = { status, message, info, retryAfterMs, mayBeOfCopy: true } as const;
+  return new RpcFailure(init, { cause: failure });
 }
 
 /** The failure of one call or watch within a stream. */

@@ -26,7 +26,7 @@ import {
   checkStatus,
   innerFailure,
   networkFailure,
-  ofResendableWrite,
+  ofResendable,
   proxyFailure,
 } from "./failures.js";
 import type { Fetch, ResolvedFetchOptions } from "./fetch-options.js";
@@ -88,8 +88,8 @@ export class FetchConnection implements Connection {
     try {
       return (await this.#callOnce(method, request as never, signal, endMs)) as never;
     } catch (error) {
-      const mayBeResent = this.#options.isBrowser && Reflect.get(request, "writeId") !== undefined;
-      throw mayBeResent && error instanceof RpcFailure ? ofResendableWrite(error) : error;
+      if (!this.#options.mayResend || !(error instanceof RpcFailure)) throw error;
+      throw ofResendable(error, Reflect.get(request, "writeId") !== undefined);
     }
   }
 

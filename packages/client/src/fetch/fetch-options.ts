@@ -44,7 +44,7 @@ export interface ClientOptions<
   /**
    * Gives each write an id, so that it can be retried after a lost answer and still happens once.
    * It costs the cluster a record for each write, and the first write a round trip.
-   * @default true in browsers, which may themselves resend a request when a connection breaks
+   * @default true except in Node.js and Workers, since others resend when a connection breaks
    */
   readonly exactlyOnce?: boolean | undefined;
   /**
@@ -63,6 +63,8 @@ export interface ResolvedFetchOptions extends ResolvedOptions {
   readonly token: ClientOptions["token"];
   readonly multiplexing: boolean;
   readonly isBrowser: boolean;
+  /** Whether the runtime may silently send a request again when its connection breaks. */
+  readonly mayResend: boolean;
 }
 
 const NAMES: OptionNames<ClientOptions> = {
@@ -93,6 +95,7 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
   // In Workers, I/O and timers belong to one request, and end with it.
   const isolatesCalls = "WebSocketPair" in globalThis || "EdgeRuntime" in globalThis;
   const isBrowser = !isolatesCalls && "isSecureContext" in globalThis && !("Deno" in globalThis);
+  const mayResend = isBrowser || !sendsOnce(isolatesCalls);
   const {
     url: given,
     fetch,
@@ -114,12 +117,19 @@ export function resolveFetchOptions(options: ClientOptions): ResolvedFetchOption
     ...rest,
     endpoints: [`${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`],
     discovery: false,
-    exactlyOnce: rest.exactlyOnce ?? isBrowser,
+    exactlyOnce: rest.exactlyOnce ?? mayResend,
     maxConcurrentCalls: rest.maxConcurrentCalls ?? CONCURRENT_CALLS,
   });
   const base = `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
   const own = { url: base, fetch, headers: checkHeaders(headers), token, multiplexing };
-  return { ...common, ...own, isolatesCalls, isBrowser };
+  return { ...common, ...own, isolatesCalls, isBrowser, mayResend };
+}
+
+/** Only Node.js and Workers are known never to repeat a `POST`. Deno and Bun pose as Node.js. */
+function sendsOnce(isWorker: boolean): boolean {
+  if ("Deno" in globalThis || "Bun" in globalThis) return false;
+  const host = Reflect.get(globalThis, "process") as { versions?: { node?: string } } | undefined;
+  return isWorker || host?.versions?.node !== undefined;
 }
 
 /** Messages leave the URL out, since it may hold a secret. */

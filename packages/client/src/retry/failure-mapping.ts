@@ -98,7 +98,14 @@ export function judge(failure: RpcFailure, nature: CallNature): Verdict {
   const code = codeOf(failure);
   const outcome = nature.writes ? outcomeOf(failure) : "not-applied";
   const safe = outcome === "not-applied" || nature.retryUnknown;
-  return { code, outcome, retry: safe && isTemporary(failure), endpoint: endpointOf(failure) };
+  const verdict = {
+    code,
+    outcome,
+    retry: safe && isTemporary(failure),
+    endpoint: endpointOf(failure),
+  };
+  // A retry only takes the place of the refused copy, but the first may have been applied.
+  return nature.writes && failure.mayBeOfCopy ? { ...verdict, outcome: "unknown" } : verdict;
 }
 
 function codeOf(failure: RpcFailure): ClientErrorCode {

@@ -1,7 +1,7 @@
 /** What the fetch client makes of each response that a node, a proxy or the network can give. */
 import { GetResponse, OpenSessionResponse, PutResponse } from "@titan/proto";
 import fc from "fast-check";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
 import { type ClientOptions, isClientError, TitanClient } from "../../src/fetch/index.js";
 
@@ -149,16 +149,41 @@ test("a node's refusal keeps its reason and outcome, and a temporary one is retr
   });
 });
 
-test("in a browser, which may have resent a write, a temporary refusal leaves it unknown", async () => {
-  vi.stubGlobal("isSecureContext", true);
-  onTestFinished(() => void vi.unstubAllGlobals());
-  const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
-  const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
-  const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
-  const { client, methods } = answered(responses, { retry: { maxAttempts: 1 } });
-  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
-  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
-  expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
+describe.each([
+  ["a browser", ["isSecureContext"]],
+  ["Deno", ["Deno"]],
+  ["an edge runtime on Deno", ["Deno", "EdgeRuntime"]],
+  ["Bun", ["Bun"]],
+])("in %s, which may have resent a write", (_runtime, globals) => {
+  beforeEach(() => {
+    for (const name of globals) vi.stubGlobal(name, {});
+    return () => void vi.unstubAllGlobals();
+  });
+
+  test("writes have an id, and a temporary refusal leaves them unknown", async () => {
+    const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
+    const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+    const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
+    const { client, methods } = answered(responses, { retry: { maxAttempts: 1 } });
+    await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+    expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
+  });
+
+  test("a refused write without an id is still retried, and is unknown", async () => {
+    const responses = [refusal(14, "QUORUM_UNAVAILABLE"), refusal(3, "KEY_TOO_LARGE")];
+    const { client } = answered(responses, { exactlyOnce: false });
+    await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown", attempts: 2 });
+  });
+
+  test.each([
+    [14, "NO_LEADER", "unknown"],
+    [8, "DISK_FULL", "unknown"],
+    [3, "FIELD_INVALID", "not-applied"],
+  ])("an administrative call refused with %i %s is %s", async (status, reason, outcome) => {
+    const { client } = answered([refusal(status, reason)]);
+    await expect(client.admin.createKeyspace("a")).rejects.toMatchObject({ reason, outcome });
+  });
 });
 
 test("a refused token is replaced from its function, and a fixed one is not sent again", async () => {
