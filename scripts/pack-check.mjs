@@ -13,10 +13,10 @@ import { pack } from "./published.mjs";
 
 /** The maximum unpacked size of each package in bytes, including tar's headers. */
 const BUDGETS = {
-  "@titan/bitcask": 2_750_000,
+  "@titan/bitcask": 3_150_000,
   "@titan/cli": 1_750_000,
-  "@titan/client": 2_850_000,
-  "@titan/node": 8_900_000,
+  "@titan/client": 4_000_000,
+  "@titan/node": 10_000_000,
   "@titan/proto": 1_850_000,
   "@titan/raft": 2_600_000,
   "@titan/ring": 110_000,

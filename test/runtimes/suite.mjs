@@ -7,7 +7,7 @@ import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createReadStream, createWriteStream, mkdtempSync, renameSync } from "node:fs";
-import { createServer } from "node:net";
+import { createServer, Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
@@ -20,6 +20,13 @@ const HERE = dirname(fileURLToPath(import.meta.url));
 const SCRATCH = mkdtempSync(join(HERE, "data-"));
 const PATIENT = { timeoutMs: 120_000 };
 const children = new Set();
+
+// Wine 8 rejects the TCP keep-alive that `fetch` sets, so that no `fetch` connects there.
+if (process.env.WINEPREFIX !== undefined) {
+  Socket.prototype.setKeepAlive = function () {
+    return this;
+  };
+}
 
 function start(script, ...args) {
   const before = JSON.parse(process.env.RUNTIME_ARGUMENTS ?? "[]");
