@@ -16,6 +16,8 @@ const SHARDS = 24;
 const KEY_COUNT = 20_000;
 /** CPU time is counted in steps of 10 ms, and twelve nodes get little each. */
 const DURATION_FACTOR = 5;
+/** So many nodes on few cores may hold an election. */
+const RETRY = { retryUnknown: true };
 /** Callers and warm-up are per node, since each node batches and optimizes its code by itself. */
 const LOADS = {
   Put: { callers: 128, warmUpMs: 2_000 },
@@ -70,7 +72,7 @@ async function measureSize(stage: Stage, own: Stage, size: number): Promise<void
 async function callsOf(db: Awaited<ReturnType<Titan["connect"]>>): Promise<Record<Work, Call>> {
   const keys = Array.from({ length: KEY_COUNT }, (_, at) => keyOf(at, KEY_COUNT));
   const bank = new Bank("low");
-  const put: Call = (sequence) => db.put(pick(keys, sequence), VALUE);
+  const put: Call = (sequence) => db.put(pick(keys, sequence), VALUE, RETRY);
   const transfer: Transfer = (from, to) =>
     db.transaction(async (tx) => {
       const [source, target] = await tx.getMany([from, to]);
@@ -84,7 +86,7 @@ async function callsOf(db: Awaited<ReturnType<Titan["connect"]>>): Promise<Recor
     if (rows !== 10) throw new Error(`${rows} keys were listed, not 10`);
   };
   await repeat(put, 512, keys.length);
-  await repeat((at) => db.put(pick(bank.keys, at), OPENING_BALANCE), 512, bank.keys.length);
+  await repeat((at) => db.put(pick(bank.keys, at), OPENING_BALANCE, RETRY), 512, bank.keys.length);
   return {
     Put: put,
     Get: (sequence) => db.get(pick(keys, sequence)),
