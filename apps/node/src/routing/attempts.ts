@@ -83,6 +83,11 @@ const SLACK = 4;
 const BACKOFF = { baseMs: 10, maxMs: 250 };
 /** A split should end soon, so the first rounds that wait for one are short. */
 const SPLIT_BACKOFF = { baseMs: 10, maxMs: 40, rounds: 50 };
+/**
+ * A write that waits for a split and must not be repeated is not sent with less time than this left.
+ * A timeout would make its outcome unknown, whereas the client can repeat a refused write.
+ */
+const SPLIT_RESERVE = { maxMs: 2_000, share: 0.25 };
 /** With less time left, waiting for a lock again could only blur the error and its outcome. */
 const MIN_LOCK_WAIT_MS = 300;
 
@@ -132,9 +137,10 @@ export async function runAttempts<Answer>(
         state.split = undefined;
         continue;
       }
-      if (deadline.leftMs <= 0) throw outOfTime(shard, state);
+      const isFinal = kind === "write" && !request.isRepeatable;
+      const reserveMs = isFinal && isWrongShard(state.last) ? splitReserveMs(deadline) : 0;
+      if (deadline.leftMs <= reserveMs) throw outOfTime(shard, state);
       try {
-        const isFinal = kind === "write" && !request.isRepeatable;
         const answer = await request.attempt(node, deadline.limits(isFinal ? Infinity : attemptMs));
         if (kind === "write") routes.learn(shard, node);
         return answer;
@@ -146,6 +152,10 @@ export async function runAttempts<Answer>(
   } finally {
     endWait?.();
   }
+}
+
+function splitReserveMs({ timeoutMs }: Deadline): number {
+  return Math.min(SPLIT_RESERVE.maxMs, timeoutMs * SPLIT_RESERVE.share);
 }
 
 /** @returns undefined at the end of a round */
@@ -216,7 +226,8 @@ function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progr
       : `no leader of shard ${shard} was found`,
   );
   if (last === undefined) return timedOut;
-  const code = isSplitting ? "NOT_SERVING" : last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
+  // `NOT_SERVING` would make SDKs drop the connection, with the other calls on it.
+  const code = isSplitting ? "TIMED_OUT" : last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
   const error = new KvError(
     { code, message: `${timedOut.message}: ${last.message}` },
     { cause: last },

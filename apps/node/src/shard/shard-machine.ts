@@ -144,6 +144,11 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#deps.isChild === true && this.layout === undefined;
   }
 
+  /** While this holds, the unseal is not applied. */
+  get isCloning(): boolean {
+    return this.#cloner.isRunning;
+  }
+
   /** Resolves when this node has a durable clone for the current seal. */
   async clone(): Promise<void> {
     const opened = this.#lifecycle.require();

@@ -15,12 +15,19 @@ interface Judgement {
   readonly splitBackoff: string | undefined;
 }
 
+interface Backoff {
+  readonly shard: number;
+  readonly reason: string;
+  readonly forMs: number;
+  atMs: number;
+}
+
 export class SplitProgress {
   /** When each shard that is being split or is still sealed was first seen so. */
   #since = new Map<number, { readonly epoch: number | undefined; readonly atMs: number }>();
   /** The last split that this balancer began, until it has ended. */
   #attempt: { readonly shard: number; readonly count: number } | undefined;
-  #backoff: { readonly reason: string; readonly atMs: number; readonly forMs: number } | undefined;
+  #backoff: Backoff | undefined;
 
   /** @param count the number of shards before the split */
   begun(shard: number, count: number): void {
@@ -41,6 +48,8 @@ export class SplitProgress {
     }
     this.#noteOutcome(facts, nowMs);
     const backoff = this.#backoff;
+    // The delay counts from the unseal, which may come long after the cancellation.
+    if (backoff && facts.shards.get(backoff.shard)?.isSealed === true) backoff.atMs = nowMs;
     const isWaiting = backoff !== undefined && nowMs < backoff.atMs + backoff.forMs;
     return { stalled, splitBackoff: isWaiting ? backoff.reason : undefined };
   }
@@ -56,6 +65,6 @@ export class SplitProgress {
     const failure = map.growth?.failure?.replaceAll(";", ",");
     const why = failure === undefined ? "" : ` (${failure})`;
     const reason = `the split of shard ${shard} was cancelled${why}, and will be tried again`;
-    this.#backoff = map.shards.length > count ? undefined : { reason, atMs: nowMs, forMs };
+    this.#backoff = map.shards.length > count ? undefined : { shard, reason, atMs: nowMs, forMs };
   }
 }

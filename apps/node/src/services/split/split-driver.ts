@@ -31,12 +31,12 @@ type Intent = NonNullable<MapShard["split"]>;
 const POLL_MS = 100;
 const STEP_MS = 5_000;
 /** Transactions wait while the gate is closed, so it is given up well before their deadlines. */
-const DRAIN = { maxMs: 2_000, gateMs: 3_000, pollMs: 2 };
+const DRAIN = { firstMs: 2_000, mostMs: 8_000, gateMarginMs: 1_000, pollMs: 2 };
 const GATE_ID = Buffer.from("split");
-/** The shard is paused meanwhile, so a split whose clones fail or take long is cancelled. */
-const CLONE = { maxMs: 15_000, rounds: 3 };
+/** The shard is paused meanwhile, so a split is cancelled if its clones fail or its peers are slow. */
+const CLONE = { firstMs: 15_000, mostMs: 3_600_000, rounds: 3 };
 /** The meta group's leader cancels an older intent, as when the shard has no majority. */
-const ABANDON_MS = 60_000;
+const ABANDON = { firstMs: 60_000, mostMs: 3_600_000 };
 
 const cloneCall = z.object({ shard: z.int().min(0), revision: z.int().min(1) });
 
@@ -56,10 +56,36 @@ export function serveClones(calls: PeerCalls, replicas: ReplicaReconciler): void
   });
 }
 
+/** A timeout that doubles whenever it cancels a split, so that a slow cluster can still grow. */
+class Patience {
+  readonly #bounds: { readonly firstMs: number; readonly mostMs: number };
+  #last = { child: 0, epoch: 0, ms: 0 };
+
+  constructor(bounds: { readonly firstMs: number; readonly mostMs: number }) {
+    this.#bounds = bounds;
+  }
+
+  msFor({ child, epoch }: Intent): number {
+    const { firstMs, mostMs } = this.#bounds;
+    const last = this.#last;
+    if (last.child !== child) return firstMs;
+    return last.epoch === epoch ? last.ms : Math.min(mostMs, 2 * last.ms);
+  }
+
+  ranOut(intent: Intent): void {
+    this.#last = { child: intent.child, epoch: intent.epoch, ms: this.msFor(intent) };
+  }
+}
+
 export class SplitDriver {
   readonly #deps: WorkerDeps;
   readonly #loop: BackgroundLoop<void>;
   readonly #stopping = sharedController();
+  readonly #patience = {
+    drain: new Patience(DRAIN),
+    clone: new Patience(CLONE),
+    intent: new Patience(ABANDON),
+  };
   /** The intent that was seen last, and since when by the monotonic clock. */
   #seen = { epoch: 0, sinceMs: 0 };
   #endListening: () => void = () => undefined;
@@ -112,7 +138,9 @@ export class SplitDriver {
     if (split === undefined) return;
     const nowMs = clock.monotonicMs();
     if (split.epoch !== this.#seen.epoch) this.#seen = { epoch: split.epoch, sinceMs: nowMs };
-    if (!meta.isLeader || nowMs - this.#seen.sinceMs < ABANDON_MS) return;
+    const patience = this.#patience.intent;
+    if (!meta.isLeader || nowMs - this.#seen.sinceMs < patience.msFor(split)) return;
+    patience.ranOut(split);
     // The next round tries again.
     await this.#cancel(shard, split, "the shard's leader did not finish it").catch(() => undefined);
   }
@@ -147,8 +175,9 @@ export class SplitDriver {
     const { child, epoch } = intent;
     const range = { ...layout.rangeOf(shard), middle: parseToken(intent.start) };
     replica.split.problem = "waiting for prepared transactions";
-    await propose({ type: "gate", id: GATE_ID, closeMs: DRAIN.gateMs });
-    const endMs = clock.monotonicMs() + DRAIN.maxMs;
+    const drainMs = this.#patience.drain.msFor(intent);
+    await propose({ type: "gate", id: GATE_ID, closeMs: drainMs + DRAIN.gateMarginMs });
+    const endMs = clock.monotonicMs() + drainMs;
     do {
       if (replica.lockStats().prepared > 0) await this.#pause(DRAIN.pollMs);
       else {
@@ -156,6 +185,7 @@ export class SplitDriver {
         if (answer.type === "seal" && answer.isSealed) return;
       }
     } while (clock.monotonicMs() < endMs && !this.#loop.isStopped);
+    this.#patience.drain.ranOut(intent);
     await propose({ type: "gate", id: GATE_ID, closeMs: 0 });
     await this.#cancel(shard, intent, "prepared transactions did not finish");
   }
@@ -165,18 +195,24 @@ export class SplitDriver {
     const { shard } = replica;
     const { epoch, index, revision } = seal;
     const founders = map.current.shards[shard]?.replicas ?? [];
-    const endMs = clock.monotonicMs() + CLONE.maxMs;
+    const patience = this.#patience.clone;
     replica.split.problem = "waiting for a majority of the replicas to clone their stores";
-    for (let round = 1; ; round += 1) {
-      const failure = await this.#cloneMajority(
-        replica,
-        founders,
-        seal,
-        endMs - clock.monotonicMs(),
-      );
+    let endMs = clock.monotonicMs() + patience.msFor(intent);
+    for (let failures = 0; ; ) {
+      const stepMs = Math.max(POLL_MS, Math.min(STEP_MS, endMs - clock.monotonicMs()));
+      const stepEndMs = clock.monotonicMs() + stepMs;
+      const failure = await this.#cloneMajority(replica, founders, seal, stepMs);
       if (failure === undefined) break;
       if (!replica.isLeader || this.#loop.isStopped) throw notLeader(replica.leader);
-      if (round >= CLONE.rounds || clock.monotonicMs() >= endMs) {
+      if (map.current.shards[shard]?.split?.epoch !== epoch) return;
+      const nowMs = clock.monotonicMs();
+      // The unseal waits for this replica's clone, so cancelling would not shorten the pause.
+      if (replica.split.isCloning) endMs = nowMs + patience.msFor(intent);
+      // Peers end their waits a little before the deadline, which is no failure.
+      if (nowMs < stepEndMs - stepMs / 2) failures += 1;
+      const isLate = nowMs + POLL_MS >= endMs;
+      if (isLate) patience.ranOut(intent);
+      if (isLate || failures >= CLONE.rounds) {
         return this.#cancel(shard, intent, `no majority could clone its store: ${failure}`);
       }
       await this.#pause(POLL_MS);

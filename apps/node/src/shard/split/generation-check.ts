@@ -13,6 +13,8 @@ import type { Freshness } from "../shard-replica.js";
 /** A wait ends this early, so that the caller still learns that nothing was applied. */
 const EARLY_MS = 100;
 const MAX_EARLY_SHARE = 0.2;
+/** The router repeats a refused write, and meanwhile learns whether its key has a new owner. */
+const WRITE_WAIT = { maxMs: 1_000, share: 0.5 };
 /** How soon a waiting call notices that the replica has closed or lost its leadership. */
 const POLL_MS = 250;
 
@@ -46,24 +48,39 @@ export class GenerationCheck {
     }
   }
 
-  /** Waits for the unseal while `mayWait` holds. @returns the limits that are left */
+  /**
+   * Waits for the unseal while `mayWait` holds. It gives up well before the deadline, since a router
+   * that times out first cannot know that the write was not applied.
+   * @returns the limits that are left
+   * @throws KvError `WRONG_SHARD` if the shard is still sealed
+   */
   async beforeWrite(limits: RequestScope, mayWait: () => boolean): Promise<RequestScope> {
+    const machine = this.#machine;
     const deadline = new Deadline(this.#clock, limits);
-    await this.#wait(() => !this.#machine.isSealed || !mayWait(), deadline);
+    const waitMs = Math.min(WRITE_WAIT.maxMs, limits.timeoutMs * WRITE_WAIT.share);
+    const isReady = (): boolean => !machine.isSealed || !mayWait();
+    if (!(await this.#waitUntil(isReady, deadline, limits.timeoutMs - waitMs))) {
+      throw wrongShard(machine.generation);
+    }
     return { ...limits, timeoutMs: deadline.leftMs };
   }
 
   async #wait(isReady: () => boolean, deadline: Deadline): Promise<void> {
-    const machine = this.#machine;
     const earlyMs = Math.min(EARLY_MS, deadline.leftMs * MAX_EARLY_SHARE);
+    if (await this.#waitUntil(isReady, deadline, earlyMs)) return;
+    const message = "the shard's split did not finish before the deadline; see titan doctor";
+    throw new KvError({ code: "TIMED_OUT", message });
+  }
+
+  /** @returns false if the call is cancelled, or has only `earlyMs` left */
+  async #waitUntil(isReady: () => boolean, deadline: Deadline, earlyMs: number): Promise<boolean> {
+    const machine = this.#machine;
     while (!isReady()) {
       if (machine.refusal !== undefined) throw machine.refusal;
       const { timeoutMs, signal } = deadline.limits();
-      if (timeoutMs <= earlyMs || signal?.aborted === true) {
-        const message = "the shard's split did not finish before the deadline; see titan doctor";
-        throw new KvError({ code: "TIMED_OUT", message });
-      }
+      if (timeoutMs <= earlyMs || signal?.aborted === true) return false;
       await machine.waitUntil(isReady, Math.min(POLL_MS, Math.ceil(timeoutMs - earlyMs)), signal);
     }
+    return true;
   }
 }

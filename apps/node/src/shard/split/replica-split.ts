@@ -59,6 +59,10 @@ export class ReplicaSplit {
     };
   }
 
+  get isCloning(): boolean {
+    return this.#machine.isCloning;
+  }
+
   /** Calls `listener` whenever the shard's range has narrowed. */
   onNarrowed(listener: () => void): void {
     let { generation } = this.#machine;

@@ -25,13 +25,17 @@ export class StoreCloner {
     this.#deps = deps;
   }
 
+  get isRunning(): boolean {
+    return this.#last?.outcome === "running";
+  }
+
   hasBegun({ revision }: Seal): boolean {
     return this.#last?.revision === revision;
   }
 
   /** Whether the store may be unsealed: an attempt has been made, and none is running. */
   hasTried(seal: Seal): boolean {
-    return this.hasBegun(seal) && this.#last?.outcome !== "running";
+    return this.hasBegun(seal) && !this.isRunning;
   }
 
   /** Joins the last attempt for this seal, unless that has failed. */
