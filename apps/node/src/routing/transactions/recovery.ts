@@ -58,8 +58,11 @@ export class TransactionRecovery {
   }
 
   #collect(replica: ShardReplica, byHome: Map<number, PartName[]>, counted: Set<string>): void {
+    // An abort includes all older parts of its home, so it waits for those that still have time.
+    const spared = new Set<number>();
     for (const { home, ticket, ageMs, patienceMs } of replica.preparedParts()) {
-      if (ageMs < patienceMs) continue;
+      if (ageMs < patienceMs) spared.add(home);
+      if (spared.has(home)) continue;
       const part = { shard: replica.shard, ticket };
       if (counted.has(keyOf(part))) this.#counted.add(keyOf(part));
       if (this.#asking.has(home)) continue;

@@ -70,7 +70,7 @@ interface Attempt {
 
 const ID_BYTES = 12;
 const FIRST_PATIENCE_MS = 1_000;
-const MAX_PATIENCE_MS = 8_000;
+const USUAL_MAX_PATIENCE_MS = 8_000;
 const BACKOFF = { baseMs: 5, maxMs: 100 };
 const QUOTA_RETRY = { rounds: 10, baseMs: 20, maxMs: 500 };
 
@@ -80,7 +80,7 @@ export class TwoPhaseCommit {
   readonly #call: CommitCall;
   /** Whether prepares run one by one in token order, which lets them wait without deadlock. */
   #isOrdered: boolean;
-  #patienceMs = FIRST_PATIENCE_MS;
+  #patienceMs: number;
   #hasTriedCredits = false;
 
   constructor(deps: CommitDeps, plan: Plan, call: CommitCall) {
@@ -88,6 +88,7 @@ export class TwoPhaseCommit {
     this.#plan = plan;
     this.#call = call;
     this.#isOrdered = plan.others.length <= 1;
+    this.#patienceMs = Math.max(FIRST_PATIENCE_MS, deps.view.electionMs ?? 0);
   }
 
   /** @throws KvError whose outcome is unknown only if the home may have committed */
@@ -95,15 +96,23 @@ export class TwoPhaseCommit {
     const { stats, random } = this.#deps;
     const { deadline } = this.#call;
     for (let round = 0; ; round += 1) {
+      const leftMs = deadline.leftMs;
       const end = await this.#attemptWithinQuota();
       if (typeof end !== "string") return end;
       if (end === "locked" || end === "aborted") stats.lockRetries += 1;
-      if (end === "aborted") this.#patienceMs = Math.min(MAX_PATIENCE_MS, 2 * this.#patienceMs);
+      if (end === "aborted") this.#extendPatience(leftMs - deadline.leftMs);
       if ((end === "locked" || end === "large") && !this.#isOrdered) this.#isOrdered = true;
       else if (!(await deadline.pause(equalJitterMs(random, round + 1, BACKOFF)))) {
         throw deadline.timedOut(`${RETRY_REASONS[end]}, so the transaction did not commit`);
       }
     }
+  }
+
+  /** With a fixed limit, recovery would abort every attempt of a transaction that needs longer. */
+  #extendPatience(attemptMs: number): void {
+    const lastMs = this.#patienceMs;
+    const limitMs = Math.max(USUAL_MAX_PATIENCE_MS, attemptMs > lastMs ? 2 * lastMs : lastMs);
+    this.#patienceMs = Math.min(limitMs, 2 * Math.max(lastMs, attemptMs));
   }
 
   /** Prepared parts reserve quota, so transactions that compete for the last of it could all fail. */
@@ -184,7 +193,7 @@ export class TwoPhaseCommit {
 
   /** Records the response. Once the attempt cannot commit, each of its parts is aborted at once. */
   async #prepare(attempt: Attempt, part: PlannedPart): Promise<void> {
-    const { requests, finisher, view } = this.#deps;
+    const { requests, finisher } = this.#deps;
     const { shard } = part;
     const body: Prepare = {
       type: "prepare",
@@ -192,7 +201,7 @@ export class TwoPhaseCommit {
       home: this.#plan.home.shard,
       mayWait: this.#isOrdered,
       skipIfFalse: this.#plan.skipIfFalse,
-      patienceMs: Math.max(this.#patienceMs, view.electionMs ?? 0),
+      patienceMs: this.#patienceMs,
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
     const result = await requests
