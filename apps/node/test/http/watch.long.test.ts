@@ -99,6 +99,7 @@ test("a position from another cluster or keyspace is refused for good", async ()
   }
   const resume = async (id = "") => (await apiOf(0).send(`GET /v1/watch?from=${id}`)).brief;
   expect(await resume(`00000000${ids[0]?.slice(8)}`)).toBe("410 HISTORY_COMPACTED");
+  expect(await resume(`00000000${ids[0]?.slice(8)}.1.1`)).toBe("410 HISTORY_COMPACTED");
   expect(await resume(ids[1])).toBe("410 HISTORY_COMPACTED");
   expect(await resume("42")).toBe("400 FIELD_INVALID");
   expect((await apiOf(0).send("HEAD /v1/watch")).status).toBe(200);

@@ -10,7 +10,7 @@ import { keyOfUrl, NO_BYTES } from "./byte-fields.js";
 import { type EntryForm, toEntry } from "./entries.js";
 import { EventPosition } from "./event-position.js";
 import type { Exchange } from "./exchange.js";
-import { errorBodyOf, HttpError } from "./http-failure.js";
+import { errorBodyOf, HttpError, type HttpFailure } from "./http-failure.js";
 import { BASE64, duration, flag, KEYSPACE, RANGE, text, toRange } from "./parameters.js";
 import { type QueryOf, route } from "./route.js";
 
@@ -81,7 +81,7 @@ export const WATCH_KEYS = route({
       const failure = exchange.failureOf(error);
       // An EventSource never reconnects after an error status, as while its node restarts.
       if (lastId !== "" && TRANSIENT.has(failure.status)) begin(exchange);
-      if (!response.headersSent) throw error;
+      if (!response.headersSent) throw namesUnknownShard(failure) ? compacted() : error;
       // Without an ID, a client that keeps that of each event would reconnect from now on.
       const data = JSON.stringify(errorBodyOf(failure));
       response.end(`event: failure\nid: ${position.id}\ndata: ${data}\n\n`);
@@ -97,6 +97,11 @@ function rangeOf(query: QueryOf<typeof QUERY>): KeyRange {
   const key = keyOfUrl("key", query.key, query.keyEncoding);
   if (key.length === 0) throw invalidField("key", "must not be empty");
   return { prefix: NO_BYTES, start: key, end: keyAfter(key) };
+}
+
+/** A cluster never loses a shard, so such a position is from another one. */
+function namesUnknownShard({ reason, metadata }: HttpFailure): boolean {
+  return reason === "FIELD_INVALID" && metadata["field"] === "from";
 }
 
 function compacted(): HttpError {
