@@ -239,6 +239,35 @@ test("an interrupted backup resumes after a split, and an earlier release starts
   }
 });
 
+/** Answers the client's next request for the map as a node would that has missed all splits. */
+function outdateNextMap(client: TitanClient): void {
+  type Call = (method: string, ...rest: unknown[]) => Promise<{ answer: { shards: unknown[] } }>;
+  const { caller } = (client as unknown as { shared: { caller: { call: Call } } }).shared;
+  const call = caller.call.bind(caller);
+  const spy = vi.spyOn(caller, "call").mockImplementation(async (method, ...rest) => {
+    const result = await call(method, ...rest);
+    if (method !== "getClusterMap") return result;
+    spy.mockRestore();
+    return { ...result, answer: { ...result.answer, shards: result.answer.shards.slice(0, 1) } };
+  });
+}
+
+test("a backup omits no shard when it resumes with an outdated map", async () => {
+  await using cluster = await start(1);
+  await putAll(connect(cluster), "v");
+  await grow(cluster, 2);
+  for (const [index, sdk] of [today, third].entries()) {
+    for (const stale of [false, true]) {
+      const [client, path] = [connect(cluster, sdk), at(`outdated-${index}-${stale}`)];
+      const onProgress = () => Promise.reject(new Error("interrupted"));
+      await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
+      outdateNextMap(client);
+      await sdk.backup(client, path, { stale, resume: true });
+      expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
+    }
+  }
+});
+
 test("backups during splits and transfers are consistent, and restore into a cluster that splits", async () => {
   await using cluster = await start();
   const client = new TitanClient({

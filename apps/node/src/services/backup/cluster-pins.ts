@@ -96,7 +96,12 @@ export class ClusterPins {
   }
 
   async renew(request: RenewPinsRequest, timeoutMs: number): Promise<ShardPin[]> {
-    const pins = await this.#renewAll(request, timeoutMs / 2, () => true);
+    const all = await this.#renewAll(request, timeoutMs / 2, () => true);
+    const { foundingCount } = layoutOf(this.#deps.view.map);
+    // A client has to ask for the newest child again, and so shows that it knows all shards.
+    const pins = all.filter(
+      ({ shard, shardCount }) => shard < foundingCount || shard + 1 !== shardCount,
+    );
     if (pins.every(({ stale }) => stale === true)) return pins;
     // An attempt that failed may have left pins of another cut.
     const cut = await this.#findCut(request.backupId, { timeoutMs: timeoutMs / 2 });
@@ -153,6 +158,7 @@ export class ClusterPins {
       const shardCount = cut.length || (request.shardCount ?? layout.count);
       const wanted = request.allShards === true && cut.length > 0 ? [...cut.keys()] : shards;
       if (wanted.some((shard) => shard >= shardCount)) throw shardsChanged();
+      if (cut.length > 0) this.#checkCount(request, shardCount);
       return Promise.all(
         wanted.map((shard) =>
           this.#pinCurrent({ shard, lastCommit: cut[shard], shardCount }, request, deadline.leftMs),
@@ -175,6 +181,7 @@ export class ClusterPins {
   async #pinStale(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
     const count = request.shardCount ?? (await this.#staleCount(shards, request, deadline));
     if (shards.some((shard) => shard >= count)) throw shardsChanged();
+    this.#checkCount(request, count);
     const layout = layoutAt(this.#deps.view.map, count);
     const pins = shards.map((shard) => {
       const isSplit = layout.generationOf(shard) > 0;
@@ -191,12 +198,20 @@ export class ClusterPins {
   async #staleCount(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
     const { map, peers } = this.#deps.view;
     const { count, foundingCount } = layoutOf(map);
-    if (request.allShards === true || count === foundingCount) return count;
+    if (request.allShards === true || featureLevelOf(map) < FEATURE_LEVELS.corrections)
+      return count;
     const all = { backupId: request.backupId, fromShard: 0 };
     const [held] = await this.#renewAll(all, deadline.leftMs / 4, (node) =>
       peers.isReachable(node),
     );
     return held?.shardCount ?? Math.max(foundingCount, ...shards.map((shard) => shard + 1));
+  }
+
+  /** A backup that resumes with the count of an outdated map would omit the newer shards. */
+  #checkCount({ allShards, shards, shardCount }: PinShardsRequest, count: number): void {
+    if (allShards === true || count === layoutOf(this.#deps.view.map).foundingCount) return;
+    const known = shardCount ?? Math.max(...shards.map(({ shard }) => shard + 1));
+    if (known !== count) throw shardsChanged();
   }
 
   get #hasTransactions(): boolean {
