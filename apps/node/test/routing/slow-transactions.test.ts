@@ -33,7 +33,8 @@ async function patiencesOf(attemptsMs: readonly number[], isAborted: (round: num
     requests: { write },
     finisher: { abort: () => undefined, release: () => undefined },
   };
-  const part = (shard: number) => emptyPart({ shard, keyspace: 1, responseBytes: 100 });
+  const part = (shard: number) =>
+    emptyPart({ shard, generation: 0, keyspace: 1, responseBytes: 100 });
   const plan = { home: part(1), others: [part(0)] };
   const call = { deadline: new Deadline(clock, { timeoutMs: 120_000 }), needs: "decision" };
   const done = new TwoPhaseCommit(deps as never, plan as never, call as never).run();
