@@ -92,7 +92,7 @@ test("Next.js serves two routes through edits and a production build", async () 
 
   await app.edit("lib/db.ts", "export const db", 'export const label = "Edited";\nexport const db');
   await app.edit("app/page.tsx", "{ db }", "{ db, label }");
-  await app.edit("app/page.tsx", "`Visits:", "`$" + "{label}:");
+  await app.edit("app/page.tsx", "`Visits:", "label + `:");
   await expect.poll(() => app.ask("/")).toContain("Edited: 1");
   expect(await visit()).toBe(2);
 

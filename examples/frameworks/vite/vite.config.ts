@@ -8,11 +8,11 @@ export default defineConfig({
     {
       name: "visits",
       configureServer(server): void {
-        server.middlewares.use("/visits", (_request, response, next) => {
+        server.middlewares.use("/visits", (_request, response) => {
           server
             .ssrLoadModule("/src/visits.ts")
             .then(async ({ countVisit }) => response.end(await countVisit()))
-            .catch(next);
+            .catch((error: unknown) => response.writeHead(500).end(String(error)));
         });
       },
     },

@@ -70,6 +70,9 @@ export class KeyvBitcask extends EventEmitter {
    * @param options of the store; for a directory only
    * @throws TypeError for anything else
    */
+  constructor(store: Bitcask | string, options?: KeyvBitcaskOptions);
+  /** @param store from `openShared`, which its owner closes */
+  constructor(store: SharedBytes);
   constructor(store: Bitcask | SharedBytes | string, options?: KeyvBitcaskOptions) {
     super();
     if (typeof store === "string") {

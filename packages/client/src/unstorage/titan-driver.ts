@@ -26,15 +26,13 @@ interface OpenStore {
 }
 
 export interface TitanDriverOptions {
-  /**
-   * A client or an open store of `@titan/bitcask`, which its owner closes; or the options for a
-   * client. @default the default endpoint
-   */
+  /** A client, which its owner closes, or the options for one. @default the default endpoint */
   readonly client?:
     | Pick<Api<never>, "withValues">
-    | OpenStore
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
+  /** An open store of `@titan/bitcask`, instead of a client. Its owner closes it. */
+  readonly store?: OpenStore | undefined;
   /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;
   /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
@@ -69,7 +67,7 @@ export interface TitanDriver {
 
 type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
-const OPTIONS = { client: true, base: true, ttl: true };
+const OPTIONS = { client: true, store: true, base: true, ttl: true };
 const WARNING = "TitanUnstorageWarning";
 
 /**
@@ -78,7 +76,9 @@ const WARNING = "TitanUnstorageWarning";
  */
 export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   warnOfUnknown(options);
-  const { client = {}, base = "" } = options;
+  if (options.client !== undefined && options.store !== undefined)
+    throw new TypeError("titanDriver() takes a client or a store, not both");
+  const { store, client = store ?? {}, base = "" } = options;
   const text = textOf(client);
   const bytes = "view" in client ? text.view({ values: "bytes" }) : text.withValues("bytes");
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
@@ -139,7 +139,7 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
   };
 }
 
-function textOf(client: NonNullable<TitanDriverOptions["client"]>): Api {
+function textOf(client: NonNullable<TitanDriverOptions["client" | "store"]>): Api {
   if ("withValues" in client) return client.withValues("string");
   if ("view" in client) return client.view({ values: "string" } as never) as Api;
   return new TitanClient({ ...client, keys: "string", values: "string" });
