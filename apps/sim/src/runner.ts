@@ -9,7 +9,7 @@ export type Bundles = readonly [checkout: string, first: string];
 
 /** Of real time. A seed takes about a second. */
 const GIVE_UP_MS = 300_000;
-const GIVE_UP_SCALE_MS = 3_600_000;
+const GIVE_UP_SCALE_MS = 4 * 3_600_000;
 /** Stores allocate large buffers, for which V8 would run a full collection every few seeds. */
 const V8_FLAGS = [
   "--external-memory-accounted-in-global-limit",

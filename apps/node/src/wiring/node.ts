@@ -272,7 +272,7 @@ function servesInMinority({ calls, map, quorum }: Cluster): boolean {
 }
 
 function isReady({ replicas, meta }: Cluster): boolean {
-  if (!replicas.isSettled || !meta.isFounded || meta.leader === undefined) return false;
+  if (!meta.isFounded || meta.leader === undefined || !replicas.isSettled) return false;
   return replicas.replicas().every(({ leader }) => leader !== undefined);
 }
 

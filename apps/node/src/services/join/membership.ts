@@ -47,6 +47,7 @@ export interface MembershipDeps {
 const CLUSTER_ID_DIGITS = 32;
 const RETRY_MS = { least: 100, spread: 100 };
 const MAX_PAUSES = 8;
+const GREETINGS_PER_PAUSE = 8;
 const REPORT_MS = 10_000;
 
 /**
@@ -98,7 +99,8 @@ export async function foundWithPeers(
       isUnclaimed = await isUnexpected(deps, reportWaiting);
       if (isUnclaimed) continue;
     }
-    await pause(deps);
+    // Every founder greets every other, so the rounds of a large cluster are further apart.
+    await pause(deps, Math.max(1, Math.floor(others.length / GREETINGS_PER_PAUSE)));
   }
 }
 
