@@ -1,8 +1,8 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
-import { OwnerChecker } from "../splits/owner-checker.js";
 import type { ClusterPlan } from "./cluster-plan.js";
+import { OwnerChecker } from "./owner-checker.js";
 import { QuorumChecker } from "./quorum-checker.js";
 import type { Release } from "./release.js";
 import { type ClusterMap, ReplicaChecker } from "./replica-checker.js";

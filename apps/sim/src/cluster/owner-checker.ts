@@ -2,9 +2,9 @@
  * No token ever has two writable owners. The map says at which index a parent gave a range away, and
  * every key that a replica writes is checked against that, without trusting the replica's own range.
  */
-import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "../cluster/replica-checker.js";
-import type { SimCluster } from "../cluster/sim-cluster.js";
-import type { SimNode } from "../cluster/sim-node.js";
+import { type ClusterMap, FIRST_SHARD_GROUP, internalsOf } from "./replica-checker.js";
+import type { SimCluster } from "./sim-cluster.js";
+import type { SimNode } from "./sim-node.js";
 
 const KEYSPACE_BYTES = 2;
 /** All user keys, which follow the system keyspace. */
