@@ -111,8 +111,14 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("raise-feature-level", { level: count, ifEpoch: count }),
 ]);
 
+/** A map never changes, and every peer that starts asks for it. */
+const ENCODED = new WeakMap<ClusterMap, Uint8Array>();
+
+/** Callers share the bytes, and must not change them. */
 export function encodeMap(map: ClusterMap): Uint8Array {
-  return encodeJson(map);
+  const bytes = ENCODED.get(map) ?? encodeJson(map);
+  ENCODED.set(map, bytes);
+  return bytes;
 }
 
 /** @throws NodeError `NODE_DATA_NEWER` for an unknown feature level; Error for malformed bytes */

@@ -9,7 +9,7 @@ import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, nodeById, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
 import type { Self } from "../../model/map/genesis.js";
-import { decodeMap } from "../../model/map/map-schema.js";
+import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
 import type { MapSource } from "../../model/map/map-source.js";
 import { sharedController } from "../../model/waiting.js";
 import { type ClusterDialer, DialFailure, joinRequest, toClusterNode } from "./cluster-dialer.js";
@@ -139,7 +139,8 @@ export class PeerFinder {
     this.#strange.delete(address);
     const node = nodeById(known, nodeId);
     if (node !== undefined && there !== undefined) addresses.hear(node.number, there);
-    if (bytes.length === 0) return;
+    // Most peers have the same map, and a large one takes milliseconds to decode.
+    if (bytes.length === 0 || Buffer.compare(bytes, encodeMap(known)) === 0) return;
     const newer = decodeMap(bytes);
     const isAt = (one: ClusterMap): boolean => nodeOf(one, number)?.raftAddr === self.raftAddr;
     // The peer missed this node's move. It answers to the old address, so the log never reaches it.

@@ -72,7 +72,10 @@ export interface AlterServiceImplementation<CallContextExt = {}> {
     request: AlterKeyspaceRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<AlterKeyspaceResponse>>;
-  /** Records a new replication factor. The balancer then adds or removes one replica at a time. */
+  /**
+   * Records a new replication factor. The balancer then adds or removes one replica per shard at a
+   * time.
+   */
   setReplicationFactor(
     request: SetReplicationFactorRequest,
     context: CallContext & CallContextExt,
@@ -98,7 +101,10 @@ export interface AlterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<AlterKeyspaceRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<AlterKeyspaceResponse>;
-  /** Records a new replication factor. The balancer then adds or removes one replica at a time. */
+  /**
+   * Records a new replication factor. The balancer then adds or removes one replica per shard at a
+   * time.
+   */
   setReplicationFactor(
     request: DeepPartial<SetReplicationFactorRequest>,
     options?: CallOptions & CallOptionsExt,
