@@ -27,6 +27,7 @@ const HEADLINES: readonly Headline[] = [
   ["Three nodes, list 10 keys, 16 callers", "listings", "List 10", "etcd"],
   ["Three nodes, one put seen by 100 watches", "watch-delivery", "One put", "etcd"],
   ["Three nodes, plain gRPC get", "plain-grpc", "Plain gRPC get", "etcd"],
+  ["Three nodes, HTTP get against etcd's gRPC", "plain-http", "HTTP get", "etcd"],
   ["Three nodes, transfers, 64 callers", "transactions", "low | 64 |", "etcd"],
 ];
 
