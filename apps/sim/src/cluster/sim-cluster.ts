@@ -17,6 +17,8 @@ export interface Releases {
 
 /** How long after a fault a node may still be out of reach. */
 const RECOVERY_MS = 60_000;
+/** As many as `--join` takes. */
+const MAX_JOIN_ADDRESSES = 64;
 
 export class SimCluster {
   readonly world: World;
@@ -99,7 +101,7 @@ export class SimCluster {
   /** `--peers` or `--join` for a start, with the addresses as they are now. */
   seedsFor(node: SimNode): NodeOptions {
     const founders = this.#all.filter(({ entry }) => entry === "peers");
-    const others = this.nodes.filter((other) => other !== node);
+    const others = this.nodes.filter((other) => other !== node).slice(0, MAX_JOIN_ADDRESSES);
     if (node.entry === "peers" && founders.every((one) => !one.isRetired)) {
       return { peers: founders.map((one) => `${one.id}|${one.address}|${one.host}:${RAFT_PORT}`) };
     }
