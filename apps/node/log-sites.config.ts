@@ -8,8 +8,11 @@ import type { Options } from "tsup";
 
 type Plugin = NonNullable<Options["esbuildPlugins"]>[number];
 
-/** V8 reports a call at the method's name, or at the parenthesis after a computed name. */
-const LOG_CALL = /(?<=\.)(?:debug|info|warn|error)\(|(?<=\])\(\{|(?<=\[level\])\(/g;
+/**
+ * V8 reports a call at the method's name, or at the parenthesis after a computed name. The bundler may
+ * break a line after the dot or the parenthesis.
+ */
+const LOG_CALL = /(?<=^|\.)(?:debug|info|warn|error)\(|(?<=\])\((?:\{|$)|(?<=\[level\])\(/g;
 
 export const logSites: Plugin = {
   name: "log-sites",
