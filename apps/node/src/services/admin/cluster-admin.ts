@@ -81,6 +81,8 @@ export async function transferLeader(
 ): Promise<void> {
   const { map, replicas, calls, self } = cluster;
   const { number } = requireNode(cluster, id);
+  // This node may not have heard of a split yet.
+  if (map.current.shards[shard] === undefined) await cluster.meta.refresh(ADMIN_CHANGE);
   const place = map.current.shards[shard];
   if (place === undefined) {
     throw invalidField("shard", `must be from 0 to ${map.current.shards.length - 1}`);
