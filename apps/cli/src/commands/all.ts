@@ -2,7 +2,7 @@
 
 import type { CliCommand } from "../parse/command.js";
 import { registerAccess } from "./access.js";
-import { registerBackup, registerRestore } from "./backup.js";
+import { registerBackup } from "./backup.js";
 import { registerBatch, registerTxn } from "./batch.js";
 import { registerBench } from "./bench.js";
 import { registerCerts } from "./certs.js";
@@ -26,6 +26,7 @@ import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
 import { registerReplication } from "./replication.js";
+import { registerRestore } from "./restore.js";
 import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
 import { registerShards } from "./shards.js";

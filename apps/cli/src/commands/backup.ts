@@ -1,28 +1,22 @@
-/** `backup`, `backup verify` and `restore`. They load the SDK's backup code only when they run. */
+/** `backup` and `backup verify`. They load the SDK's backup code only when they run. */
 
-import { Buffer } from "node:buffer";
 import { resolve } from "node:path";
-import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
+import type { BackupManifest, BackupProgress } from "@titan/client/backup";
 import { reasonOf } from "@titan/platform";
 import type { Command } from "commander";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
-import { readChunks, readValue } from "../input/read.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
-import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
-import { toRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
-
-/** These include the global options, which are absent unless they were given. */
-interface TransferFlags {
-  readonly encryptionKeyFile?: string;
-  readonly keyspace?: string;
-  readonly prefix?: string;
-  readonly access: boolean;
-  readonly resume?: true;
-  readonly timeout?: number;
-}
+import {
+  describe,
+  readKey,
+  type TransferFlags,
+  toSources,
+  transferOptions,
+  withProgress,
+} from "./backup-shared.js";
 
 interface BackupFlags extends TransferFlags {
   readonly base?: string;
@@ -30,12 +24,6 @@ interface BackupFlags extends TransferFlags {
   readonly manifest?: string;
   readonly stale?: true;
   readonly allowMissingShards?: true;
-}
-
-interface RestoreFlags extends TransferFlags {
-  readonly ttl?: "deadline" | "remaining";
-  readonly minToken?: number;
-  readonly spaceCheck: boolean;
 }
 
 export function registerBackup(program: CliCommand): void {
@@ -206,165 +194,4 @@ async function runVerify(context: CommandContext, paths: string[], flags: Backup
   const note = only !== undefined && manifest.baseId !== null ? "; its base was not checked" : "";
   const text = `Verified ${keyCount(manifest.keys)}${note}${describe(manifest)}`;
   await context.print.done(text, manifest);
-}
-
-export function registerRestore(program: CliCommand): void {
-  const ttl = "keys keep their deadline (default), or the time that they had left at the backup";
-  const command = program
-    .define("restore", "<path...> [options]", "restore a backup into an empty cluster")
-    .description("Verifies a backup and restores it into a cluster of any size.")
-    .argument("<path...>", "a full backup and its incremental ones; - for standard input")
-    .option("--prefix <prefix>", "only keys with this prefix")
-    .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
-    .option("--no-access", "omit users, roles and the access mode, even if keys become public")
-    .choiceOption("--ttl <mode>", ttl, ["deadline", "remaining"])
-    .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
-    .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
-    .option("--resume", "continue an interrupted restore")
-    .examples(RESTORE_HELP);
-  command.run((context, paths: string[]) => runRestore(context, paths, command.optsWithGlobals()));
-}
-
-function parseToken(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) < 8e15) return Number(text);
-  throw new UsageError(`--min-token takes a fencing token, a whole number, not '${text}'`);
-}
-
-const RESTORE_HELP = `
-It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: the
-target must be empty. --timeout applies to each call, and is 30s by default.
-If access control was on, call with the token of an administrator of the original cluster, or
-enable access control in the new one first.
-
-Examples:
-  titan restore backups/mon backups/tue
-  titan restore backups/mon --keyspace shop --prefix orders/
-  ssh vault cat mon.titan | titan restore - --encryption-key-file backup.key
-`;
-
-async function runRestore(context: CommandContext, paths: string[], flags: RestoreFlags): Ending {
-  const { restore } = await import("@titan/client/backup");
-  const sources = toSources(paths, context);
-  const options = {
-    ...(await transferOptions(flags, context)),
-    ttl: flags.ttl,
-    minToken: flags.minToken,
-    spaceCheck: flags.spaceCheck,
-  };
-  const result = await withProgress(context, (onProgress) =>
-    restore(context.client, sources, { ...options, onProgress }),
-  ).catch((error: unknown) => {
-    const hasBegun = (error as { outcome?: string }).outcome === "unknown";
-    if (!hasBegun && !context.call.signal.aborted) throw error;
-    throw new StoppedMidway(error, {
-      text: "the restore is unfinished",
-      counts: { unknown: 1 },
-      outcome: "unknown",
-      advice: "To continue, repeat the command with --resume.",
-    });
-  });
-  const { keys, expired, keptAccess, manifest, accessMode } = result;
-  const access = `\n  access     ${accessMode}`;
-  const kept = keptAccess.map((name) => `\n  KEPT       ${name}, which differs from the backup`);
-  const skipped = expired === 0 ? "" : `; skipped ${keyCount(expired)} that had expired`;
-  const text = `Restored ${keyCount(keys)}${skipped}${describe(manifest)}${access}${kept.join("")}`;
-  await context.print.done(text, result);
-}
-
-async function transferOptions(flags: TransferFlags, context: CommandContext) {
-  return {
-    encryptionKey: await readKey(flags, context),
-    keyspaces: flags.keyspace?.split(","),
-    prefix: toRange(undefined, flags, context).prefix,
-    access: flags.access ? undefined : false,
-    resume: flags.resume,
-    timeoutMs: flags.timeout,
-    onWarning: (message: string) => context.print.warn(message),
-    signal: context.call.signal,
-  };
-}
-
-/**
- * A text file gives the same key whatever its encoding, line ends and surrounding white space. Any
- * other file is taken byte for byte.
- */
-async function readKey(
-  { encryptionKeyFile }: TransferFlags,
-  { ports, call }: CommandContext,
-): Promise<string | Uint8Array | undefined> {
-  if (encryptionKeyFile === undefined) return undefined;
-  const bytes = await readValue(ports, encryptionKeyFile, call.signal);
-  const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll("\r\n", "\n").trim();
-  } catch {
-    return bytes;
-  }
-}
-
-function toSources(paths: readonly string[], context: CommandContext): BackupSource[] {
-  if (paths.indexOf("-") !== paths.lastIndexOf("-")) {
-    throw new UsageError("only one backup can come from standard input");
-  }
-  const { ports, call } = context;
-  return paths.map((path) => (path === "-" ? readChunks(ports, path, call.signal) : path));
-}
-
-/** Shows the progress that `task` reports in the status line, until it ends. */
-async function withProgress<Result>(
-  { ports: { clock }, call, print }: CommandContext,
-  task: (onProgress: (progress: BackupProgress) => void) => Promise<Result>,
-): Promise<Result> {
-  let latest: BackupProgress | undefined;
-  let startedMs = clock.monotonicMs();
-  const show = async (): Promise<void> => {
-    if (latest === undefined) return;
-    const { phase, keys: entries, bytes, fraction } = latest;
-    const totalBytes = fraction ? bytes / fraction : undefined;
-    const elapsedMs = clock.monotonicMs() - startedMs;
-    await print.status(`${phase} ${progressText({ entries, bytes, totalBytes, elapsedMs })}`);
-  };
-  const tick = (): void => {
-    cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
-    void show();
-  };
-  let cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
-  try {
-    return await task((progress) => {
-      // The rate is measured anew for each phase, and when a phase starts over.
-      const { phase, keys } = latest ?? progress;
-      if (phase !== progress.phase || keys > progress.keys) startedMs = clock.monotonicMs();
-      latest = progress;
-    });
-  } catch (error) {
-    throw call.signal.aborted ? call.signal.reason : error;
-  } finally {
-    cancel();
-    await show();
-  }
-}
-
-/** The lines that describe a backup below the summary. */
-function describe(manifest: BackupManifest): string {
-  const { id, baseId, encrypted, stale, moment, selection, missingShards } = manifest;
-  const kind = baseId === null ? "full" : `incremental on ${baseId}`;
-  const prefix = JSON.stringify(Buffer.from(selection.prefix, "hex").toString());
-  const lines = [
-    `backup     ${id}, ${kind}, ${encrypted ? "encrypted" : "not encrypted"}`,
-    `moment     ${moment.from} to ${moment.to}`,
-    `keyspaces  ${manifest.keyspaces.map(({ name }) => name).join(", ")}`,
-  ];
-  if (selection.prefix !== "") lines.push(`prefix     ${prefix}`);
-  const quorum = manifest.keyspaces.flatMap((one) => (one.quorum ? one.name : []));
-  if (quorum.length > 0)
-    lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
-  if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
-  if (manifest.incomplete !== undefined) {
-    lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);
-  }
-  if (missingShards.length > 0) {
-    lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);
-  }
-  return lines.map((line) => `\n  ${line}`).join("");
 }

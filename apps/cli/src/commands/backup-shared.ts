@@ -1,0 +1,131 @@
+/** What the commands that write or read backups share: flags, progress and descriptions. */
+
+import { Buffer } from "node:buffer";
+import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
+import { UsageError } from "../errors.js";
+import { readChunks, readValue } from "../input/read.js";
+import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
+import { toRange } from "../parse/arguments.js";
+import type { CommandContext } from "../parse/command.js";
+
+/** These include the global options, which are absent unless they were given. */
+export interface TransferFlags {
+  readonly encryptionKeyFile?: string;
+  readonly keyspace?: string;
+  readonly prefix?: string;
+  readonly access: boolean;
+  readonly resume?: true;
+  readonly timeout?: number;
+}
+
+interface CommonOptions {
+  readonly encryptionKey: string | Uint8Array | undefined;
+  readonly keyspaces: string[] | undefined;
+  readonly prefix: ReturnType<typeof toRange>["prefix"];
+  readonly access: false | undefined;
+  readonly resume: true | undefined;
+  readonly timeoutMs: number | undefined;
+  readonly onWarning: (message: string) => Promise<void>;
+  readonly signal: CommandContext["call"]["signal"];
+}
+
+export async function transferOptions(
+  flags: TransferFlags,
+  context: CommandContext,
+): Promise<CommonOptions> {
+  return {
+    encryptionKey: await readKey(flags, context),
+    keyspaces: flags.keyspace?.split(","),
+    prefix: toRange(undefined, flags, context).prefix,
+    access: flags.access ? undefined : false,
+    resume: flags.resume,
+    timeoutMs: flags.timeout,
+    onWarning: (message: string) => context.print.warn(message),
+    signal: context.call.signal,
+  };
+}
+
+/**
+ * A text file gives the same key whatever its encoding, line ends and surrounding white space. Any
+ * other file is taken byte for byte.
+ */
+export async function readKey(
+  { encryptionKeyFile }: TransferFlags,
+  { ports, call }: CommandContext,
+): Promise<string | Uint8Array | undefined> {
+  if (encryptionKeyFile === undefined) return undefined;
+  const bytes = await readValue(ports, encryptionKeyFile, call.signal);
+  const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll("\r\n", "\n").trim();
+  } catch {
+    return bytes;
+  }
+}
+
+export function toSources(paths: readonly string[], context: CommandContext): BackupSource[] {
+  if (paths.indexOf("-") !== paths.lastIndexOf("-")) {
+    throw new UsageError("only one backup can come from standard input");
+  }
+  const { ports, call } = context;
+  return paths.map((path) => (path === "-" ? readChunks(ports, path, call.signal) : path));
+}
+
+/** Shows the progress that `task` reports in the status line, until it ends. */
+export async function withProgress<Result>(
+  { ports: { clock }, call, print }: CommandContext,
+  task: (onProgress: (progress: BackupProgress) => void) => Promise<Result>,
+): Promise<Result> {
+  let latest: BackupProgress | undefined;
+  let startedMs = clock.monotonicMs();
+  const show = async (): Promise<void> => {
+    if (latest === undefined) return;
+    const { phase, keys: entries, bytes, fraction } = latest;
+    const totalBytes = fraction ? bytes / fraction : undefined;
+    const elapsedMs = clock.monotonicMs() - startedMs;
+    await print.status(`${phase} ${progressText({ entries, bytes, totalBytes, elapsedMs })}`);
+  };
+  const tick = (): void => {
+    cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
+    void show();
+  };
+  let cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
+  try {
+    return await task((progress) => {
+      // The rate is measured anew for each phase, and when a phase starts over.
+      const { phase, keys } = latest ?? progress;
+      if (phase !== progress.phase || keys > progress.keys) startedMs = clock.monotonicMs();
+      latest = progress;
+    });
+  } catch (error) {
+    throw call.signal.aborted ? call.signal.reason : error;
+  } finally {
+    cancel();
+    await show();
+  }
+}
+
+/** The lines that describe a backup below the summary. */
+export function describe(manifest: BackupManifest): string {
+  const { id, baseId, encrypted, stale, moment, selection, missingShards } = manifest;
+  const kind = baseId === null ? "full" : `incremental on ${baseId}`;
+  const prefix = JSON.stringify(Buffer.from(selection.prefix, "hex").toString());
+  const lines = [
+    `backup     ${id}, ${kind}, ${encrypted ? "encrypted" : "not encrypted"}`,
+    `moment     ${moment.from} to ${moment.to}`,
+    `keyspaces  ${manifest.keyspaces.map(({ name }) => name).join(", ")}`,
+  ];
+  if (selection.prefix !== "") lines.push(`prefix     ${prefix}`);
+  const quorum = manifest.keyspaces.flatMap((one) => (one.quorum ? one.name : []));
+  if (quorum.length > 0)
+    lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
+  if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
+  if (manifest.incomplete !== undefined) {
+    lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);
+  }
+  if (missingShards.length > 0) {
+    lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);
+  }
+  return lines.map((line) => `\n  ${line}`).join("");
+}
