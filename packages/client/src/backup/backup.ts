@@ -22,6 +22,8 @@ import { isSnapshotLost, Pins } from "./pins.js";
 import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "./records.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
+import { openStorage } from "./storage/open-storage.js";
+import { type BackupStorage, isStorage } from "./storage/storage.js";
 import { verifyBackup } from "./verify.js";
 
 const OPTIONS = {
@@ -52,16 +54,19 @@ interface Copy extends Job {
 /**
  * Backs up a cluster while it serves, with each shard at exactly one revision. Unless it is
  * stale, the backup has all of a transaction or none of it.
- * @param destination a new or empty directory, which is synced to disk, or a stream
+ * @param destination a new or empty directory, which is synced to disk, an `s3://` URL, or a stream
  * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
  */
 export async function backup(
   client: BackupClient,
-  destination: string | BackupStream,
+  destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
-  const isDirectory = typeof destination === "string";
+  const { signal } = options;
+  const target =
+    typeof destination === "string" ? openStorage(destination, { signal }) : destination;
+  const isDirectory = isStorage(target);
   if (options.resume && !isDirectory) throw new TypeError("a stream cannot be resumed");
   if (options.allowMissingShards && !options.stale) {
     throw new TypeError("allowMissingShards needs stale");
@@ -73,8 +78,8 @@ export async function backup(
   const base = await loadBase(options);
   for (let starts = 1; ; starts += 1) {
     const sink = isDirectory
-      ? await openDirectorySink(destination, options.resume === true)
-      : streamSink(destination, options.signal);
+      ? await openDirectorySink(target, options.resume === true)
+      : streamSink(target, signal);
     try {
       const writer = await BackupWriter.open(sink, options);
       return await run({ calls, writer, base, options }, isDirectory);
@@ -97,7 +102,8 @@ async function loadBase({ base, encryptionKey, signal }: BackupOptions) {
   if (base === undefined) return undefined;
   const manifest =
     typeof base === "string"
-      ? ((await findManifest(base)) ?? (await verifyBackup(base, { encryptionKey, signal })))
+      ? ((await findManifest(base, signal)) ??
+        (await verifyBackup(base, { encryptionKey, signal })))
       : checkManifest(base, "the manifest of the base");
   // A chain is restored with one key, so another key must be refused now.
   await Frames.open(Buffer.from(manifest.header, "base64"), encryptionKey, "the base");

@@ -6,6 +6,7 @@ export type {
   BackupClient,
   BackupContents,
   BackupEntry,
+  BackupInput,
   BackupOptions,
   BackupProgress,
   BackupSource,
@@ -15,4 +16,13 @@ export type {
   VerifyOptions,
 } from "./options.js";
 export { restore } from "./restore.js";
+export { type MemoryStorageOptions, memoryStorage } from "./storage/memory-storage.js";
+export { openStorage, type StorageOptions } from "./storage/open-storage.js";
+export type {
+  BackupStorage,
+  ListOptions,
+  ObjectReader,
+  ObjectWriter,
+  StoredObject,
+} from "./storage/storage.js";
 export { inspectBackup, readBackup, verifyBackup } from "./verify.js";

@@ -4,6 +4,7 @@ import type { TitanClient } from "../api.js";
 import { boundToBytes, type Key } from "../keys.js";
 import { mismatch } from "./errors.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
+import type { BackupStorage } from "./storage/storage.js";
 
 /** Any `TitanClient`. Its keyspace and its kinds of keys and values do not matter. */
 export type BackupClient = Pick<TitanClient, "admin" | "status">;
@@ -15,8 +16,11 @@ export interface BackupStream {
   off(event: "error", listener: (error: Error) => void): unknown;
 }
 
-/** The path of a backup's directory or of a saved stream, or the stream itself. */
+/** The path or `s3://` URL of a backup's directory or of a saved stream, or the stream itself. */
 export type BackupSource = string | AsyncIterable<Uint8Array>;
+
+/** A {@link BackupSource}, or the storage that has the backup at its root. */
+export type BackupInput = BackupSource | BackupStorage;
 
 export interface BackupProgress {
   readonly phase: "backup" | "verify" | "restore";

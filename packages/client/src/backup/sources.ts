@@ -1,13 +1,23 @@
-/** Reads the bytes of a backup from a directory, a file or a stream. */
+/** Reads the bytes of a backup from a directory, a file, object storage or a stream. */
 import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { type FileHandle, open, readdir, readFile, stat, unlink } from "node:fs/promises";
+import { type FileHandle, open, readFile, stat, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupError, incomplete, io } from "./errors.js";
 import type { ReadBytes } from "./frames.js";
 import { type BackupManifest, parseManifest } from "./manifest.js";
 import type { BackupSource } from "./options.js";
+import { fileReader } from "./storage/directory-storage.js";
+import { isUrl, openParent, openStorage } from "./storage/open-storage.js";
+import {
+  type BackupStorage,
+  isStorage,
+  listNames,
+  locationOf,
+  type ObjectReader,
+  readObject,
+} from "./storage/storage.js";
 
 export const DATA_FILE = "data.titan";
 export const MANIFEST_FILE = "manifest.json";
@@ -25,55 +35,98 @@ export interface Source {
 }
 
 /** @param willReread makes a stream keep its bytes in a temporary file */
-export async function openSource(source: BackupSource, willReread: boolean): Promise<Source> {
+export async function openSource(
+  source: BackupSource | BackupStorage,
+  willReread: boolean,
+  signal?: AbortSignal,
+): Promise<Source> {
+  if (isStorage(source)) return openDirectory(source);
   if (typeof source !== "string") return openStream(source, "the input", willReread);
-  return io(`read ${source}`, async () => {
-    const stats = await stat(source);
-    if (stats.isFile()) return openFile(source);
-    if (!stats.isDirectory()) return openStream(readPipe(source), source, willReread);
-    const manifest = await manifestIn(source);
-    return { ...(await openFile(join(source, DATA_FILE))), manifest };
-  });
+  const kind = await kindOf(source, signal);
+  if (kind === "pipe") return openStream(readPipe(source), source, willReread);
+  if (kind === "directory") return openDirectory(openStorage(source, { signal }));
+  return openObject(...openParent(source, { signal }), source);
 }
 
 /** The manifest in a directory or a JSON file; `undefined` if the path is something else. */
-export function findManifest(path: string): Promise<BackupManifest | undefined> {
-  return io(`read ${path}`, async () => {
-    if ((await stat(path)).isDirectory()) return manifestIn(path);
-    return path.endsWith(".json") ? parseManifest(await readFile(path), path) : undefined;
-  });
+export async function findManifest(
+  path: string,
+  signal?: AbortSignal,
+): Promise<BackupManifest | undefined> {
+  if ((await kindOf(path, signal)) === "directory")
+    return manifestIn(openStorage(path, { signal }));
+  if (!path.endsWith(".json")) return undefined;
+  const bytes = isUrl(path)
+    ? await readObject(...openParent(path, { signal }))
+    : await io(`read ${path}`, () => readFile(path));
+  return parseManifest(Buffer.from(bytes ?? []), path);
 }
 
-async function manifestIn(directory: string): Promise<BackupManifest> {
-  const names = await readdir(directory);
-  const path = join(directory, MANIFEST_FILE);
-  if (names.includes(MANIFEST_FILE)) return parseManifest(await readFile(path), path);
-  if (names.includes(DATA_FILE)) throw incomplete(directory);
-  const message = `${directory} contains no backup: specify a directory created by \`titan backup\``;
+async function kindOf(path: string, signal: AbortSignal | undefined) {
+  if (!isUrl(path)) {
+    const stats = await io(`read ${path}`, () => stat(path));
+    if (stats.isFile()) return "file";
+    return stats.isDirectory() ? "directory" : "pipe";
+  }
+  // Listing the directory first needs no permission outside of it.
+  for await (const _ of openStorage(path, { signal }).list()) return "directory";
+  const [parent, name] = openParent(path, { signal });
+  const reader = name === "" ? undefined : await parent.open(name);
+  await reader?.close();
+  return reader === undefined ? "directory" : "file";
+}
+
+async function manifestIn(directory: BackupStorage): Promise<BackupManifest> {
+  const bytes = await readObject(directory, MANIFEST_FILE);
+  if (bytes) return parseManifest(Buffer.from(bytes), locationOf(directory, MANIFEST_FILE));
+  const { location } = directory;
+  if ((await listNames(directory, { shallow: true })).includes(DATA_FILE))
+    throw incomplete(location);
+  const message = `${location} contains no backup: specify a directory created by \`titan backup\``;
   throw new BackupError("BACKUP_FORMAT", message);
 }
 
-async function openFile(name: string): Promise<Source> {
-  const { size } = await stat(name);
-  const file = await open(name, "r");
-  const reread = (offset: number) => fileReader(file, name, offset);
-  return { name, size, read: reread(0), reread, close: () => file.close() };
+async function openDirectory(directory: BackupStorage): Promise<Source> {
+  const manifest = await manifestIn(directory);
+  return { ...(await openObject(directory, DATA_FILE)), manifest };
 }
 
-export function fileReader(file: FileHandle, name: string, offset: number): ReadBytes {
-  let position = offset;
-  return (count) =>
-    io(`read ${name}`, async () => {
-      const bytes = Buffer.allocUnsafe(count);
-      let filled = 0;
-      while (filled < count) {
-        const { bytesRead } = await file.read(bytes, filled, count - filled, position);
-        if (bytesRead === 0) break;
-        filled += bytesRead;
-        position += bytesRead;
-      }
-      return bytes.subarray(0, filled);
-    });
+/** Each further pass opens the object when it first reads. */
+async function openObject(
+  storage: BackupStorage,
+  object: string,
+  name = locationOf(storage, object),
+): Promise<Source> {
+  const readers = new Set<ObjectReader>();
+  const openAt = async (offset: number): Promise<ObjectReader> => {
+    const reader = await storage.open(object, offset);
+    if (reader === undefined)
+      throw new BackupError("BACKUP_IO", `cannot read ${name}: it is missing`);
+    readers.add(reader);
+    return reader;
+  };
+  const first = await openAt(0);
+  return {
+    name,
+    size: first.size,
+    read: bytesOf(first),
+    reread: (offset) => {
+      let reader: Promise<ObjectReader> | undefined;
+      return async (count) => {
+        reader ??= openAt(offset);
+        return bytesOf(await reader)(count);
+      };
+    },
+    close: async () => void (await Promise.allSettled([...readers].map((one) => one.close()))),
+  };
+}
+
+/** For the decoder of frames. Public types do not name `Buffer`, which needs Node's types. */
+export function bytesOf({ read }: Pick<ObjectReader, "read">): ReadBytes {
+  return async (count) => {
+    const bytes = await read(count);
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  };
 }
 
 async function* readPipe(path: string): AsyncGenerator<Uint8Array> {
@@ -116,7 +169,7 @@ async function openStream(
     },
     reread: (offset) => {
       if (spool === undefined) throw new Error("assertion: the stream was kept");
-      return fileReader(spool, name, offset);
+      return bytesOf({ read: fileReader(spool, name, offset) });
     },
     close: async () => {
       await spool?.close();

@@ -16,7 +16,7 @@ import { type BackupManifest, checkManifest } from "./manifest.js";
 import {
   type BackupContents,
   type BackupEntry,
-  type BackupSource,
+  type BackupInput,
   VERIFY_OPTIONS,
   type VerifyOptions,
 } from "./options.js";
@@ -47,7 +47,7 @@ export interface Chain extends Pick<Verified, "manifest" | "settings" | "tally">
  * @throws BackupError
  */
 export async function verifyBackup(
-  sources: BackupSource | readonly BackupSource[],
+  sources: BackupInput | readonly BackupInput[],
   options: VerifyOptions = {},
 ): Promise<BackupManifest> {
   checkOptions(options, VERIFY_OPTIONS, "verifyBackup()");
@@ -56,16 +56,16 @@ export async function verifyBackup(
     await chain.close();
     return chain.manifest;
   }
-  return (await inspectBackup(sources as BackupSource, options)).manifest;
+  return (await inspectBackup(sources as BackupInput, options)).manifest;
 }
 
 /** Checks every byte of one backup, and says what it holds. @throws BackupError */
 export async function inspectBackup(
-  from: BackupSource,
+  from: BackupInput,
   options: VerifyOptions = {},
 ): Promise<BackupContents> {
   checkOptions(options, VERIFY_OPTIONS, "inspectBackup()");
-  const source = await openSource(from, false);
+  const source = await openSource(from, false, options.signal);
   try {
     const { manifest, settings } = await verifySource(source, options);
     return { manifest, hasAccess: settings.access !== "" };
@@ -79,7 +79,7 @@ export async function inspectBackup(
  * @throws BackupError
  */
 export async function* readBackup(
-  sources: BackupSource | readonly BackupSource[],
+  sources: BackupInput | readonly BackupInput[],
   options: VerifyOptions = {},
 ): AsyncIterableIterator<BackupEntry> {
   checkOptions(options, VERIFY_OPTIONS, "readBackup()");
@@ -111,14 +111,14 @@ function toBackupEntry(keyspace: string, entry: KeyValue, pin: ShardPin): Backup
 
 /** Verifies backups, given in any order, and that they form a chain. @throws BackupError */
 export async function openChain(
-  given: BackupSource | readonly BackupSource[],
+  given: BackupInput | readonly BackupInput[],
   options: VerifyOptions,
 ): Promise<Chain> {
   const sources: Source[] = [];
   const close = async () => void (await Promise.allSettled(sources.map((one) => one.close())));
   try {
     const backups: Verified[] = [];
-    for (const one of [given].flat()) sources.push(await openSource(one, true));
+    for (const one of [given].flat()) sources.push(await openSource(one, true, options.signal));
     for (const source of sources) backups.push(await verifySource(source, options));
     backups.sort((a, b) => a.manifest.level - b.manifest.level);
     const newest = backups.at(-1);
