@@ -176,9 +176,11 @@ export class DirectoryTree<File extends { readonly size: number }> {
   }
 
   /** Frees the files that nothing refers to. Open handles keep their own reference. */
-  dropUnreferenced(): void {
+  dropUnreferenced(isKept?: (file: File) => boolean): void {
     const referenced = this.referenced();
-    for (const inode of this.files.keys()) if (!referenced.has(inode)) this.files.delete(inode);
+    for (const [inode, file] of this.files) {
+      if (!referenced.has(inode) && isKept?.(file) !== true) this.files.delete(inode);
+    }
   }
 
   /** Keeps those unsynced changes for which `isKept`, asked in order, says so. Files stay as they are. */

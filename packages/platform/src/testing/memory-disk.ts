@@ -52,6 +52,8 @@ export class MemoryDisk {
 
   syncDirectory(path: string): void {
     this.tree.syncDirectory(path);
+    // Files that are still open take space.
+    this.tree.dropUnreferenced((file) => file.openHandles > 0);
   }
 
   /** The bytes in all files that have a name or an open handle. */
