@@ -251,3 +251,35 @@ describe("the disk after a cut", () => {
     expect(outcomes(twin)).toEqual(["/file=one", "/file=two"]);
   });
 });
+
+describe("a replaced file", () => {
+  const fileCount = (disk: MemoryDisk): number => disk["tree"].files.size;
+
+  function replaced(disk: MemoryDisk): MemoryDisk {
+    disk.create("/next").sync();
+    disk.rename("/next", "/file");
+    return disk;
+  }
+
+  test("is freed once no power cut can bring it back", () => {
+    const disk = replaced(diskWith("one"));
+    disk.makeDirectory("/other");
+    disk.syncDirectory("/other");
+    expect(outcomes(disk)).toContain("/file=one");
+
+    disk.syncDirectory("/");
+    expect(fileCount(disk)).toBe(1);
+  });
+
+  test("takes space for as long as it is open", () => {
+    const disk = diskWith("one");
+    const file = disk.file("/file");
+    file.openHandles = 1;
+    replaced(disk).syncDirectory("/");
+    expect(disk.usedBytes()).toBe(3);
+
+    file.openHandles = 0;
+    disk.syncDirectory("/");
+    expect(fileCount(disk)).toBe(1);
+  });
+});
