@@ -193,6 +193,20 @@ describe("Balancer", () => {
     await Promise.all([balancer.stop(), advance(10_000)]);
   });
 
+  test("does not hold up a move because its shard has just changed leaders", async () => {
+    const cluster = grown();
+    const { port, state, advance } = rig(cluster);
+    const balancer = new Balancer(port, { ...OPTIONS, settleMs: 3_600_000 });
+    balancer.start();
+    await advance(30_000);
+    const transfer = state.steps.findLast((step) => step.type === "transfer-leader");
+    const leader = transfer?.to ?? expect.unreachable("no leader was transferred");
+    cluster.setState(leader, "draining");
+    await advance(30_000);
+    expect(state.steps).toContainEqual({ type: "mark-left", node: leader });
+    await balancer.stop();
+  });
+
   test("ends after the step under way", async () => {
     const { port, state, advance } = rig(grown());
     const balancer = new Balancer(port, OPTIONS);

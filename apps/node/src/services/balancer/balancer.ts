@@ -178,6 +178,10 @@ export class Balancer {
       this.#port.onStep?.(step, error);
       return false;
     }
+    // A move needs its own transfer, and a whole wave would wait for the previous one to settle.
+    if (step.type === "begin-move" || step.type === "finish-move") {
+      this.#transfers.delete(step.shard);
+    }
     if (step.type === "begin-split") this.#splits.begun(step.shard, shardCount);
     this.#failure = undefined;
     this.#earlySteps = 0;
