@@ -6,6 +6,7 @@ import type { ClusterPlan } from "../cluster/cluster-plan.js";
 import { FIRST_SHARD_GROUP, META_GROUP } from "../cluster/replica-checker.js";
 import { SimClient } from "../cluster/sim-client.js";
 import { type Releases, SimCluster } from "../cluster/sim-cluster.js";
+import { seconds } from "../history.js";
 import { shardsLed, unsettled } from "../placement-check.js";
 import { Traffic } from "./traffic.js";
 
@@ -22,23 +23,36 @@ const SETTLE_WITHIN_MS = 900_000;
 const FAIL_OVER_WITHIN_MS = 10_000;
 /** The balancer looks every three seconds, so a cluster that is settled for longer stays so. */
 const SETTLED_FOR_MS = 4_000;
+/** Of real time. */
+const PROGRESS_MS = 20_000;
 
 export async function runScale(seed: number, size: Size, releases: Releases): Promise<SimCluster> {
   const cluster = new SimCluster(planOf(seed, size), releases);
   const traffic = new Traffic(cluster);
   cluster.world.maxEventsPerSecond *= size.nodes;
+  let phaseName = "found";
   const run = async (): Promise<void> => {
     cluster.found();
     cluster.count("Founding, s", await settle(cluster));
     cluster.count("Map, KiB", JSON.stringify(cluster.replicas.map).length / 1_024);
     await cluster.world.sleep(CALM_MS);
     for (const phase of [idle, write, failOver, grow]) {
+      phaseName = phase.name;
       traffic.reset();
       await phase(cluster, traffic);
     }
   };
+  const progress = setInterval(() => console.error(progressOf(cluster, phaseName)), PROGRESS_MS);
   await cluster.world.run(() => traffic.during(run));
+  clearInterval(progress);
   return cluster;
+}
+
+function progressOf({ world, replicas }: SimCluster, phase: string): string {
+  const { user, system } = process.cpuUsage();
+  const cpu = `${((user + system) / 1e6).toFixed(0)} s of CPU time`;
+  const memory = `${(process.memoryUsage.rss() / 2 ** 30).toFixed(1)} GiB`;
+  return `... ${phase} at ${seconds(world.nowMs)}, map epoch ${replicas.map?.epoch ?? 0}, ${cpu}, ${memory}`;
 }
 
 function planOf(seed: number, { nodes, shards }: Size): ClusterPlan {
@@ -125,10 +139,10 @@ async function grow(cluster: SimCluster, traffic: Traffic): Promise<void> {
   const { replicas, scenario } = cluster;
   const epoch = replicas.map?.epoch ?? 0;
   const added = Array.from({ length: Math.ceil(scenario.nodes / 10) }, () => cluster.add("join"));
-  const seconds = await settle(cluster);
+  const balancedAfter = await settle(cluster);
   const moved = added.reduce((sum, { raft }) => sum + (raft?.groups().length ?? 1) - 1, 0);
   cluster.count("A tenth more nodes: replicas moved", moved);
-  cluster.count("A tenth more nodes: balanced, s", seconds);
+  cluster.count("A tenth more nodes: balanced, s", balancedAfter);
   cluster.count("A tenth more nodes: map changes", (replicas.map?.epoch ?? 0) - epoch);
   cluster.count("A tenth more nodes: reports, MiB", traffic.total("report bytes") / 2 ** 20);
   cluster.count("A tenth more nodes: all traffic, MiB", traffic.total("bytes") / 2 ** 20);
