@@ -51,6 +51,7 @@ import type {
   WriteCall,
   Written,
 } from "./replication.js";
+import { RestoreRoutes } from "./restore-routes.js";
 import { type OpenedSession, Sessions } from "./sessions.js";
 import { ShardAccess } from "./shard-access.js";
 import { ShardRequests } from "./shard-requests.js";
@@ -68,6 +69,7 @@ export class Router {
   readonly limits: KvLimits;
   readonly transactionStats = new TransactionStats();
   readonly recovery: TransactionRecovery;
+  readonly restores: RestoreRoutes;
   readonly #deps: ReplanDeps;
   readonly #features: FeatureGate;
   readonly #sessions: Sessions;
@@ -100,6 +102,7 @@ export class Router {
     };
     this.#sessions = new Sessions(shared);
     this.recovery = new TransactionRecovery(shared);
+    this.restores = new RestoreRoutes(shared, limits);
     const raft = raftReplication(shared, limits);
     this.#replicationOf = () => raft;
     if (quorum === undefined) return;

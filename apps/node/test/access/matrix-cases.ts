@@ -148,6 +148,8 @@ export const CASES: {
   renewPins: ADMIN,
   readPin: ADMIN,
   restoreEntries: ADMIN,
+  writeStep: ADMIN,
+  fenceSteps: ADMIN,
 
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,

@@ -94,6 +94,8 @@ export class ModelShard {
       case "open-session":
       case "close-session":
       case "raise-revision":
+      case "restore-write":
+      case "restore-fence":
       case "checksum":
       case "prepare":
       case "decide":

@@ -8,7 +8,7 @@ import { READ, REPEATABLE_WRITE } from "../call/natures.js";
 import { isClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";
-import type { Clock } from "../ports.js";
+import type { Clock, Random } from "../ports.js";
 import type { CallOptions } from "../requests.js";
 import type { BackupKeyspace, BackupPlan } from "./manifest.js";
 import type { BackupClient, TransferOptions } from "./options.js";
@@ -19,6 +19,7 @@ const KEYSPACE_RETRY_MS = 50;
 export class ClusterCalls {
   readonly client: TitanClient;
   readonly clock: Clock;
+  readonly random: Random;
   readonly options: CallOptions & { readonly timeoutMs: number };
   readonly #caller: Caller;
 
@@ -28,6 +29,7 @@ export class ClusterCalls {
     if (caller === undefined) throw new TypeError("the first argument must be a TitanClient");
     this.client = client as TitanClient;
     this.clock = caller.context.clock;
+    this.random = caller.context.random;
     this.options = { timeoutMs, signal };
     this.#caller = caller;
   }

@@ -49,4 +49,6 @@ export interface UnaryCalls {
   createQuorumKeyspace: [proto.CreateQuorumKeyspaceRequest, proto.CreateQuorumKeyspaceResponse];
   setQuota: [proto.SetQuotaRequest, proto.SetQuotaResponse];
   listQuotas: [proto.ListQuotasRequest, proto.ListQuotasResponse];
+  writeStep: [proto.WriteStepRequest, proto.WriteStepResponse];
+  fenceSteps: [proto.FenceStepsRequest, proto.FenceStepsResponse];
 }

@@ -428,56 +428,68 @@ export const DESCRIPTORS_BASE64 =
   "dXNlZF9rZXlzGAYgASgEUgh1c2VkS2V5cxIbCgl1c2VkX3JhdGUYByABKARSCHVzZWRSYXRlEh0KCmlzX2NvdW50ZWQYCCAB" +
   "KAhSCWlzQ291bnRlZDKkAQoMUXVvdGFTZXJ2aWNlEkYKCFNldFF1b3RhEhkudGl0YW4udjEuU2V0UXVvdGFSZXF1ZXN0Ghou" +
   "dGl0YW4udjEuU2V0UXVvdGFSZXNwb25zZSIDkAICEkwKCkxpc3RRdW90YXMSGy50aXRhbi52MS5MaXN0UXVvdGFzUmVxdWVz" +
-  "dBocLnRpdGFuLnYxLkxpc3RRdW90YXNSZXNwb25zZSIDkAIBYgZwcm90bzMK7gYKFHRpdGFuL3YxL3dhdGNoLnByb3RvEgh0" +
-  "aXRhbi52MRoRdGl0YW4vdjEva3YucHJvdG8aF3RpdGFuL3YxL3BpcGVsaW5lLnByb3RvIqIBChBXYXRjaE1hbnlSZXF1ZXN0" +
-  "Ei8KB2NhbmNlbHMYASADKAsyFS50aXRhbi52MS5XYXRjaENhbmNlbFIHY2FuY2VscxIsCgZzdGFydHMYAiADKAsyFC50aXRh" +
-  "bi52MS5XYXRjaFN0YXJ0UgZzdGFydHMSLwoHY3JlZGl0cxgDIAMoCzIVLnRpdGFuLnYxLldhdGNoQ3JlZGl0UgdjcmVkaXRz" +
-  "Ih0KC1dhdGNoQ2FuY2VsEg4KAmlkGAEgASgEUgJpZCKoAQoKV2F0Y2hTdGFydBIOCgJpZBgBIAEoBFICaWQSMAoHcmVxdWVz" +
-  "dBgCIAEoCzIWLnRpdGFuLnYxLldhdGNoUmVxdWVzdFIHcmVxdWVzdBIhCgxjcmVkaXRfYnl0ZXMYAyABKA1SC2NyZWRpdEJ5" +
-  "dGVzEiUKC3RyYWNlcGFyZW50GAQgASgJSABSC3RyYWNlcGFyZW50iAEBQg4KDF90cmFjZXBhcmVudCIzCgtXYXRjaENyZWRp" +
-  "dBIOCgJpZBgBIAEoBFICaWQSFAoFYnl0ZXMYAiABKA1SBWJ5dGVzIowBChFXYXRjaE1hbnlSZXNwb25zZRIWCgZmcmFtZXMY" +
-  "ASADKAxSBmZyYW1lcxI3CgpkZWxpdmVyaWVzGAIgAygLMhcudGl0YW4udjEuV2F0Y2hEZWxpdmVyeVIKZGVsaXZlcmllcxIm" +
-  "CgRlbmRzGAMgAygLMhIudGl0YW4udjEuV2F0Y2hFbmRSBGVuZHMiNQoNV2F0Y2hEZWxpdmVyeRIOCgJpZBgBIAEoBFICaWQS" +
-  "FAoFZnJhbWUYAiABKA1SBWZyYW1lIk8KCFdhdGNoRW5kEg4KAmlkGAEgASgEUgJpZBIzCgdmYWlsdXJlGAIgASgLMhkudGl0" +
-  "YW4udjEuUGlwZWxpbmVGYWlsdXJlUgdmYWlsdXJlMl0KDFdhdGNoU2VydmljZRJNCglXYXRjaE1hbnkSGi50aXRhbi52MS5X" +
-  "YXRjaE1hbnlSZXF1ZXN0GhsudGl0YW4udjEuV2F0Y2hNYW55UmVzcG9uc2UiA5ACASgBMAFiBnByb3RvMwr7AQoeZ29vZ2xl" +
-  "L3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9nb29nbGUucHJvdG9idWYiOgoIRHVyYXRpb24SGAoHc2Vjb25kcxgBIAEoA1IH" +
-  "c2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFub3NCgwEKE2NvbS5nb29nbGUucHJvdG9idWZCDUR1cmF0aW9uUHJvdG9QAVox" +
-  "Z29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYvdHlwZXMva25vd24vZHVyYXRpb25wYvgBAaICA0dQQqoCHkdvb2dsZS5Qcm90" +
-  "b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8zCtkCCh5nb29nbGUvcnBjL2Vycm9yX2RldGFpbHMucHJvdG8SCmdvb2dsZS5y" +
-  "cGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90byK5AQoJRXJyb3JJbmZvEhYKBnJlYXNvbhgBIAEoCVIGcmVhc29u" +
-  "EhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8KCG1ldGFkYXRhGAMgAygLMiMuZ29vZ2xlLnJwYy5FcnJvckluZm8uTWV0YWRh" +
-  "dGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRhdGFFbnRyeRIQCgNrZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoCVIFdmFs" +
-  "dWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRyeV9kZWxheRgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvblIKcmV0" +
-  "cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hlYWx0aC92MS9oZWFsdGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIi4KEkhlYWx0" +
-  "aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEgASgJUgdzZXJ2aWNlIrEBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkkKBnN0YXR1" +
-  "cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UuU2VydmluZ1N0YXR1c1IGc3RhdHVzIk8KDVNl" +
-  "cnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsKB1NFUlZJTkcQARIPCgtOT1RfU0VSVklORxACEhMKD1NFUlZJQ0VfVU5LTk9X" +
-  "ThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhlYWx0" +
-  "aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIKBVdhdGNoEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMu" +
-  "Z3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZTABYgZwcm90bzMKvQwKI2dycGMvcmVmbGVjdGlvbi92MS9yZWZs" +
-  "ZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rpb24udjEi8wIKF1NlcnZlclJlZmxlY3Rpb25SZXF1ZXN0EhIKBGhvc3QYASAB" +
-  "KAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFtZRgDIAEoCUgAUg5maWxlQnlGaWxlbmFtZRI2ChZmaWxlX2NvbnRhaW5pbmdf" +
-  "c3ltYm9sGAQgASgJSABSFGZpbGVDb250YWluaW5nU3ltYm9sEmIKGWZpbGVfY29udGFpbmluZ19leHRlbnNpb24YBSABKAsy" +
-  "JC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uUmVxdWVzdEgAUhdmaWxlQ29udGFpbmluZ0V4dGVuc2lvbhJCCh1hbGxf" +
-  "ZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgGIAEoCUgAUhlhbGxFeHRlbnNpb25OdW1iZXJzT2ZUeXBlEiUKDWxpc3Rfc2Vy" +
-  "dmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2VzQhEKD21lc3NhZ2VfcmVxdWVzdCJmChBFeHRlbnNpb25SZXF1ZXN0EicKD2Nv" +
-  "bnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFpbmluZ1R5cGUSKQoQZXh0ZW5zaW9uX251bWJlchgCIAEoBVIPZXh0ZW5zaW9u" +
-  "TnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2USHQoKdmFsaWRfaG9zdBgBIAEoCVIJdmFsaWRIb3N0ElYKEG9y" +
-  "aWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3RSD29yaWdp" +
-  "bmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0b3JfcmVzcG9uc2UYBCABKAsyKi5ncnBjLnJlZmxlY3Rpb24udjEuRmlsZURl" +
-  "c2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVzY3JpcHRvclJlc3BvbnNlEnIKHmFsbF9leHRlbnNpb25fbnVtYmVyc19yZXNw" +
-  "b25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5FeHRlbnNpb25OdW1iZXJSZXNwb25zZUgAUhthbGxFeHRlbnNpb25O" +
-  "dW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2aWNlc19yZXNwb25zZRgGIAEoCzInLmdycGMucmVmbGVjdGlvbi52MS5MaXN0" +
-  "U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2aWNlc1Jlc3BvbnNlEkoKDmVycm9yX3Jlc3BvbnNlGAcgASgLMiEuZ3JwYy5y" +
-  "ZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VIAFINZXJyb3JSZXNwb25zZUISChBtZXNzYWdlX3Jlc3BvbnNlIkwKFkZpbGVE" +
-  "ZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9kZXNjcmlwdG9yX3Byb3RvGAEgAygMUhNmaWxlRGVzY3JpcHRvclByb3RvIj8K" +
-  "F0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQKDmJhc2VfdHlwZV9uYW1lGAEgASgJUgxiYXNlVHlwZU5hbWUiVAoTTGlzdFNl" +
-  "cnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEgAygLMiMuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZpY2VSZXNwb25zZVIHc2Vy" +
-  "dmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoEbmFtZRgBIAEoCVIEbmFtZSJTCg1FcnJvclJlc3BvbnNlEh0KCmVycm9yX2Nv" +
-  "ZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJvcl9tZXNzYWdlGAIgASgJUgxlcnJvck1lc3NhZ2UyiQEKEFNlcnZlclJlZmxl" +
-  "Y3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbkluZm8SKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVl" +
-  "c3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlKAEwAWIGcHJvdG8z";
+  "dBocLnRpdGFuLnYxLkxpc3RRdW90YXNSZXNwb25zZSIDkAIBYgZwcm90bzMKqwYKFnRpdGFuL3YxL3Jlc3RvcmUucHJvdG8S" +
+  "CHRpdGFuLnYxIlIKC1Jlc3RvcmVTdGVwEh0KCnJlc3RvcmVfaWQYASABKAlSCXJlc3RvcmVJZBIQCgNydW4YAiABKARSA3J1" +
+  "bhISCgRzdGVwGAMgASgEUgRzdGVwIm0KDVJlc3RvcmVkVmFsdWUSFAoFdmFsdWUYASABKAxSBXZhbHVlEiIKDWV4cGlyZXNf" +
+  "YXRfbXMYAiABKARSC2V4cGlyZXNBdE1zEiIKDXdyaXR0ZW5fYXRfbXMYAyABKARSC3dyaXR0ZW5BdE1zIlAKC1Jlc3RvcmVk" +
+  "S2V5EhAKA2tleRgBIAEoDFIDa2V5Ei8KBnZhbHVlcxgCIAMoCzIXLnRpdGFuLnYxLlJlc3RvcmVkVmFsdWVSBnZhbHVlcyKh" +
+  "AQoQV3JpdGVTdGVwUmVxdWVzdBIlCgJhdBgBIAEoCzIVLnRpdGFuLnYxLlJlc3RvcmVTdGVwUgJhdBIaCghrZXlzcGFjZRgC" +
+  "IAEoCVIIa2V5c3BhY2USKQoEa2V5cxgDIAMoCzIVLnRpdGFuLnYxLlJlc3RvcmVkS2V5UgRrZXlzEh8KC29ubHlfYWJzZW50" +
+  "GAQgASgIUgpvbmx5QWJzZW50IicKEVdyaXRlU3RlcFJlc3BvbnNlEhIKBGtlcHQYASABKA1SBGtlcHQiOgoRRmVuY2VTdGVw" +
+  "c1JlcXVlc3QSJQoCYXQYASABKAsyFS50aXRhbi52MS5SZXN0b3JlU3RlcFICYXQiNQoSRmVuY2VTdGVwc1Jlc3BvbnNlEh8K" +
+  "C2hpZ2hlc3RfcnVuGAEgASgEUgpoaWdoZXN0UnVuMqkBCg5SZXN0b3JlU2VydmljZRJJCglXcml0ZVN0ZXASGi50aXRhbi52" +
+  "MS5Xcml0ZVN0ZXBSZXF1ZXN0GhsudGl0YW4udjEuV3JpdGVTdGVwUmVzcG9uc2UiA5ACAhJMCgpGZW5jZVN0ZXBzEhsudGl0" +
+  "YW4udjEuRmVuY2VTdGVwc1JlcXVlc3QaHC50aXRhbi52MS5GZW5jZVN0ZXBzUmVzcG9uc2UiA5ACAmIGcHJvdG8zCu4GChR0" +
+  "aXRhbi92MS93YXRjaC5wcm90bxIIdGl0YW4udjEaEXRpdGFuL3YxL2t2LnByb3RvGhd0aXRhbi92MS9waXBlbGluZS5wcm90" +
+  "byKiAQoQV2F0Y2hNYW55UmVxdWVzdBIvCgdjYW5jZWxzGAEgAygLMhUudGl0YW4udjEuV2F0Y2hDYW5jZWxSB2NhbmNlbHMS" +
+  "LAoGc3RhcnRzGAIgAygLMhQudGl0YW4udjEuV2F0Y2hTdGFydFIGc3RhcnRzEi8KB2NyZWRpdHMYAyADKAsyFS50aXRhbi52" +
+  "MS5XYXRjaENyZWRpdFIHY3JlZGl0cyIdCgtXYXRjaENhbmNlbBIOCgJpZBgBIAEoBFICaWQiqAEKCldhdGNoU3RhcnQSDgoC" +
+  "aWQYASABKARSAmlkEjAKB3JlcXVlc3QYAiABKAsyFi50aXRhbi52MS5XYXRjaFJlcXVlc3RSB3JlcXVlc3QSIQoMY3JlZGl0" +
+  "X2J5dGVzGAMgASgNUgtjcmVkaXRCeXRlcxIlCgt0cmFjZXBhcmVudBgEIAEoCUgAUgt0cmFjZXBhcmVudIgBAUIOCgxfdHJh" +
+  "Y2VwYXJlbnQiMwoLV2F0Y2hDcmVkaXQSDgoCaWQYASABKARSAmlkEhQKBWJ5dGVzGAIgASgNUgVieXRlcyKMAQoRV2F0Y2hN" +
+  "YW55UmVzcG9uc2USFgoGZnJhbWVzGAEgAygMUgZmcmFtZXMSNwoKZGVsaXZlcmllcxgCIAMoCzIXLnRpdGFuLnYxLldhdGNo" +
+  "RGVsaXZlcnlSCmRlbGl2ZXJpZXMSJgoEZW5kcxgDIAMoCzISLnRpdGFuLnYxLldhdGNoRW5kUgRlbmRzIjUKDVdhdGNoRGVs" +
+  "aXZlcnkSDgoCaWQYASABKARSAmlkEhQKBWZyYW1lGAIgASgNUgVmcmFtZSJPCghXYXRjaEVuZBIOCgJpZBgBIAEoBFICaWQS" +
+  "MwoHZmFpbHVyZRgCIAEoCzIZLnRpdGFuLnYxLlBpcGVsaW5lRmFpbHVyZVIHZmFpbHVyZTJdCgxXYXRjaFNlcnZpY2USTQoJ" +
+  "V2F0Y2hNYW55EhoudGl0YW4udjEuV2F0Y2hNYW55UmVxdWVzdBobLnRpdGFuLnYxLldhdGNoTWFueVJlc3BvbnNlIgOQAgEo" +
+  "ATABYgZwcm90bzMK+wEKHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90bxIPZ29vZ2xlLnByb3RvYnVmIjoKCER1cmF0" +
+  "aW9uEhgKB3NlY29uZHMYASABKANSB3NlY29uZHMSFAoFbmFub3MYAiABKAVSBW5hbm9zQoMBChNjb20uZ29vZ2xlLnByb3Rv" +
+  "YnVmQg1EdXJhdGlvblByb3RvUAFaMWdvb2dsZS5nb2xhbmcub3JnL3Byb3RvYnVmL3R5cGVzL2tub3duL2R1cmF0aW9ucGL4" +
+  "AQGiAgNHUEKqAh5Hb29nbGUuUHJvdG9idWYuV2VsbEtub3duVHlwZXNiBnByb3RvMwrZAgoeZ29vZ2xlL3JwYy9lcnJvcl9k" +
+  "ZXRhaWxzLnByb3RvEgpnb29nbGUucnBjGh5nb29nbGUvcHJvdG9idWYvZHVyYXRpb24ucHJvdG8iuQEKCUVycm9ySW5mbxIW" +
+  "CgZyZWFzb24YASABKAlSBnJlYXNvbhIWCgZkb21haW4YAiABKAlSBmRvbWFpbhI/CghtZXRhZGF0YRgDIAMoCzIjLmdvb2ds" +
+  "ZS5ycGMuRXJyb3JJbmZvLk1ldGFkYXRhRW50cnlSCG1ldGFkYXRhGjsKDU1ldGFkYXRhRW50cnkSEAoDa2V5GAEgASgJUgNr" +
+  "ZXkSFAoFdmFsdWUYAiABKAlSBXZhbHVlOgI4ASJHCglSZXRyeUluZm8SOgoLcmV0cnlfZGVsYXkYASABKAsyGS5nb29nbGUu" +
+  "cHJvdG9idWYuRHVyYXRpb25SCnJldHJ5RGVsYXliBnByb3RvMwrKAwobZ3JwYy9oZWFsdGgvdjEvaGVhbHRoLnByb3RvEg5n" +
+  "cnBjLmhlYWx0aC52MSIuChJIZWFsdGhDaGVja1JlcXVlc3QSGAoHc2VydmljZRgBIAEoCVIHc2VydmljZSKxAQoTSGVhbHRo" +
+  "Q2hlY2tSZXNwb25zZRJJCgZzdGF0dXMYASABKA4yMS5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlLlNlcnZp" +
+  "bmdTdGF0dXNSBnN0YXR1cyJPCg1TZXJ2aW5nU3RhdHVzEgsKB1VOS05PV04QABILCgdTRVJWSU5HEAESDwoLTk9UX1NFUlZJ" +
+  "TkcQAhITCg9TRVJWSUNFX1VOS05PV04QAzKuAQoGSGVhbHRoElAKBUNoZWNrEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hl" +
+  "Y2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZRJSCgVXYXRjaBIiLmdycGMuaGVhbHRoLnYx" +
+  "LkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UwAWIGcHJvdG8zCr0MCiNn" +
+  "cnBjL3JlZmxlY3Rpb24vdjEvcmVmbGVjdGlvbi5wcm90bxISZ3JwYy5yZWZsZWN0aW9uLnYxIvMCChdTZXJ2ZXJSZWZsZWN0" +
+  "aW9uUmVxdWVzdBISCgRob3N0GAEgASgJUgRob3N0EioKEGZpbGVfYnlfZmlsZW5hbWUYAyABKAlIAFIOZmlsZUJ5RmlsZW5h" +
+  "bWUSNgoWZmlsZV9jb250YWluaW5nX3N5bWJvbBgEIAEoCUgAUhRmaWxlQ29udGFpbmluZ1N5bWJvbBJiChlmaWxlX2NvbnRh" +
+  "aW5pbmdfZXh0ZW5zaW9uGAUgASgLMiQuZ3JwYy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvblJlcXVlc3RIAFIXZmlsZUNvbnRh" +
+  "aW5pbmdFeHRlbnNpb24SQgodYWxsX2V4dGVuc2lvbl9udW1iZXJzX29mX3R5cGUYBiABKAlIAFIZYWxsRXh0ZW5zaW9uTnVt" +
+  "YmVyc09mVHlwZRIlCg1saXN0X3NlcnZpY2VzGAcgASgJSABSDGxpc3RTZXJ2aWNlc0IRCg9tZXNzYWdlX3JlcXVlc3QiZgoQ" +
+  "RXh0ZW5zaW9uUmVxdWVzdBInCg9jb250YWluaW5nX3R5cGUYASABKAlSDmNvbnRhaW5pbmdUeXBlEikKEGV4dGVuc2lvbl9u" +
+  "dW1iZXIYAiABKAVSD2V4dGVuc2lvbk51bWJlciKuBAoYU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlEh0KCnZhbGlkX2hvc3QY" +
+  "ASABKAlSCXZhbGlkSG9zdBJWChBvcmlnaW5hbF9yZXF1ZXN0GAIgASgLMisuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJl" +
+  "ZmxlY3Rpb25SZXF1ZXN0Ug9vcmlnaW5hbFJlcXVlc3QSZgoYZmlsZV9kZXNjcmlwdG9yX3Jlc3BvbnNlGAQgASgLMiouZ3Jw" +
+  "Yy5yZWZsZWN0aW9uLnYxLkZpbGVEZXNjcmlwdG9yUmVzcG9uc2VIAFIWZmlsZURlc2NyaXB0b3JSZXNwb25zZRJyCh5hbGxf" +
+  "ZXh0ZW5zaW9uX251bWJlcnNfcmVzcG9uc2UYBSABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uTnVtYmVyUmVz" +
+  "cG9uc2VIAFIbYWxsRXh0ZW5zaW9uTnVtYmVyc1Jlc3BvbnNlEl8KFmxpc3Rfc2VydmljZXNfcmVzcG9uc2UYBiABKAsyJy5n" +
+  "cnBjLnJlZmxlY3Rpb24udjEuTGlzdFNlcnZpY2VSZXNwb25zZUgAUhRsaXN0U2VydmljZXNSZXNwb25zZRJKCg5lcnJvcl9y" +
+  "ZXNwb25zZRgHIAEoCzIhLmdycGMucmVmbGVjdGlvbi52MS5FcnJvclJlc3BvbnNlSABSDWVycm9yUmVzcG9uc2VCEgoQbWVz" +
+  "c2FnZV9yZXNwb25zZSJMChZGaWxlRGVzY3JpcHRvclJlc3BvbnNlEjIKFWZpbGVfZGVzY3JpcHRvcl9wcm90bxgBIAMoDFIT" +
+  "ZmlsZURlc2NyaXB0b3JQcm90byI/ChdFeHRlbnNpb25OdW1iZXJSZXNwb25zZRIkCg5iYXNlX3R5cGVfbmFtZRgBIAEoCVIM" +
+  "YmFzZVR5cGVOYW1lIlQKE0xpc3RTZXJ2aWNlUmVzcG9uc2USPQoHc2VydmljZRgBIAMoCzIjLmdycGMucmVmbGVjdGlvbi52" +
+  "MS5TZXJ2aWNlUmVzcG9uc2VSB3NlcnZpY2UiJQoPU2VydmljZVJlc3BvbnNlEhIKBG5hbWUYASABKAlSBG5hbWUiUwoNRXJy" +
+  "b3JSZXNwb25zZRIdCgplcnJvcl9jb2RlGAEgASgFUgllcnJvckNvZGUSIwoNZXJyb3JfbWVzc2FnZRgCIAEoCVIMZXJyb3JN" +
+  "ZXNzYWdlMokBChBTZXJ2ZXJSZWZsZWN0aW9uEnUKFFNlcnZlclJlZmxlY3Rpb25JbmZvEisuZ3JwYy5yZWZsZWN0aW9uLnYx" +
+  "LlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0GiwuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXNwb25zZSgB" +
+  "MAFiBnByb3RvMw==";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
@@ -491,11 +503,12 @@ export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE_
   ["titan/v1/pipeline.proto", [27573, 29660]],
   ["titan/v1/quorum.proto", [29663, 29959]],
   ["titan/v1/quota.proto", [29962, 30716]],
-  ["titan/v1/watch.proto", [30719, 31597]],
-  ["google/protobuf/duration.proto", [31600, 31851]],
-  ["google/rpc/error_details.proto", [31854, 32199]],
-  ["grpc/health/v1/health.proto", [32202, 32660]],
-  ["grpc/reflection/v1/reflection.proto", [32663, 34260]],
+  ["titan/v1/restore.proto", [30719, 31530]],
+  ["titan/v1/watch.proto", [31533, 32411]],
+  ["google/protobuf/duration.proto", [32414, 32665]],
+  ["google/rpc/error_details.proto", [32668, 33013]],
+  ["grpc/health/v1/health.proto", [33016, 33474]],
+  ["grpc/reflection/v1/reflection.proto", [33477, 35074]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -736,6 +749,16 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.QuotaService", "titan/v1/quota.proto"],
   ["titan.v1.QuotaService.SetQuota", "titan/v1/quota.proto"],
   ["titan.v1.QuotaService.ListQuotas", "titan/v1/quota.proto"],
+  ["titan.v1.RestoreStep", "titan/v1/restore.proto"],
+  ["titan.v1.RestoredValue", "titan/v1/restore.proto"],
+  ["titan.v1.RestoredKey", "titan/v1/restore.proto"],
+  ["titan.v1.WriteStepRequest", "titan/v1/restore.proto"],
+  ["titan.v1.WriteStepResponse", "titan/v1/restore.proto"],
+  ["titan.v1.FenceStepsRequest", "titan/v1/restore.proto"],
+  ["titan.v1.FenceStepsResponse", "titan/v1/restore.proto"],
+  ["titan.v1.RestoreService", "titan/v1/restore.proto"],
+  ["titan.v1.RestoreService.WriteStep", "titan/v1/restore.proto"],
+  ["titan.v1.RestoreService.FenceSteps", "titan/v1/restore.proto"],
   ["titan.v1.WatchManyRequest", "titan/v1/watch.proto"],
   ["titan.v1.WatchCancel", "titan/v1/watch.proto"],
   ["titan.v1.WatchStart", "titan/v1/watch.proto"],

@@ -37,6 +37,7 @@ export const WRITE_LEVELS = {
   increment: FEATURE_LEVELS.first,
   txn: FEATURE_LEVELS.first,
   "set-ttl": FEATURE_LEVELS.expireAndTake,
+  "restore-write": FEATURE_LEVELS.corrections,
 } satisfies Record<string, FeatureLevel>;
 
 /** The highest level that this release knows. */

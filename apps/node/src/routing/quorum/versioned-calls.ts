@@ -180,12 +180,13 @@ export class VersionedCalls {
     return this.#write(keyspace, request, [], scope);
   }
 
-  /** Replaces the key's values with these siblings, given newest first. */
+  /** Replaces the key's values with these siblings, given newest first. A context limits what is replaced. */
   async restore(
     keyspace: MapKeyspace,
     key: Uint8Array,
     values: readonly Omit<QuorumValue, "writeId">[],
     scope: RequestScope,
+    context?: Uint8Array,
   ): Promise<void> {
     for (const { value } of values) checkValue(value, this.#limits);
     const siblings = values
@@ -194,7 +195,7 @@ export class VersionedCalls {
         writeId: Buffer.concat([RESTORE_ID, Buffer.from(String(at))]),
       }))
       .reverse();
-    await this.#write(keyspace, { key }, siblings, scope);
+    await this.#write(keyspace, { key, context }, siblings, scope);
   }
 
   /** One page of the keys that have a value. It is empty only at the end of the range. */

@@ -163,6 +163,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   renewPins: ADMIN_STEP,
   readPin: ADMIN_STEP,
   restoreEntries: ADMIN_STEP,
+  writeStep: ADMIN_STEP,
+  fenceSteps: ADMIN_STEP,
 
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,

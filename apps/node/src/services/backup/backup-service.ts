@@ -20,6 +20,7 @@ import type { ClusterPins } from "./cluster-pins.js";
 import { PAGE_BYTES } from "./local-pins.js";
 import { areDisksFull, nodeCapacities } from "./node-capacities.js";
 import { checkReader, restoreSiblings } from "./quorum-entries.js";
+import { createRestoreService } from "./restore-service.js";
 
 /** What a request with one key may take beside the key and its values. */
 const ENCODING_BYTES = 64 * 1024;
@@ -34,7 +35,7 @@ export function createBackupService(
   parts: () => Parts,
   calls: Calls,
   settings: Settings,
-): ServiceHandlers<"backup"> {
+): ServiceHandlers<"backup"> & ServiceHandlers<"restore"> {
   const requestTimeoutMs = settings.requestTimeout;
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
@@ -53,6 +54,7 @@ export function createBackupService(
     capacity: request.withCapacity ? await capacityOf(parts(), settings, limits) : undefined,
   });
   return {
+    ...createRestoreService(parts, calls, requestTimeoutMs),
     pinShards: read(0, async (request: PinShardsRequest, limits) => {
       const { pins, map, meta, router } = parts();
       const { timeoutMs } = limits;

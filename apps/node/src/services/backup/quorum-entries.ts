@@ -94,13 +94,18 @@ function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
   throw new KvError({ code: "CLUSTER_STATE", message });
 }
 
-/** Uses at least a majority for R and W, so that a repeated call replaces the earlier one. */
+/**
+ * Uses at least a majority for R and W, so that a repeated call replaces the earlier one.
+ * @param onlyAbsent keeps keys that exist; a concurrent write becomes a sibling
+ * @returns how many keys were kept
+ */
 export async function restoreSiblings(
   { router, map, clusterClock }: Pick<Cluster, "map" | "clusterClock"> & { router: Router },
   keyspace: MapKeyspace,
   entries: readonly KeyValue[],
   scope: RequestScope,
-): Promise<void> {
+  onlyAbsent = false,
+): Promise<number> {
   const { w: usual = 1 } = keyspace.quorum ?? {};
   // While the replication factor is falling, shards have more replicas than it says.
   const { replicationFactor, shards } = map.current;
@@ -108,11 +113,14 @@ export async function restoreSiblings(
   const w = typeof usual === "number" && 2 * usual <= most ? "quorum" : usual;
   const strict = { ...keyspace, quorum: { r: "quorum", w, sloppy: false } } as const;
   const nowMs = clusterClock.nowMs();
-  const restore = ({ key, versions }: KeyValue): Promise<void> => {
+  let kept = 0;
+  const restore = async ({ key, versions }: KeyValue): Promise<void> => {
     const values = (versions?.siblings ?? []).map(({ value, writtenAtMs, ttlMs }) => {
       return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? undefined : nowMs + ttlMs };
     });
-    return router.quorum.restore(strict, key, values, scope);
+    const current = onlyAbsent ? await router.quorum.get(strict, key, {}, scope) : undefined;
+    if (current?.siblings.length) kept += 1;
+    else await router.quorum.restore(strict, key, values, scope, current?.context);
   };
   for (let at = 0; at < entries.length; at += CONCURRENT_WRITES) {
     const results = await Promise.allSettled(
@@ -122,4 +130,5 @@ export async function restoreSiblings(
     if (error instanceof KvError) throw withUnknownOutcome(error);
     if (error instanceof Error) throw error;
   }
+  return kept;
 }

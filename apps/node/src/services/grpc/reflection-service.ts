@@ -16,7 +16,11 @@ export const SERVED_NAMES: readonly string[] = [
 ];
 
 /** Reflection describes these by name, but its list stays as it was released. */
-const UNLISTED = new Set(["titan.v1.AlterService", "titan.v1.WatchService"]);
+const UNLISTED = new Set([
+  "titan.v1.AlterService",
+  "titan.v1.RestoreService",
+  "titan.v1.WatchService",
+]);
 
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;

@@ -49,7 +49,15 @@ export interface KvCall<Request, Response> {
 /** A service that is added to the contract counts as one on keys until it is named here. */
 type KeyServices = Omit<
   typeof SERVICES,
-  "access" | "alter" | "backup" | "cluster" | "monitoring" | "pipeline" | "quorum" | "quota"
+  | "access"
+  | "alter"
+  | "backup"
+  | "cluster"
+  | "monitoring"
+  | "pipeline"
+  | "quorum"
+  | "quota"
+  | "restore"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
 export type KvMethod = Exclude<

@@ -268,7 +268,7 @@ export function keysNamedBy(command: Uint8Array): Uint8Array[] {
   const body = keyWriteIn(bodyOf(command));
   if (body === undefined) return [];
   const storeKeyOf = ({ key }: { readonly key: Uint8Array }) => toStoreKey(body.keyspace, key);
-  if (body.type === "batch") return body.operations.map(storeKeyOf);
+  if ("operations" in body) return body.operations.map(storeKeyOf);
   if (body.type !== "txn") return [storeKeyOf(body)];
   return [...body.compares, ...body.then, ...body.otherwise].map(storeKeyOf);
 }

@@ -90,10 +90,12 @@ export type ResultIn<Table> = {
 /** The bytes that a key and its value take now; 0 if the key is absent. */
 type SizeOf = (key: Uint8Array) => number;
 
+/** The optional parts are absent while the watch history is rebuilt. */
 export type WritableState = Pick<
   ShardState,
   "revision" | "nowMs" | "entry" | "exists" | "put" | "remove"
->;
+> &
+  Partial<Pick<ShardState, "restoreSteps" | "transactions">>;
 
 export interface ShardParts {
   readonly db: StoreReader;

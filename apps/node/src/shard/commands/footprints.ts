@@ -11,7 +11,7 @@ export function footprintOf(body: CommandBody): Footprint | undefined {
   if ("key" in body) return keysFootprint(body.keyspace, [body.key], true);
   if ("compares" in body) return partFootprint(body);
   if ("range" in body) return rangeFootprint(body.range, true);
-  if (body.type !== "batch") return undefined;
+  if (!("operations" in body)) return undefined;
   const keys = body.operations.map(({ key }) => key);
   return keysFootprint(body.keyspace, keys, true);
 }

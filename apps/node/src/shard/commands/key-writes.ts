@@ -60,6 +60,7 @@ import {
   STORE_KEY,
   TTL_FIELDS,
 } from "./fields.js";
+import { RESTORE_WRITE } from "./restore-commands.js";
 import { TXN } from "./txn.js";
 
 type OnKey<Type> = {
@@ -249,6 +250,7 @@ export const KEY_WRITES = {
   increment: INCREMENT,
   txn: TXN,
   "set-ttl": SET_TTL,
+  "restore-write": RESTORE_WRITE,
 };
 
 export type ShardWrite = BodyIn<typeof KEY_WRITES>;

@@ -12,6 +12,7 @@ import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
 import { type BodyIn, checkUserKeyspace, storeCommand } from "./definition.js";
 import { KEYSPACE, REVISION } from "./fields.js";
+import { RESTORE_FENCE } from "./restore-commands.js";
 
 /** It leaves 10^15 revisions that are safe integers. */
 const MAX_REVISION_FLOOR = 8e15;
@@ -117,6 +118,7 @@ export const UPKEEP_COMMANDS = {
   "close-session": CLOSE_SESSION,
   checksum: CHECKSUM,
   "raise-revision": RAISE_REVISION,
+  "restore-fence": RESTORE_FENCE,
 };
 
 export type ShardUpkeep = BodyIn<typeof UPKEEP_COMMANDS>;

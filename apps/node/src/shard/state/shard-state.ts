@@ -11,6 +11,7 @@ import { filterOf } from "./key-filter.js";
 import { encodeLayout, type ReplicaLayout, readLayout } from "./layout-record.js";
 import { PreparedTable } from "./prepared-table.js";
 import { RemovalJournal } from "./removal-journal.js";
+import { RestoreStepTable } from "./restore-steps.js";
 import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
 import { dueOf, EXPIRY_PREFIX, expiryKey, LAYOUT_KEY, type ShardHead } from "./system-keys.js";
 import { TransactionRecords } from "./transaction-records.js";
@@ -23,6 +24,7 @@ export class ShardState {
   readonly removals: RemovalJournal;
   readonly prepared: PreparedTable;
   readonly transactions: TransactionRecords;
+  readonly restoreSteps: RestoreStepTable;
   readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
   readonly #isAlone: () => boolean;
@@ -47,6 +49,7 @@ export class ShardState {
     this.removals = new RemovalJournal(db, this);
     this.prepared = new PreparedTable(db);
     this.transactions = new TransactionRecords(db, this);
+    this.restoreSteps = new RestoreStepTable(db, this);
     this.#isAlone = isAlone;
     this.#history = history;
     this.#index = head.index;
@@ -108,11 +111,11 @@ export class ShardState {
     return this.#nowMs;
   }
 
-  /** The number of records for expiries, holds, recent removals, transactions and splits. */
+  /** The number of records for expiries, holds, recent removals, transactions, restores and splits. */
   get ownRecords(): number {
     const { holds, removals, prepared, transactions } = this;
     const others = prepared.records + transactions.size + Number(this.#layout !== undefined);
-    return this.#expiring + holds.size + removals.size + others;
+    return this.#expiring + holds.size + removals.size + this.restoreSteps.records + others;
   }
 
   /** No unlocked key expires before this; Infinity when none does. */

@@ -11,6 +11,7 @@
  *     8  other records about transactions: a number (4 bytes, big-endian)
  *     9  the highest stamp of an ended session: nothing
  *    10  layout     nothing
+ *    11  the steps of restores: nothing
  */
 
 import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
@@ -27,6 +28,7 @@ const PREPARED = 7;
 const TRANSACTION = 8;
 const ENDED_STAMP = 9;
 const LAYOUT = 10;
+const RESTORE_STEPS = 11;
 const PREFIX_BYTES = 3;
 const TIME_BYTES = 8;
 const TWO_TO_32 = 0x1_0000_0000;
@@ -37,6 +39,7 @@ export const EXPIRY_KEY_OVERHEAD_BYTES = PREFIX_BYTES + TIME_BYTES;
 export const HEAD_KEY = prefixOf(HEAD);
 export const ENDED_STAMP_KEY = prefixOf(ENDED_STAMP);
 export const LAYOUT_KEY = prefixOf(LAYOUT);
+export const RESTORE_STEPS_KEY = prefixOf(RESTORE_STEPS);
 export const SESSION_PREFIX = prefixOf(SESSION);
 export const ANSWER_PREFIX = prefixOf(ANSWER);
 export const EXPIRY_PREFIX = prefixOf(EXPIRY);

@@ -15,6 +15,7 @@ export const SERVICES = {
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
+  restore: codec.RestoreServiceDefinition,
   watch: codec.WatchServiceDefinition,
 } as const;
 
@@ -71,6 +72,8 @@ export type Methods = {
   readonly createQuorumKeyspace: codec.QuorumServiceDefinition["methods"]["createQuorumKeyspace"];
   readonly setQuota: codec.QuotaServiceDefinition["methods"]["setQuota"];
   readonly listQuotas: codec.QuotaServiceDefinition["methods"]["listQuotas"];
+  readonly writeStep: codec.RestoreServiceDefinition["methods"]["writeStep"];
+  readonly fenceSteps: codec.RestoreServiceDefinition["methods"]["fenceSteps"];
   readonly watchMany: codec.WatchServiceDefinition["methods"]["watchMany"];
 };
 
@@ -87,6 +90,7 @@ export const METHODS: Methods = {
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
+  ...codec.RestoreServiceDefinition.methods,
   ...codec.WatchServiceDefinition.methods,
 };
 
@@ -605,6 +609,26 @@ export const CALLS = {
   listQuotas: {
     service: "quota",
     kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  writeStep: {
+    service: "restore",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: (request: codec.WriteStepRequest) => request.keys[0]?.key,
+    rangeOf: undefined,
+  },
+  fenceSteps: {
+    service: "restore",
+    kind: "repeatable",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

@@ -12,6 +12,7 @@ import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
+import type * as restore from "./restore.js";
 import type * as watch from "./watch.js";
 
 function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
@@ -8184,6 +8185,291 @@ export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, qu
   readKeyspaceQuota,
 );
 
+function writeRestoreStep($w: WireWriter, $m: restore.DeepPartial<restore.RestoreStep>): void {
+  if ($m.restoreId != null && !($m.restoreId === "")) $w.string(10, $m.restoreId);
+  if ($m.run != null && !($m.run === 0)) $w.uint64(16, $m.run);
+  if ($m.step != null && !($m.step === 0)) $w.uint64(24, $m.step);
+}
+
+function readRestoreStep($r: WireReader, $end: number): restore.RestoreStep {
+  let restoreId: restore.RestoreStep["restoreId"] = "";
+  let run: restore.RestoreStep["run"] = 0;
+  let step: restore.RestoreStep["step"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        restoreId = $r.stringVerify();
+        break;
+      case 16:
+        run = $r.safeUint64();
+        break;
+      case 24:
+        step = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { restoreId, run, step };
+}
+
+function completeRestoreStep($m: restore.DeepPartial<restore.RestoreStep>): restore.RestoreStep {
+  return {
+    restoreId: $m.restoreId ?? "",
+    run: $m.run ?? 0,
+    step: $m.step ?? 0,
+  };
+}
+
+export type RestoreStep = restore.RestoreStep;
+export const RestoreStep = /* @__PURE__ */ messageType<restore.RestoreStep, restore.DeepPartial<restore.RestoreStep>>(
+  completeRestoreStep,
+  writeRestoreStep,
+  readRestoreStep,
+);
+
+function writeRestoredValue($w: WireWriter, $m: restore.DeepPartial<restore.RestoredValue>): void {
+  if ($m.value != null && !($m.value.length === 0)) $w.bytes(10, $m.value);
+  if ($m.expiresAtMs != null && !($m.expiresAtMs === 0)) $w.uint64(16, $m.expiresAtMs);
+  if ($m.writtenAtMs != null && !($m.writtenAtMs === 0)) $w.uint64(24, $m.writtenAtMs);
+}
+
+function readRestoredValue($r: WireReader, $end: number): restore.RestoredValue {
+  let value: restore.RestoredValue["value"] = EMPTY_BYTES;
+  let expiresAtMs: restore.RestoredValue["expiresAtMs"] = 0;
+  let writtenAtMs: restore.RestoredValue["writtenAtMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        value = $r.bytes();
+        break;
+      case 16:
+        expiresAtMs = $r.safeUint64();
+        break;
+      case 24:
+        writtenAtMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { value, expiresAtMs, writtenAtMs };
+}
+
+function completeRestoredValue($m: restore.DeepPartial<restore.RestoredValue>): restore.RestoredValue {
+  return {
+    value: $m.value ?? EMPTY_BYTES,
+    expiresAtMs: $m.expiresAtMs ?? 0,
+    writtenAtMs: $m.writtenAtMs ?? 0,
+  };
+}
+
+export type RestoredValue = restore.RestoredValue;
+export const RestoredValue = /* @__PURE__ */ messageType<restore.RestoredValue, restore.DeepPartial<restore.RestoredValue>>(
+  completeRestoredValue,
+  writeRestoredValue,
+  readRestoredValue,
+);
+
+function writeRestoredKey($w: WireWriter, $m: restore.DeepPartial<restore.RestoredKey>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.values != null) {
+    checkCount($m.values);
+    for (const $element of $m.values) { $w.open(18); writeRestoredValue($w, $element); $w.close(); }
+  }
+}
+
+function readRestoredKey($r: WireReader, $end: number): restore.RestoredKey {
+  let key: restore.RestoredKey["key"] = EMPTY_BYTES;
+  let values: restore.RestoredKey["values"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 18:
+        append(values, readRestoredValue($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, values };
+}
+
+function completeRestoredKey($m: restore.DeepPartial<restore.RestoredKey>): restore.RestoredKey {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    values: $m.values?.map(completeRestoredValue) ?? [],
+  };
+}
+
+export type RestoredKey = restore.RestoredKey;
+export const RestoredKey = /* @__PURE__ */ messageType<restore.RestoredKey, restore.DeepPartial<restore.RestoredKey>>(
+  completeRestoredKey,
+  writeRestoredKey,
+  readRestoredKey,
+);
+
+function writeWriteStepRequest($w: WireWriter, $m: restore.DeepPartial<restore.WriteStepRequest>): void {
+  if ($m.at != null) { $w.open(10); writeRestoreStep($w, $m.at); $w.close(); }
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.open(26); writeRestoredKey($w, $element); $w.close(); }
+  }
+  if ($m.onlyAbsent != null && !($m.onlyAbsent === false)) $w.bool(32, $m.onlyAbsent);
+}
+
+function readWriteStepRequest($r: WireReader, $end: number): restore.WriteStepRequest {
+  let at: restore.WriteStepRequest["at"] = undefined;
+  let keyspace: restore.WriteStepRequest["keyspace"] = "";
+  let keys: restore.WriteStepRequest["keys"] = [];
+  let onlyAbsent: restore.WriteStepRequest["onlyAbsent"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        at = readRestoreStep($r, $r.nestedEnd());
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        append(keys, readRestoredKey($r, $r.nestedEnd()));
+        break;
+      case 32:
+        onlyAbsent = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { at, keyspace, keys, onlyAbsent };
+}
+
+function completeWriteStepRequest($m: restore.DeepPartial<restore.WriteStepRequest>): restore.WriteStepRequest {
+  return {
+    at: $m.at == null ? undefined : completeRestoreStep($m.at),
+    keyspace: $m.keyspace ?? "",
+    keys: $m.keys?.map(completeRestoredKey) ?? [],
+    onlyAbsent: $m.onlyAbsent ?? false,
+  };
+}
+
+export type WriteStepRequest = restore.WriteStepRequest;
+export const WriteStepRequest = /* @__PURE__ */ messageType<restore.WriteStepRequest, restore.DeepPartial<restore.WriteStepRequest>>(
+  completeWriteStepRequest,
+  writeWriteStepRequest,
+  readWriteStepRequest,
+);
+
+function writeWriteStepResponse($w: WireWriter, $m: restore.DeepPartial<restore.WriteStepResponse>): void {
+  if ($m.kept != null && !($m.kept === 0)) $w.uint32(8, $m.kept);
+}
+
+function readWriteStepResponse($r: WireReader, $end: number): restore.WriteStepResponse {
+  let kept: restore.WriteStepResponse["kept"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        kept = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { kept };
+}
+
+function completeWriteStepResponse($m: restore.DeepPartial<restore.WriteStepResponse>): restore.WriteStepResponse {
+  return {
+    kept: $m.kept ?? 0,
+  };
+}
+
+export type WriteStepResponse = restore.WriteStepResponse;
+export const WriteStepResponse = /* @__PURE__ */ messageType<restore.WriteStepResponse, restore.DeepPartial<restore.WriteStepResponse>>(
+  completeWriteStepResponse,
+  writeWriteStepResponse,
+  readWriteStepResponse,
+);
+
+function writeFenceStepsRequest($w: WireWriter, $m: restore.DeepPartial<restore.FenceStepsRequest>): void {
+  if ($m.at != null) { $w.open(10); writeRestoreStep($w, $m.at); $w.close(); }
+}
+
+function readFenceStepsRequest($r: WireReader, $end: number): restore.FenceStepsRequest {
+  let at: restore.FenceStepsRequest["at"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        at = readRestoreStep($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { at };
+}
+
+function completeFenceStepsRequest($m: restore.DeepPartial<restore.FenceStepsRequest>): restore.FenceStepsRequest {
+  return {
+    at: $m.at == null ? undefined : completeRestoreStep($m.at),
+  };
+}
+
+export type FenceStepsRequest = restore.FenceStepsRequest;
+export const FenceStepsRequest = /* @__PURE__ */ messageType<restore.FenceStepsRequest, restore.DeepPartial<restore.FenceStepsRequest>>(
+  completeFenceStepsRequest,
+  writeFenceStepsRequest,
+  readFenceStepsRequest,
+);
+
+function writeFenceStepsResponse($w: WireWriter, $m: restore.DeepPartial<restore.FenceStepsResponse>): void {
+  if ($m.highestRun != null && !($m.highestRun === 0)) $w.uint64(8, $m.highestRun);
+}
+
+function readFenceStepsResponse($r: WireReader, $end: number): restore.FenceStepsResponse {
+  let highestRun: restore.FenceStepsResponse["highestRun"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        highestRun = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { highestRun };
+}
+
+function completeFenceStepsResponse($m: restore.DeepPartial<restore.FenceStepsResponse>): restore.FenceStepsResponse {
+  return {
+    highestRun: $m.highestRun ?? 0,
+  };
+}
+
+export type FenceStepsResponse = restore.FenceStepsResponse;
+export const FenceStepsResponse = /* @__PURE__ */ messageType<restore.FenceStepsResponse, restore.DeepPartial<restore.FenceStepsResponse>>(
+  completeFenceStepsResponse,
+  writeFenceStepsResponse,
+  readFenceStepsResponse,
+);
+
 function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
   if ($m.cancels != null) {
     checkCount($m.cancels);
@@ -8988,6 +9274,30 @@ export const QuotaServiceDefinition = {
   },
 } as const;
 export type QuotaServiceDefinition = typeof QuotaServiceDefinition;
+
+export const RestoreServiceDefinition = {
+  name: "RestoreService",
+  fullName: "titan.v1.RestoreService",
+  methods: {
+    writeStep: {
+      name: "WriteStep",
+      requestType: /* @__PURE__ */ onTheWire(WriteStepRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(WriteStepResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    fenceSteps: {
+      name: "FenceSteps",
+      requestType: /* @__PURE__ */ onTheWire(FenceStepsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(FenceStepsResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+  },
+} as const;
+export type RestoreServiceDefinition = typeof RestoreServiceDefinition;
 
 export const WatchServiceDefinition = {
   name: "WatchService",

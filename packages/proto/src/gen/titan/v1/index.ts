@@ -19,4 +19,5 @@ export type { MonitoringServiceClient, MonitoringServiceImplementation } from ".
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";
+export type { RestoreServiceClient, RestoreServiceImplementation } from "./restore.js";
 export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";

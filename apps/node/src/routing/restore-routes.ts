@@ -1,0 +1,80 @@
+/** Takes the stepped writes of a restore to their shards. */
+
+import { addTo } from "../model/collections.js";
+import type { KvLimits } from "../model/kv/limits.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import type { RequestScope } from "../model/request-scope.js";
+import type { CommandBody } from "../shard/commands/command-codec.js";
+import { checkRestoreStep, RESTORE_WRITE } from "../shard/commands/restore-commands.js";
+import type { RestoreStep } from "../shard/state/restore-steps.js";
+import { withUnknownOutcome } from "./attempts.js";
+import { settle } from "./coordinator.js";
+import type { FeatureGate } from "./feature-gate.js";
+import { onShards, type ReplanDeps, type ShardWork } from "./replan.js";
+import type { ShardRequests } from "./shard-requests.js";
+import type { ShardTable } from "./shard-table.js";
+
+interface Deps extends ReplanDeps {
+  readonly table: ShardTable;
+  readonly features: FeatureGate;
+  readonly requests: ShardRequests;
+}
+
+export class RestoreRoutes {
+  readonly #deps: Deps;
+  readonly #limits: KvLimits;
+
+  constructor(deps: Deps, limits: KvLimits) {
+    this.#deps = deps;
+    this.#limits = limits;
+  }
+
+  /** @returns how many keys were kept because of `onlyAbsent` */
+  async write(
+    body: Extract<CommandBody, { type: "restore-write" }>,
+    scope: RequestScope,
+  ): Promise<number> {
+    RESTORE_WRITE.check(body, this.#limits);
+    const limits = await this.requireLevel(scope);
+    const { table, requests } = this.#deps;
+    const first = table.layout;
+    const parts = new Map<number, (typeof body.operations)[number][]>();
+    for (const one of body.operations) addTo(parts, first.shardOf(one.key), one);
+    const planned = { layout: first, shards: parts.keys() };
+    const writes = await onShards(this.#deps, planned, limits, (shard, layout, left) => {
+      const operations =
+        layout === first
+          ? (parts.get(shard) ?? [])
+          : body.operations.filter(({ key }) => layout.shardOf(key) === shard);
+      if (operations.length === 0) return undefined;
+      const part = { ...body, operations };
+      return requests.write(shard, part, undefined, left, layout.generationOf(shard));
+    });
+    return (await answersOf(writes)).reduce((sum, { kept }) => sum + kept, 0);
+  }
+
+  /** @returns the highest run of any shard */
+  async fence(at: RestoreStep, scope: RequestScope): Promise<number> {
+    checkRestoreStep(at);
+    const limits = await this.requireLevel(scope);
+    const { table, requests } = this.#deps;
+    const body = { type: "restore-fence", at } as const;
+    const planned = { layout: table.layout, shards: table.layout.order };
+    const writes = await onShards(this.#deps, planned, limits, (shard, layout, left) =>
+      requests.write(shard, body, undefined, left, layout.generationOf(shard)),
+    );
+    return Math.max(...(await answersOf(writes)).map(({ highestRun }) => highestRun));
+  }
+
+  /** @throws KvError `CLUSTER_STATE` */
+  requireLevel(scope: RequestScope): Promise<RequestScope> {
+    return this.#deps.features.require(FEATURE_LEVELS.corrections, "this restore", scope);
+  }
+}
+
+async function answersOf<Answer>(writes: readonly ShardWork<Answer>[]): Promise<Answer[]> {
+  const { answers, failures } = await settle(writes.map(({ done }) => done));
+  const [failure] = failures;
+  if (failure === undefined) return answers;
+  throw answers.length > 0 ? withUnknownOutcome(failure) : failure;
+}

@@ -1,0 +1,93 @@
+/** The stepped writes of a restore (proto/titan/v1/restore.proto). They need feature level 7. */
+
+import { toStoreKey } from "../../model/kv/keyspace.js";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { checkBatch } from "../../model/kv/limits.js";
+import { flag, list, sizedBytes, struct, union, varint } from "../../model/layout.js";
+import { RESTORE_STEP, type RestoreStep } from "../state/restore-steps.js";
+import { growthBy, keyWrite, storeCommand } from "./definition.js";
+import { KEYSPACE } from "./fields.js";
+
+const MAX_ID_BYTES = 64;
+/** More than 8,000 years after 1970. */
+const MAX_EXPIRY_MS = 2 ** 48;
+
+const OPERATION = union(
+  [
+    [1, { type: "put", key: sizedBytes, value: sizedBytes, expiresAtMs: varint }],
+    [2, { type: "delete", key: sizedBytes }],
+  ],
+  (type) => `a restored write of type ${type}`,
+);
+
+export const RESTORE_WRITE = keyWrite({
+  kind: 28,
+  freesSpace: false,
+  isIdempotent: true,
+  body: struct({
+    type: "restore-write",
+    at: RESTORE_STEP,
+    keyspace: KEYSPACE,
+    onlyAbsent: flag,
+    operations: list(OPERATION, 2),
+  }),
+  result: struct({ type: "restore-write", kept: varint }),
+  startsTimer: ({ operations }) =>
+    operations.some((one) => one.type === "put" && one.expiresAtMs > 0),
+  check({ at, operations }, limits) {
+    checkRestoreStep(at);
+    if (operations.some((one) => one.type === "put" && one.expiresAtMs > MAX_EXPIRY_MS)) {
+      throw invalidField("expires_at_ms", `is more than ${MAX_EXPIRY_MS}`);
+    }
+    checkBatch(
+      operations.map((one) => ({ ...one, ttlMs: 0 })),
+      limits,
+    );
+  },
+  keysPut: ({ operations }) =>
+    operations.filter(({ type }) => type === "put").map(({ key }) => key),
+  growth: ({ operations, onlyAbsent }, sizeOf) =>
+    growthBy(onlyAbsent ? operations.filter(({ key }) => sizeOf(key) === 0) : operations, sizeOf),
+  apply(state, { type, at, keyspace, onlyAbsent, operations }) {
+    if (state.restoreSteps?.isSuperseded(at)) {
+      // The watch history is rebuilt from the log, which must skip this command.
+      state.transactions?.noteEffect(state.revision, "locked");
+      const message = "a later run of this restore has taken over, or the restore has ended";
+      throw new KvError({ code: "CLUSTER_STATE", message, metadata: { restore: "superseded" } });
+    }
+    state.restoreSteps?.raise(at);
+    let kept = 0;
+    for (const one of operations) {
+      const storeKey = toStoreKey(keyspace, one.key);
+      if (onlyAbsent && state.exists(storeKey)) kept += 1;
+      else if (one.type === "put") state.put(storeKey, one.value, one.expiresAtMs);
+      else if (state.exists(storeKey)) state.remove(storeKey, "delete");
+    }
+    return { type, kept };
+  },
+});
+
+export const RESTORE_FENCE = storeCommand({
+  kind: 29,
+  freesSpace: false,
+  isIdempotent: true,
+  body: struct({ type: "restore-fence", at: RESTORE_STEP }),
+  result: struct({ type: "restore-fence", highestRun: varint }),
+  startsTimer: () => false,
+  apply({ state }, { type, at }) {
+    checkRestoreStep(at);
+    state.restoreSteps.raise(at);
+    return { type, highestRun: state.restoreSteps.highest(at.restoreId).run };
+  },
+});
+
+/** @throws KvError `FIELD_INVALID` */
+export function checkRestoreStep({ restoreId, run, step }: RestoreStep): void {
+  const bytes = Buffer.byteLength(restoreId);
+  if (bytes === 0 || bytes > MAX_ID_BYTES) {
+    throw invalidField("at.restore_id", `must have 1 to ${MAX_ID_BYTES} bytes`);
+  }
+  if (!Number.isSafeInteger(run) || !Number.isSafeInteger(step)) {
+    throw invalidField("at", "run and step must be below 2^53");
+  }
+}
