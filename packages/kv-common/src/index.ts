@@ -47,6 +47,7 @@ export type {
   PageRequest,
   RangePage,
   RangeRead,
+  SnapshotBackend,
   TransactionBackend,
   TransactionCall,
   TransactionCoding,

@@ -11,6 +11,11 @@ export interface TransactionOptions {
   readonly signal?: AbortSignal | undefined;
   /** Fails with `…_CONFLICT` after so many runs of the callback. @default no limit */
   readonly maxAttempts?: number | undefined;
+  /**
+   * Runs the callback once on a snapshot. It never conflicts, blocks no writer and may read any
+   * amount. A write fails it with `…_TRANSACTION_MISUSED`. @default false
+   */
+  readonly readOnly?: boolean | undefined;
 }
 
 /** Selects keys in byte order. Bounds may be combined; all must hold. */

@@ -21,6 +21,7 @@ import {
   type TransactionCall,
   type TransactionCoding,
   type TransactionErrorFactory,
+  type TransactionLimits,
 } from "./backend.js";
 import { RangeReader } from "./range-reader.js";
 
@@ -45,7 +46,9 @@ const RANGE_OPTIONS: OptionNames<TransactionRange> = {
 const CALLS_PER_CHECK = 64;
 
 export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends TransactionCall {
-  readonly backend: TransactionBackend<Read>;
+  readonly backend: Pick<TransactionBackend<Read>, "read" | "scan">;
+  /** A read-only transaction has none, since it keeps no reads and makes no writes. */
+  readonly limits: TransactionLimits | undefined;
   readonly coding: TransactionCoding<V, K, W>;
   readonly error: TransactionErrorFactory;
   /** @throws if the call has ended */
@@ -146,6 +149,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     this.#checkOpen();
     if (!Array.isArray(keys)) throw new TypeError("tx.getMany() requires an array of keys");
     const owner = this.#owner;
+    const reads = owner.limits === undefined ? new Map<string, Read>() : this.#reads;
     const missing: Uint8Array[] = [];
     const names: string[] = [];
     // Writes are looked up now, so that a later put does not change this read.
@@ -155,7 +159,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       const name = nameOfGiven(key, bytes);
       const write = this.#writes.get(name);
       sources.push(write ?? name);
-      if (this.#reads.has(name) || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
+      if (reads.has(name) || (write !== undefined && !(needsTtl && write.keepTtl))) continue;
       missing.push(bytes);
       names.push(name);
     }
@@ -170,20 +174,15 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
       for (let index = 0; index < names.length; index++) {
         const name = names[index] as string;
         // Of two overlapping reads of a key, the first result counts for both.
-        if (this.#reads.has(name)) continue;
+        if (reads.has(name)) continue;
         this.#count(found[index] as Read);
-        this.#reads.set(name, found[index] as Read);
+        reads.set(name, found[index] as Read);
       }
     } catch (error) {
       throw this.#fail(error);
     }
-    return pick(sources.map(this.#resolve));
+    return pick(sources.map((source) => resolve(source, reads)));
   }
-
-  readonly #resolve = (source: string | BufferedWrite): KeyRead => {
-    if (typeof source === "string") return this.#reads.get(source) as Read;
-    return source.keepTtl ? afterWrite(source, this.#reads.get(toLatin1(source.key))) : source;
-  };
 
   #entries(
     coding: TransactionCoding<V, K, W>,
@@ -216,9 +215,9 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     this.#count({ key: range.from, value: range.to });
     const reader = new RangeReader<Read>(range, this.#writesIn(range), {
       scan: (page) => owner.backend.scan(page, owner),
-      count: (entry) => this.#count(entry),
+      count: owner.limits && ((entry) => this.#count(entry)),
     });
-    this.#ranges.push(reader);
+    if (owner.limits !== undefined) this.#ranges.push(reader);
     for (;;) {
       let found: KeyRead | undefined;
       try {
@@ -245,7 +244,11 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #write(key: Key, value: Uint8Array | undefined, given: Expiry): void {
-    const { maxWrites, maxWriteBytes } = this.#owner.backend.limits;
+    if (this.#owner.limits === undefined) {
+      const message = "a read-only transaction cannot write; remove the option readOnly";
+      throw this.#fail(this.#owner.error("TRANSACTION_MISUSED", message));
+    }
+    const { maxWrites, maxWriteBytes } = this.#owner.limits;
     const keyBytes = this.#keyBytes(key);
     const name = nameOfGiven(key, keyBytes);
     const old = this.#writes.get(name);
@@ -276,7 +279,8 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #checkReads(more: number): void {
-    const { maxReads, maxReadBytes } = this.#owner.backend.limits;
+    if (this.#owner.limits === undefined) return;
+    const { maxReads, maxReadBytes } = this.#owner.limits;
     if (this.#readCount + more > maxReads) throw this.#tooLarge(`reads more than ${maxReads} keys`);
     if (this.#readBytes > maxReadBytes)
       throw this.#tooLarge(`reads more than ${maxReadBytes} bytes`);
@@ -314,6 +318,11 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
     // Custom codecs get a copy from `resolveValues`, so only plain bytes can be shared.
     return decoded === value ? (new Uint8Array(value) as V) : decoded;
   }
+}
+
+function resolve(source: string | BufferedWrite, reads: ReadonlyMap<string, KeyRead>): KeyRead {
+  if (typeof source === "string") return reads.get(source) as KeyRead;
+  return source.keepTtl ? afterWrite(source, reads.get(toLatin1(source.key))) : source;
 }
 
 function toExpiry(options: TransactionPutOptions): Expiry {

@@ -1,5 +1,6 @@
 /** What the transaction loop needs from a store or a client. */
 
+import type { Clock, Random } from "@titan/platform";
 import type { KeySpan } from "../key-span.js";
 import type { ValuesOption } from "../values.js";
 import type { Key, TransactionRange } from "./api.js";
@@ -115,6 +116,24 @@ export interface TransactionBackend<Read extends KeyRead> {
   commit(request: CommitRequest<Read>, call: TransactionCall): CommitResult | Promise<CommitResult>;
   /** Called at least once when the call has ended. */
   release?(): void;
+}
+
+/** Serves one read-only transaction. All reads show one moment. */
+export interface SnapshotBackend<Read extends KeyRead>
+  extends Pick<TransactionBackend<Read>, "read" | "scan"> {
+  /** Takes the snapshot, before the callback starts. */
+  open?(call: TransactionCall): Promise<unknown>;
+  /** Called when the call has ended, which may be before or during `open`. */
+  release(): void;
+}
+
+export interface TransactionHost {
+  readonly clock: Pick<Clock, "monotonicMs" | "schedule">;
+  readonly random: Random;
+  readonly timeoutMs: number;
+  readonly error: TransactionErrorFactory;
+  /** Transactions of one owner cannot be nested. @default the runner */
+  readonly owner?: object;
 }
 
 export type TransactionErrorFactory = (

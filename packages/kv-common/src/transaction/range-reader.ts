@@ -15,8 +15,8 @@ const LARGEST_PAGE = 1024;
 
 interface RangeSource<Read> {
   scan(page: PageRequest): RangePage<Read> | Promise<RangePage<Read>>;
-  /** Counts an entry against the limits. */
-  count(entry: Read): void;
+  /** Counts an entry against the limits. Without it, entries are not recorded. */
+  readonly count: ((entry: Read) => void) | undefined;
 }
 
 export class RangeReader<Read extends KeyRead> {
@@ -69,7 +69,8 @@ export class RangeReader<Read extends KeyRead> {
     if (stored === undefined) return this.#writes.pop();
     const order = written === undefined ? -1 : this.#order(stored, written);
     if (order <= 0) {
-      this.#source.count(stored);
+      if (this.#source.count === undefined) this.#seen.pop();
+      else this.#source.count(stored);
       this.#seen.push(stored);
       this.#at += 1;
     }

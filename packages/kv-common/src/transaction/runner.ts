@@ -7,7 +7,6 @@
 import {
   backoffMs,
   ChurnSet,
-  type Clock,
   checkOptions,
   counted,
   Deadline,
@@ -15,7 +14,6 @@ import {
   isInsideCallback,
   type OptionNames,
   onTimeoutOrAbort,
-  type Random,
   runCallback,
   type Settled,
 } from "@titan/platform";
@@ -27,17 +25,22 @@ import type {
   CommitRequest,
   CommitResult,
   KeyRead,
+  SnapshotBackend,
   TransactionBackend,
   TransactionCoding,
   TransactionErrorFactory,
+  TransactionHost,
+  TransactionLimits,
 } from "./backend.js";
 import { Priority } from "./priority.js";
+import { ReadOnlyCall } from "./read-only.js";
 import { type QueuePlace, RunQueue } from "./run-queue.js";
 
 const OPTIONS: OptionNames<TransactionOptions> = {
   timeoutMs: true,
   signal: true,
   maxAttempts: true,
+  readOnly: true,
 };
 /** Turns resolve conflicts within a process. Those that persist come from outside, and back off. */
 const ATTEMPTS_WITHOUT_BACKOFF = 4;
@@ -48,15 +51,6 @@ const MAX_TURN_RANGES = 64;
 /** The share of its remaining time that a transaction waits for any one other. */
 const PATIENCE = 0.25;
 const KEYS_IN_MESSAGE = 3;
-
-export interface TransactionHost {
-  readonly clock: Pick<Clock, "monotonicMs" | "schedule">;
-  readonly random: Random;
-  readonly timeoutMs: number;
-  readonly error: TransactionErrorFactory;
-  /** Transactions of one owner cannot be nested. @default the runner */
-  readonly owner?: object;
-}
 
 interface Shared extends TransactionHost {
   readonly owner: object;
@@ -69,6 +63,7 @@ interface Shared extends TransactionHost {
 /** Runs the transactions of one store or client, including those of its views. */
 export class TransactionRunner {
   readonly #shared: Shared;
+  readonly #readers = new ChurnSet<{ end(error: Error): void }>();
 
   constructor(host: TransactionHost) {
     this.#shared = {
@@ -81,7 +76,7 @@ export class TransactionRunner {
     };
   }
 
-  /** The number of transactions that have neither committed nor failed. */
+  /** The number of read-write transactions that have neither committed nor failed. */
   get size(): number {
     return this.#shared.running.size;
   }
@@ -93,24 +88,52 @@ export class TransactionRunner {
     options?: TransactionOptions,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (typeof callback !== "function") {
-        throw new TypeError("transaction() requires a function: async (tx) => result");
-      }
-      if (isInsideCallback(this.#shared.owner)) {
-        const message =
-          "transactions cannot be nested; pass tx to the inner function, " +
-          "or call it after the outer transaction";
-        throw this.#shared.error("TRANSACTION_MISUSED", message);
-      }
+      this.#checkCall(callback, options ?? {});
       new Call(this.#shared, backend, coding, options ?? {}, reject)
         .run(callback)
         .then(resolve, reject);
     });
   }
 
+  async runReadOnly<T, V, K extends Key, W, Read extends KeyRead>(
+    backend: SnapshotBackend<Read>,
+    coding: TransactionCoding<V, K, W>,
+    callback: ActiveTransactionCallback<T, V, K, W>,
+    options?: TransactionOptions,
+  ): Promise<T> {
+    this.#checkCall(callback, options ?? {});
+    const call = new ReadOnlyCall(this.#shared, backend, coding, options ?? {});
+    this.#readers.add(call);
+    try {
+      return await call.run(this.#shared.owner, callback);
+    } finally {
+      this.#readers.delete(call);
+    }
+  }
+
+  #checkCall(callback: unknown, options: TransactionOptions): void {
+    if (typeof callback !== "function") {
+      throw new TypeError("transaction() requires a function: async (tx) => result");
+    }
+    if (isInsideCallback(this.#shared.owner)) {
+      const message =
+        "transactions cannot be nested; pass tx to the inner function, " +
+        "or call it after the outer transaction";
+      throw this.#shared.error("TRANSACTION_MISUSED", message);
+    }
+    checkOptions(options, OPTIONS, "transaction()");
+    const { timeoutMs, signal, maxAttempts, readOnly = false } = options;
+    checkPositive(timeoutMs, "timeoutMs");
+    checkPositive(maxAttempts, "maxAttempts");
+    if (signal !== undefined && !isAbortSignal(signal))
+      throw new TypeError("signal must be an AbortSignal");
+    if (typeof readOnly !== "boolean") throw new TypeError("readOnly must be true or false");
+  }
+
   /** Fails all transactions, except those whose commit is in progress and succeeds. */
   stop(error: Error): void {
     for (const call of this.#shared.running.values()) call.end(error);
+    for (const call of this.#readers.values()) call.end(error);
   }
 }
 
@@ -146,12 +169,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
     options: TransactionOptions,
     reject: (error: unknown) => void,
   ) {
-    checkOptions(options, OPTIONS, "transaction()");
     const { timeoutMs, signal, maxAttempts } = options;
-    checkPositive(timeoutMs, "timeoutMs");
-    checkPositive(maxAttempts, "maxAttempts");
-    if (signal !== undefined && !isAbortSignal(signal))
-      throw new TypeError("signal must be an AbortSignal");
     const startedMs = shared.clock.monotonicMs();
     super(shared.clock, timeoutMs ?? shared.timeoutMs, signal, startedMs);
     this.backend = backend;
@@ -162,6 +180,10 @@ class Call<V, K extends Key, W, Read extends KeyRead>
     this.#reject = reject;
     this.#maxAttempts = maxAttempts ?? Number.POSITIVE_INFINITY;
     this.#attemptStartMs = startedMs;
+  }
+
+  get limits(): TransactionLimits {
+    return this.backend.limits;
   }
 
   async run<T>(callback: ActiveTransactionCallback<T, V, K, W>): Promise<T> {

@@ -17,6 +17,7 @@ import { notApplied } from "../../model/errors.js";
 import type { PutOptions, WriteOptions } from "../../model/options.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/api.js";
 import { StoreWatch } from "../watch/store-watch.js";
+import { FrozenBackend } from "./frozen-backend.js";
 import { type ByteEntry, LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
 import type {
@@ -42,6 +43,7 @@ const TRANSACTION_OPTIONS: OptionNames<TransactionOptions> = {
   timeoutMs: true,
   signal: true,
   maxAttempts: true,
+  readOnly: true,
   sync: true,
 };
 const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
@@ -112,7 +114,8 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   /**
    * Runs `callback` as a serializable transaction over any keys, and returns its result once its
    * writes are stored as one batch. It runs again if anything that it read has changed, so it should
-   * have no effects except through `tx`. In a read-only store it may only read.
+   * have no effects except through `tx`. In a read-only store it may only read. With `readOnly` it
+   * runs once, on a snapshot, and can also fail with the codes of `snapshot()`.
    * @throws what `callback` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
    *   `BITCASK_CONFLICT`, `BITCASK_TRANSACTION_TOO_LARGE`, `BITCASK_TRANSACTION_MISUSED`. Nothing is
    *   written in these cases.
@@ -128,12 +131,16 @@ export abstract class AtomicCalls<V, K extends Key, W> {
         transactions,
         toSyncMode(options, state.store.options.sync),
       );
-      const { timeoutMs, signal, maxAttempts } = options ?? {};
-      return transactions.run(backend, this.#transactionCoding, callback, {
-        timeoutMs,
-        signal,
-        maxAttempts,
-      });
+      const { timeoutMs, signal, maxAttempts, readOnly } = options ?? {};
+      const limits = { timeoutMs, signal, maxAttempts, readOnly };
+      return readOnly === true
+        ? transactions.runReadOnly(
+            new FrozenBackend(backend),
+            this.#transactionCoding,
+            callback,
+            limits,
+          )
+        : transactions.run(backend, this.#transactionCoding, callback, limits);
     }, "read");
   }
 

@@ -104,7 +104,7 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
   readonly #state: LatestState;
   readonly #runner: Pick<TransactionRunner, "size">;
   readonly #sync: SyncMode;
-  /** What the attempt after a read-only conflict reads, so that writers cannot starve it. */
+  /** Read by a read-only transaction, and after a conflict by one that wrote nothing. */
   #view: FrozenView | undefined;
   #isReleased = false;
 
@@ -159,6 +159,14 @@ export class StoreBackend implements TransactionBackend<StoreRead> {
       }
       return { entries, hasMore: false };
     });
+  }
+
+  /** Makes all later reads show one moment, which has the writes that were called before. */
+  async freeze(): Promise<void> {
+    const { store } = this.#state;
+    const earlier = () => store.queue.backlog.lastCohort?.promise.catch(() => undefined);
+    if (!store.isReadOnly) await this.#state.inTurn(0, earlier);
+    if (!this.#isReleased) this.#view = this.#reading(() => new FrozenView(store));
   }
 
   release(): void {
