@@ -16,6 +16,7 @@ import {
 import { sleep } from "../model/waiting.js";
 import { keysFootprint, partFootprint } from "./commands/footprints.js";
 import { evaluate } from "./commands/part-vote.js";
+import { ReplicaCuts } from "./cut/replica-cuts.js";
 import { LiveReads } from "./live-reads.js";
 import { LockWaits } from "./lock-waits.js";
 import { LockedReads } from "./locked-reads.js";
@@ -111,6 +112,7 @@ export class OpenShardReplica implements ShardReplica {
   readonly group: RaftGroup;
   readonly rows: RowScans;
   readonly split: ReplicaSplit;
+  readonly cuts: ReplicaCuts;
   readonly #generations: GenerationCheck;
   readonly #host: RaftHost;
   readonly #init: ShardReplicaInit;
@@ -152,6 +154,8 @@ export class OpenShardReplica implements ShardReplica {
       },
     });
     this.#proposer = new ShardProposer(init, group, machine, this.#clock, this.#waits);
+    const parts = { barrier: this.#barrier, proposer: this.#proposer, shardClock: this.#clock };
+    this.cuts = new ReplicaCuts({ ...parts, group, machine, time: init.time, ports: init.ports });
     this.#upkeep = new ShardUpkeeper({
       clock: init.ports.clock,
       now: () => this.#clock.nowMs(),

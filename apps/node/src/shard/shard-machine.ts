@@ -11,7 +11,9 @@ import type { KvError } from "../model/kv/kv-error.js";
 import { waitFor } from "../model/waiting.js";
 import { hasTrait, isUnseal, keysNamedBy } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
+import { isMarkResult } from "./commands/mark.js";
 import { SessionTable } from "./commands/session-table.js";
+import { MarkedViews } from "./cut/marked-views.js";
 import type { ReceivedSnapshot } from "./install-snapshot.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
 import type { ShardHistory } from "./shard-replica.js";
@@ -43,6 +45,7 @@ export class ShardMachine implements OnDiskStateMachine {
   /** A snapshot reads a checkpoint of the store. */
   readonly snapshotIsCopy = true;
   readonly history: ChangeHistory;
+  readonly marks: MarkedViews;
   readonly #deps: ShardMachineDeps;
   readonly #lifecycle: StoreLifecycle;
   readonly #sessions = new SessionTable();
@@ -60,12 +63,16 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#deps = deps;
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
     this.#checksums = new ShardChecksums(deps.ports.clock);
+    this.marks = new MarkedViews(deps.ports.clock);
     this.#cloner = new StoreCloner(deps);
     this.#lifecycle = new StoreLifecycle(deps, {
       history: this.history,
       revision: () => this.#revision,
       attach: (db, store) => this.#attach(db, store),
-      onDetach: () => this.#checksums.forget(),
+      onDetach: () => {
+        this.#checksums.forget();
+        this.marks.forget();
+      },
       onHistoryLoaded: () => (this.#latestChange = this.history.latest),
       onChange: () => this.#notify(),
     });
@@ -329,6 +336,10 @@ export class ShardMachine implements OnDiskStateMachine {
       mustWrite ||= this.#awaitsClone(data);
       if (mustWrite) break;
       const result = runner.run(index, data);
+      // Nobody waits for the marks that are replayed after a restart.
+      if (isMarkResult(result) && index > this.#committedAtOpen) {
+        this.marks.pin(state.revision, () => store.viewAt(state.head));
+      }
       // A replica that catches up would otherwise hold the values that a whole batch has read.
       const isUnused = result.length > LARGE_RESULT_BYTES && this.#isAwaited?.(index) === false;
       results.push(isUnused ? new Uint8Array(0) : result);

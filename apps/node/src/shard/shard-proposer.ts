@@ -18,6 +18,7 @@ import {
   writesNothing,
 } from "./commands/command-codec.js";
 import { isDeferredResult } from "./commands/command-runner.js";
+import { WriteHold } from "./cut/write-hold.js";
 import { LockQueue } from "./lock-queue.js";
 import type { LockWaits } from "./lock-waits.js";
 import { LogTail } from "./log-tail.js";
@@ -61,6 +62,7 @@ const TICK_MS = 100;
 const MAX_TICK_SHARE = 0.1;
 
 export class ShardProposer {
+  readonly hold: WriteHold;
   readonly #init: ProposerInit;
   readonly #group: RaftGroup;
   readonly #machine: ShardMachine;
@@ -79,6 +81,7 @@ export class ShardProposer {
     this.#group = group;
     this.#machine = machine;
     this.#clock = clock;
+    this.hold = new WriteHold(group, init.ports.clock);
     this.#tail = new LogTail(group, init.ports.clock);
     this.#queue = new LockQueue({
       machine,
@@ -141,12 +144,23 @@ export class ShardProposer {
     return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });
   }
 
-  #submit(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
-    // Leadership may have changed while the command waited for its quota.
+  /** Every command passes here in the turn in which it enters the log. */
+  #submit(
+    command: Uint8Array,
+    limits: RequestScope,
+    freesSpace = hasTrait(command, "freesSpace"),
+  ): Promise<Uint8Array> {
+    if (this.hold.holds(command)) return this.#submitAfterHold(command, limits, freesSpace);
+    const { timeoutMs } = limits;
+    // Leadership may have changed while the command waited for its quota or a cut.
     if (this.#group.role !== "leader") return Promise.reject(notLeader(this.#group.leader));
     stampCommand(command, this.#clock.nowMs());
     const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MAX_TICK_SHARE);
-    return this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
+    return this.#send(command, inTimeMs, freesSpace);
+  }
+
+  #submitAfterHold(command: Uint8Array, limits: RequestScope, freesSpace: boolean) {
+    return this.hold.wait(limits, (left) => this.#submit(command, left, freesSpace));
   }
 
   #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {
@@ -162,7 +176,7 @@ export class ShardProposer {
         const isDiskFull = isRaftHostError(error) && error.code === "RAFT_HOST_NO_SPACE";
         // Decoding the whole command is worth it only when the disk is full.
         if (isDiskFull && !freesSpace && writesNothing(command)) {
-          return this.#send(command, timeoutMs, true);
+          return this.#submit(command, { timeoutMs }, true);
         }
         throw toShardError(error, this.#group.leader);
       },

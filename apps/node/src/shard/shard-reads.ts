@@ -12,7 +12,9 @@ import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
 import type { KeyRange, StoreReader } from "./store/shard-store.js";
 import { isLoss, isViewClosed } from "./store/store-errors.js";
 
-type Readable = Pick<ShardMachine, "db" | "holds" | "nowMs" | "revision">;
+/** Only pages of free keys need the holds. */
+type Readable = Pick<ShardMachine, "db" | "nowMs" | "revision"> &
+  Partial<Pick<ShardMachine, "holds">>;
 
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
@@ -117,7 +119,7 @@ export async function readPage(
 
 /** The records that are not held. Each is read when it is reached, so they are not of one state. */
 function* freeRecords(machine: Readable, range: ShardRange, atMs: number) {
-  for (const key of machine.holds.freeKeys(range, Math.max(machine.nowMs, atMs))) {
+  for (const key of machine.holds?.freeKeys(range, Math.max(machine.nowMs, atMs)) ?? []) {
     const value = storedUnder(machine.db, key);
     if (value !== undefined) yield { key, value };
   }

@@ -28,6 +28,7 @@ import { readQuorumPage } from "../services/backup/quorum-entries.js";
 import { serveTransfers } from "../services/balancer/replica-change.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import type { WebConsole } from "../services/console/web-console.js";
+import { Cuts } from "../services/cuts/cuts.js";
 import { type GrpcServer, listenGrpc } from "../services/grpc/grpc-server.js";
 import { HealthState } from "../services/grpc/health-service.js";
 import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
@@ -99,8 +100,10 @@ export class GrpcFrontEnd {
   readonly #startedMs: number;
   readonly #recent: Record<"read" | "write", RecentCalls>;
   #listening: { server: GrpcServer; self: Self; path: CallPath } | undefined;
-  #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
-  #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
+  #routing:
+    | { readonly router: Router; readonly pins: ClusterPins; readonly cuts: Cuts }
+    | undefined;
+  #open: (Cluster & Shards & { pins: ClusterPins; cuts: Cuts }) | undefined;
 
   constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
     this.#settings = settings;
@@ -127,6 +130,10 @@ export class GrpcFrontEnd {
 
   get router(): Router {
     return started(this.#routing).router;
+  }
+
+  get cuts(): Cuts {
+    return started(this.#routing).cuts;
   }
 
   /** @throws NodeError `NODE_ADDRESS` */
@@ -226,9 +233,11 @@ export class GrpcFrontEnd {
         : readQuorumPage({ view, router, clock, localPins }, request, scope);
     servePins(parts.calls, localPins, read);
     const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
-    const cuts = new BackupCuts({ view, clock, random, ...routing });
-    const pins = new ClusterPins({ view, local: localPins, read, cuts, clock });
-    this.#routing = { router, pins };
+    const backupCuts = new BackupCuts({ view, clock, random, ...routing });
+    const pins = new ClusterPins({ view, local: localPins, read, cuts: backupCuts, clock });
+    const cuts = new Cuts({ view, clock, random, ...routing, replica: view.replica });
+    cuts.serve(parts.calls);
+    this.#routing = { router, pins, cuts };
   }
 
   open(cluster: Cluster): void {

@@ -97,6 +97,7 @@ export class ModelShard {
       case "restore-write":
       case "restore-fence":
       case "checksum":
+      case "mark":
       case "prepare":
       case "decide":
       case "finish":

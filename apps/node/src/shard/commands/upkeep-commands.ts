@@ -12,6 +12,7 @@ import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import type { StoreReader } from "../store/shard-store.js";
 import { type BodyIn, checkUserKeyspace, storeCommand } from "./definition.js";
 import { KEYSPACE, REVISION } from "./fields.js";
+import { MARK } from "./mark.js";
 import { RESTORE_FENCE } from "./restore-commands.js";
 
 /** It leaves 10^15 revisions that are safe integers. */
@@ -117,6 +118,7 @@ export const UPKEEP_COMMANDS = {
   "open-session": OPEN_SESSION,
   "close-session": CLOSE_SESSION,
   checksum: CHECKSUM,
+  mark: MARK,
   "raise-revision": RAISE_REVISION,
   "restore-fence": RESTORE_FENCE,
 };

@@ -189,7 +189,7 @@ class PastState implements WritableState {
       if ("range" in body) return this.#findRemoved();
       if (!isKeyWrite(body)) {
         // Trimmed keys live on in another shard.
-        if (body.type === "trim") return [];
+        if (body.type === "trim" || body.type === "mark") return [];
         // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
         if (hasTrait(data, "walksKeys")) throw new Unknowable();
         return [];

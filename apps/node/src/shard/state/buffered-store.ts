@@ -187,6 +187,11 @@ export class BufferedStore implements StoreReader {
     return overlayView(this.#db.snapshot(), this.#unwritten());
   }
 
+  /** A frozen view with a copy of the buffer, between two commands. `head` is the last one's. */
+  viewAt(head: ShardHead): StoreView {
+    return overlayView(this.#db.snapshot(), this.#unwritten(head));
+  }
+
   /** From now on a full disk fails a write. */
   giveUpWaiting(): void {
     this.#isGivenUp = true;
@@ -217,10 +222,10 @@ export class BufferedStore implements StoreReader {
     this.#head = undefined;
   }
 
-  #unwritten(): StoreChange[] {
-    if (this.#head === undefined) return [];
+  #unwritten(head = this.#head): StoreChange[] {
+    if (head === undefined) return [];
     const operations = this.#buffer.values();
-    operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
+    operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(head) });
     return operations;
   }
 

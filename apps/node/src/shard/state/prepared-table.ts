@@ -13,6 +13,7 @@ import {
   varint,
   versioned,
 } from "../../model/layout.js";
+import type { StoreReader } from "../store/shard-store.js";
 import type { BufferedStore } from "./buffered-store.js";
 import { type Footprint, LockIndex } from "./lock-index.js";
 import type { Usage } from "./shard-usage.js";
@@ -80,12 +81,7 @@ export class PreparedTable {
   constructor(db: BufferedStore) {
     this.#db = db;
     db.usage.pending = this;
-    const parts: Uint8Array[][] = [];
-    for (const { key, value } of db.entriesSync({ prefix: PREPARED_PREFIX })) {
-      if (isFirstChunk(key)) parts.push([]);
-      parts.at(-1)?.push(value);
-    }
-    for (const chunks of parts) this.#index(decodePart(Buffer.concat(chunks)));
+    for (const part of readParts(db)) this.#index(part);
   }
 
   get size(): number {
@@ -213,6 +209,16 @@ export class PreparedTable {
     this.#bytes += part.record.length;
     this.records += chunksOf(part.record);
   }
+}
+
+/** The parts that a store holds, the oldest first. */
+export function readParts(db: StoreReader): PreparedPart[] {
+  const parts: Uint8Array[][] = [];
+  for (const { key, value } of db.entriesSync({ prefix: PREPARED_PREFIX })) {
+    if (isFirstChunk(key)) parts.push([]);
+    parts.at(-1)?.push(value);
+  }
+  return parts.map((chunks) => decodePart(Buffer.concat(chunks)));
 }
 
 export function changesOf({ record, changesAt }: PreparedPart, succeeded: boolean): Change[] {

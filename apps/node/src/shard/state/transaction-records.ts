@@ -83,12 +83,7 @@ export class TransactionRecords {
 
   /** @returns undefined if the part may still commit */
   verdictOf({ shard, ticket }: PartName): Verdict | undefined {
-    const [finished = 0, fence = 0, ...commits] = this.#get(FIRST_VERDICTS + shard);
-    if (ticket <= finished) return "forgotten";
-    for (let at = 0; at < commits.length; at += 2) {
-      if (commits[at] === ticket) return commits[at + 1] === 1 ? "then" : "otherwise";
-    }
-    return ticket <= fence ? "abort" : undefined;
+    return verdictIn(this.#get(FIRST_VERDICTS + shard), ticket);
   }
 
   /** Aborts an undecided part. One number records that, so all older undecided ones abort too. */
@@ -175,6 +170,26 @@ export class TransactionRecords {
 /** The revision at which a cross-shard transaction last wrote to the shard; 0 for never. */
 export function lastCommitOf(view: StoreReader): number {
   return decode(view.getSync(transactionKey(LAST_COMMIT)))[0] ?? 0;
+}
+
+/** The verdicts that a home's view has; undefined for a part that may still commit. */
+export function verdictsIn(view: StoreReader, parts: readonly PartName[]): (Verdict | undefined)[] {
+  const records: number[][] = [];
+  return parts.map(({ shard, ticket }) => {
+    const record = (records[shard] ??= decode(
+      view.getSync(transactionKey(FIRST_VERDICTS + shard)),
+    ));
+    return verdictIn(record, ticket);
+  });
+}
+
+function verdictIn(record: readonly number[], ticket: number): Verdict | undefined {
+  const [finished = 0, fence = 0] = record;
+  if (ticket <= finished) return "forgotten";
+  for (let at = 2; at < record.length; at += 2) {
+    if (record[at] === ticket) return record[at + 1] === 1 ? "then" : "otherwise";
+  }
+  return ticket <= fence ? "abort" : undefined;
 }
 
 export function effectAt(revision: number, lookup: Lookup): Effect | "unknown" {

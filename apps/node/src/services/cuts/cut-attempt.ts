@@ -1,0 +1,151 @@
+/**
+ * One attempt at a cut: probe all shards, mark and hold them, and release them.
+ *
+ * Invariant: every mark is applied before the first release is sent, and each release proves that its
+ * shard had committed nothing since. So the views are the state of all shards at that instant.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { list, struct, type ValueOf, varint } from "../../model/layout.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import { type Marked, SHARD_CUT, type ShardCut } from "../../shard/cut/cut-types.js";
+import type { PartName } from "../../shard/transaction-types.js";
+import { ABANDON, type CutDeps, callStep, MARK, probeShard, RELEASE } from "./cut-calls.js";
+
+export const TAKEN_CUT = struct({ id: varint, atMs: varint, shards: list(SHARD_CUT, 4) });
+export type TakenCut = ValueOf<typeof TAKEN_CUT>;
+
+export interface AttemptPlan {
+  readonly id: number;
+  /** The time for each step that holds nothing. */
+  readonly stepMs: number;
+  /** The longest hold. It grows if the probes show that the shards are far away. */
+  readonly holdMs: number;
+  readonly maxHoldMs: number;
+  /** These shards must commit a mark without a hold first. */
+  readonly suspects: ReadonlySet<number>;
+}
+
+interface Leader {
+  readonly shard: number;
+  readonly generation: number;
+  readonly node: number;
+}
+
+/** A mark needs a sync and a round of replication, and the release another message. */
+const HOLD_PER_PROBE = 4;
+
+export class CutAttempt {
+  /** From the first mark to the last release; undefined if no shard was held. */
+  heldMs: number | undefined;
+  /** The shards that have not applied their mark. */
+  readonly unmarked = new Set<number>();
+  readonly #deps: CutDeps;
+  readonly #plan: AttemptPlan;
+
+  constructor(deps: CutDeps, plan: AttemptPlan) {
+    this.#deps = deps;
+    this.#plan = plan;
+  }
+
+  /** @throws KvError */
+  async run(): Promise<TakenCut> {
+    const { view, clock } = this.#deps;
+    const { id, stepMs, maxHoldMs, suspects } = this.#plan;
+    const layout = layoutOf(view.map);
+    const startedMs = clock.monotonicMs();
+    const leaders = await Promise.all(
+      Array.from({ length: layout.count }, async (_, shard): Promise<Leader> => {
+        const generation = layout.generationOf(shard);
+        const probing = probeShard(this.#deps, shard, generation, { timeoutMs: stepMs });
+        return { shard, generation, node: (await naming(shard, probing)).node };
+      }),
+    );
+    const [only] = leaders;
+    if (only !== undefined && leaders.length === 1) {
+      const { revision, nowMs, atMs } = await this.#mark(only, 0, stepMs);
+      return { id, atMs, shards: [{ shard: only.shard, revision, nowMs, committed: [] }] };
+    }
+    const neededMs = HOLD_PER_PROBE * (clock.monotonicMs() - startedMs);
+    const tried = leaders.filter(({ shard }) => suspects.has(shard));
+    await Promise.all(tried.map((leader) => this.#mark(leader, 0, stepMs)));
+    return this.#cut(
+      leaders,
+      Math.ceil(Math.min(maxHoldMs, Math.max(this.#plan.holdMs, neededMs))),
+    );
+  }
+
+  async #cut(leaders: readonly Leader[], holdMs: number): Promise<TakenCut> {
+    const { clock } = this.#deps;
+    const { id, stepMs } = this.#plan;
+    const startedMs = clock.monotonicMs();
+    try {
+      const marks = await Promise.all(leaders.map((leader) => this.#mark(leader, holdMs, holdMs)));
+      const atMs = Math.max(...marks.map((mark) => mark.atMs));
+      return { id, atMs, shards: await this.#release(leaders, marks) };
+    } catch (error) {
+      for (const { node, shard } of leaders) {
+        // A hold that this call misses ends by itself.
+        callStep(this.#deps, node, ABANDON, { shard, id }, { timeoutMs: stepMs }).catch(() => {});
+      }
+      throw error;
+    } finally {
+      this.heldMs = Math.min(holdMs, clock.monotonicMs() - startedMs);
+    }
+  }
+
+  async #mark({ node, shard, generation }: Leader, holdMs: number, timeoutMs: number) {
+    const request = { shard, generation, id: this.#plan.id, holdMs };
+    this.unmarked.add(shard);
+    const marked = await naming(shard, callStep(this.#deps, node, MARK, request, { timeoutMs }));
+    this.unmarked.delete(shard);
+    return marked;
+  }
+
+  /** Each release also returns the verdicts that its shard had recorded at its mark. */
+  async #release(leaders: readonly Leader[], marks: readonly Marked[]): Promise<ShardCut[]> {
+    const { id, stepMs } = this.#plan;
+    const byHome = marks.map((): PartName[] => []);
+    for (const [shard, { prepared }] of marks.entries()) {
+      for (const { ticket, home } of prepared) {
+        const parts = byHome[home];
+        if (parts === undefined) throw unresolved(shard, `its home, shard ${home}, is unknown`);
+        parts.push({ shard, ticket });
+      }
+    }
+    const committed = marks.map((): ShardCut["committed"][number][] => []);
+    const release = async ({ node, shard: home }: Leader): Promise<void> => {
+      const parts = byHome[home] as PartName[];
+      const request = { shard: home, id, revision: (marks[home] as Marked).revision, parts };
+      const releasing = callStep(this.#deps, node, RELEASE, request, { timeoutMs: stepMs });
+      const verdicts = await naming(home, releasing);
+      for (const [at, { shard, ticket }] of parts.entries()) {
+        const verdict = verdicts[at];
+        // A home forgets a verdict only after the finish, so both cannot be true at one instant.
+        if (verdict === "forgotten") throw unresolved(shard, "its verdict is forgotten");
+        if (verdict !== "then" && verdict !== "otherwise") continue;
+        committed[shard]?.push({ ticket, succeeded: verdict === "then" });
+      }
+    };
+    await Promise.all(leaders.map(release));
+    return marks.map(({ revision, nowMs }, shard) => ({
+      shard,
+      revision,
+      nowMs,
+      committed: committed[shard] ?? [],
+    }));
+  }
+}
+
+function unresolved(shard: number, why: string): KvError {
+  const message = `shard ${shard} has a prepared transaction, but ${why}`;
+  return new KvError({ code: "NOT_SERVING", message });
+}
+
+/** Adds the shard to a step's error. */
+function naming<Answer>(shard: number, work: Promise<Answer>): Promise<Answer> {
+  return work.catch((cause: unknown) => {
+    if (!(cause instanceof KvError)) throw cause;
+    throw new KvError({ code: cause.code, message: `shard ${shard}: ${cause.message}` }, { cause });
+  });
+}

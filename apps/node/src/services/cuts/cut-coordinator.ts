@@ -1,0 +1,121 @@
+/**
+ * Takes cuts one after the other, on the node that leads shard 0. Callers share the next one: a cut
+ * that has begun may lack a write that was acknowledged before their call.
+ */
+
+import { randomHex } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { sleep, waitFor } from "../../model/waiting.js";
+import { notLeader } from "../../shard/replica-errors.js";
+import { CutAttempt, type TakenCut } from "./cut-attempt.js";
+import type { CutDeps } from "./cut-calls.js";
+import type { CutStats } from "./cut-stats.js";
+
+export const COORDINATING_SHARD = 0;
+export const ID_DIGITS = 12;
+
+/** At most ten cuts begin in a second. */
+const SPACING_MS = 100;
+/** After a hold, writes run freely for this many times as long. */
+const REST_PER_HOLD = 3;
+const MAX_BACKOFF_MS = 1_000;
+const MIN_HOLD_MS = 250;
+/** This and the time of a step grow to the election timeout, where that is longer. */
+const MAX_HOLD_MS = 2_000;
+const STEP_MS = 1_500;
+/** The next hold may take this many times as long as the last one. */
+const HOLD_MARGIN = { afterCut: 4, afterFailure: 2 };
+
+type Waiter = (result: TakenCut | Error) => void;
+
+export class CutCoordinator {
+  readonly #deps: CutDeps;
+  readonly #stats: CutStats;
+  /** The limits on calls from clients and peers bound them. */
+  #waiting = new Set<Waiter>();
+  #isRunning = false;
+  #nextStartMs = -Infinity;
+  #holdMs = MIN_HOLD_MS;
+  #failures = 0;
+  #lastAtMs = 0;
+  #suspects: ReadonlySet<number> = new Set();
+
+  constructor(deps: CutDeps, stats: CutStats) {
+    this.#deps = deps;
+    this.#stats = stats;
+  }
+
+  /**
+   * Waits for the next attempt.
+   * @returns its cut or failure; undefined if the time is over before
+   * @throws KvError `NOT_LEADER`
+   */
+  async next({ timeoutMs, signal }: RequestScope): Promise<TakenCut | KvError | undefined> {
+    const refusal = this.#refusal();
+    if (refusal !== undefined) throw refusal;
+    let result: TakenCut | Error | undefined;
+    await waitFor(this.#deps.clock, timeoutMs, signal, (wake) => {
+      const waiter: Waiter = (outcome) => {
+        result = outcome;
+        wake();
+      };
+      const waiters = this.#waiting.add(waiter);
+      if (!this.#isRunning) void this.#run();
+      return () => waiters.delete(waiter);
+    });
+    if (result instanceof Error && !(result instanceof KvError)) throw result;
+    return result;
+  }
+
+  /** It never rejects. */
+  async #run(): Promise<void> {
+    const { clock } = this.#deps;
+    this.#isRunning = true;
+    while (this.#waiting.size > 0) {
+      const pauseMs = this.#nextStartMs - clock.monotonicMs();
+      if (pauseMs > 0) await sleep(clock, Math.ceil(pauseMs));
+      const waiters = this.#waiting;
+      this.#waiting = new Set();
+      if (waiters.size === 0) break;
+      const result = this.#refusal() ?? (await this.#attempt());
+      for (const waiter of waiters) waiter(result);
+    }
+    this.#isRunning = false;
+  }
+
+  async #attempt(): Promise<TakenCut | Error> {
+    const { view, clock, random } = this.#deps;
+    const electionMs = view.electionMs ?? 0;
+    const attempt = new CutAttempt(this.#deps, {
+      id: Number.parseInt(randomHex(random, ID_DIGITS), 16),
+      stepMs: Math.max(STEP_MS, electionMs),
+      holdMs: this.#holdMs,
+      maxHoldMs: Math.max(MAX_HOLD_MS, electionMs),
+      suspects: this.#suspects,
+    });
+    const startedMs = clock.monotonicMs();
+    const result = await attempt.run().catch((error: unknown) => error as Error);
+    const { heldMs, unmarked } = attempt;
+    const hasFailed = result instanceof Error;
+    this.#failures = hasFailed ? this.#failures + 1 : 0;
+    // The set goes on shrinking while the marks of an abandoned attempt are answered.
+    if (heldMs !== undefined || !hasFailed) this.#suspects = unmarked;
+    if (heldMs !== undefined) {
+      const margin = hasFailed ? HOLD_MARGIN.afterFailure : HOLD_MARGIN.afterCut;
+      this.#holdMs = Math.max(MIN_HOLD_MS, margin * heldMs);
+    }
+    const spacingMs = Math.min(MAX_BACKOFF_MS, SPACING_MS * 2 ** Math.max(0, this.#failures - 1));
+    const restedMs = clock.monotonicMs() + REST_PER_HOLD * (heldMs ?? 0);
+    this.#nextStartMs = Math.max(startedMs + spacingMs, restedMs);
+    this.#stats.record(hasFailed, heldMs);
+    if (hasFailed) return result;
+    this.#lastAtMs = Math.max(this.#lastAtMs + 1, result.atMs);
+    return { ...result, atMs: this.#lastAtMs };
+  }
+
+  #refusal(): KvError | undefined {
+    const replica = this.#deps.view.replica(COORDINATING_SHARD);
+    return replica?.isLeader === true ? undefined : notLeader(replica?.leader);
+  }
+}

@@ -1,0 +1,87 @@
+/** Turns a replica's view at a mark into the shard's records at the cut. */
+
+import { toMapKey } from "../../model/kv/keyspace.js";
+import { filterOf, ownedView } from "../state/key-filter.js";
+import { readLayout } from "../state/layout-record.js";
+import { covers } from "../state/lock-index.js";
+import { changesOf, type PreparedPart, readParts } from "../state/prepared-table.js";
+import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "../state/stored-record.js";
+import { overlayView } from "../store/overlay-view.js";
+import type { StoreChange, StoreView } from "../store/shard-store.js";
+import type { ShardCut } from "./cut-types.js";
+
+export interface CutStore {
+  readonly store: StoreView;
+  readonly overlayKeys: readonly Uint8Array[];
+}
+
+/** @throws what reading the store throws */
+export function cutStoreOf(view: StoreView, cut: ShardCut): CutStore {
+  const branches = new Map(cut.committed.map(({ ticket, succeeded }) => [ticket, succeeded]));
+  const overlay: StoreChange[] = [];
+  const undecided: PreparedPart[] = [];
+  for (const part of readParts(view)) {
+    const succeeded = branches.get(part.ticket);
+    if (succeeded === undefined) undecided.push(part);
+    else for (const change of overlayOf(part, succeeded, cut)) overlay.push(change);
+  }
+  const owned = ownedView(view, filterOf(readLayout(view)));
+  return {
+    store: overlayView(withDeferredExpiry(owned, undecided, cut.nowMs), overlay),
+    overlayKeys: overlay.map(({ key }) => key),
+  };
+}
+
+/**
+ * The writes get the mark's revision. It is above the key's earlier revisions and below that of the
+ * finish, and no real write has it, so a condition on it fails.
+ */
+function overlayOf(part: PreparedPart, succeeded: boolean, { revision, nowMs }: ShardCut) {
+  return changesOf(part, succeeded).map((change): StoreChange => {
+    const { storeKey, value, ttlMs, expiresAtMs = ttlMs > 0 ? nowMs + ttlMs : 0 } = change;
+    // A view of the part's record would keep both of its branches in memory.
+    const key = Buffer.from(storeKey);
+    if (value === undefined) return { type: "delete", key };
+    return { type: "put", key, value: encodeStoredRecord(revision, expiresAtMs, value) };
+  });
+}
+
+/**
+ * A part that has read a key may still commit after the cut, and then comes before that key's expiry.
+ * Other reads wait for such a part. A cut cannot, so it shows the key as about to expire.
+ */
+function withDeferredExpiry(
+  view: StoreView,
+  parts: readonly PreparedPart[],
+  nowMs: number,
+): StoreView {
+  const due = parts
+    .filter(({ expiresAtMs }) => expiresAtMs > 0 && expiresAtMs <= nowMs)
+    .map(({ expiresAtMs, footprint }) => ({ expiresAtMs, footprint }));
+  if (due.length === 0) return view;
+  const deferred = (key: Uint8Array, stored: Uint8Array): Uint8Array => {
+    const name = toMapKey(key);
+    const lockers = due.filter(({ footprint }) => covers(footprint, name));
+    if (lockers.length === 0 || expiryOf(stored) > nowMs) return stored;
+    if (lockers.every(({ expiresAtMs }) => expiryOf(stored) < expiresAtMs)) return stored;
+    const { revision, value } = decodeStoredRecord(stored);
+    return encodeStoredRecord(revision, nowMs + 1, value);
+  };
+  return {
+    getSync(key) {
+      const stored = view.getSync(key);
+      return stored && deferred(key, stored);
+    },
+    *entriesSync(range) {
+      for (const { key, value } of view.entriesSync(range)) {
+        yield { key, value: deferred(key, value) };
+      }
+    },
+    has: (key) => view.has(key),
+    keysSync: (range) => view.keysSync(range),
+    get isOpen() {
+      return view.isOpen;
+    },
+    release: () => view.release(),
+  };
+}

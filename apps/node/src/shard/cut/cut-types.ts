@@ -1,0 +1,45 @@
+/** What the shards and the coordinator of a cut tell each other (docs/internals/snapshots.md). */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { flag, list, struct, type ValueOf, varint } from "../../model/layout.js";
+
+/** A shard's state at a `mark` command. */
+export const MARKED = struct({
+  revision: varint,
+  /** The shard's clock, which decides what has expired. */
+  nowMs: varint,
+  prepared: list(struct({ ticket: varint, home: varint }), 2),
+});
+export type Marked = ValueOf<typeof MARKED>;
+
+/** All that a replica needs to serve its shard's part of a cut. */
+export const SHARD_CUT = struct({
+  shard: varint,
+  /** The revision of the mark, which also names the view. */
+  revision: varint,
+  nowMs: varint,
+  /** The prepared parts that had committed, each with its branch. They form the overlay. */
+  committed: list(struct({ ticket: varint, succeeded: flag }), 2),
+});
+export type ShardCut = ValueOf<typeof SHARD_CUT>;
+
+/** A leader's answer to a probe. */
+export const PROBED = struct({
+  /** No key has changed after this revision. */
+  latestChange: varint,
+  /** Whether a key should have expired, which the log does not show yet. */
+  hasDueKeys: flag,
+  /** The cluster's time when the probe arrived. */
+  atMs: varint,
+});
+export type Probed = ValueOf<typeof PROBED>;
+
+export function viewLost(cause?: unknown): KvError {
+  const message = "this replica does not hold the shard's state at that cut";
+  return new KvError({ code: "NOT_SERVING", message, metadata: { view: "lost" } }, { cause });
+}
+
+/** Whether a replica has no view of a cut. It will never have one, but another replica may. */
+export function isViewLost(error: unknown): boolean {
+  return error instanceof KvError && error.metadata["view"] === "lost";
+}

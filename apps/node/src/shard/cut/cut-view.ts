@@ -1,0 +1,84 @@
+/** One claim on a shard's state at a cut. Its reads wait for no lock and ask no other node. */
+
+import type { Clock } from "@titan/platform";
+import type { ReadMemory } from "../../model/memory-budget.js";
+import { checkLimits, type RequestScope } from "../../model/request-scope.js";
+import { sleep } from "../../model/waiting.js";
+import { toShardError } from "../replica-errors.js";
+import { readKeys, readPage } from "../shard-reads.js";
+import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../shard-replica.js";
+import type { StoreReader } from "../store/shard-store.js";
+import type { CutStore } from "./cut-store.js";
+import { type ShardCut, viewLost } from "./cut-types.js";
+
+export class CutView {
+  readonly shard: number;
+  readonly revision: number;
+  /** The shard's clock at the cut, which decides what has expired. */
+  readonly nowMs: number;
+  readonly #records: CutStore;
+  readonly #clock: Pick<Clock, "schedule">;
+  #release: (() => void) | undefined;
+
+  constructor(cut: ShardCut, records: CutStore, clock: Pick<Clock, "schedule">, end: () => void) {
+    this.shard = cut.shard;
+    this.revision = cut.revision;
+    this.nowMs = cut.nowMs;
+    this.#records = records;
+    this.#clock = clock;
+    this.#release = end;
+  }
+
+  /** False once it is released, the replica is closed or replaced, or the store has dropped it. */
+  get isOpen(): boolean {
+    return this.#release !== undefined && this.#records.store.isOpen;
+  }
+
+  /** The stored records with the overlay, including expired ones. Walks leave out foreign keys. */
+  get store(): StoreReader {
+    return this.#records.store;
+  }
+
+  /** The store keys that committed transactions had yet to write or delete. */
+  overlayKeys(): readonly Uint8Array[] {
+    return this.#records.overlayKeys;
+  }
+
+  /**
+   * It stops before the first value for which there is no memory.
+   * @throws KvError for damage, or one for which `isViewLost` holds
+   */
+  read(keyspace: number, keys: readonly Uint8Array[], memory?: ReadMemory): ReadEntry[] {
+    try {
+      return readKeys(this.#state(), keyspace, keys, this.nowMs, memory);
+    } catch (error) {
+      throw this.#translate(error);
+    }
+  }
+
+  /** @throws KvError as {@link CutView.read}; `OVERLOADED` without memory for the first value */
+  async scan(range: ShardRange, size: PageSize, limits: RequestScope): Promise<ShardPage> {
+    const pause = () => sleep(this.#clock, 0).then(() => checkLimits(limits));
+    const page = { ...size, freeOnly: false, memory: limits.memory };
+    try {
+      return await readPage(this.#state(), range, page, pause);
+    } catch (error) {
+      throw this.#translate(error);
+    }
+  }
+
+  /** Idempotent. */
+  release(): void {
+    this.#release?.();
+    this.#release = undefined;
+  }
+
+  #state() {
+    if (!this.isOpen) throw viewLost();
+    return { db: this.store, nowMs: this.nowMs, revision: this.revision };
+  }
+
+  #translate(error: unknown): unknown {
+    return this.isOpen ? toShardError(error, undefined) : viewLost(error);
+  }
+}

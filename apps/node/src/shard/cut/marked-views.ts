@@ -1,0 +1,109 @@
+/** The views that a replica has pinned at `mark` commands, by revision. */
+
+import type { Clock } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { StoreView } from "../store/shard-store.js";
+import { isStoreError } from "../store/store-errors.js";
+import { viewLost } from "./cut-types.js";
+
+/** How long a view waits for its first claim. */
+const CLAIM_WITHIN_MS = 5_000;
+/** More than the marks of that time. Only a replica that catches up reaches it. */
+const MAX_RECENT = 64;
+/** Commands and scans need most of the store's 4,096 snapshots. */
+const MAX_CLAIMED = 1024;
+
+export interface MarkedView {
+  readonly view: StoreView;
+}
+
+interface Pinned extends MarkedView {
+  claims: number;
+}
+
+export class MarkedViews {
+  readonly #clock: Pick<Clock, "schedule">;
+  readonly #pinned = new Map<number, Pinned>();
+  /** The timers of the views that stay without a claim, oldest first. */
+  readonly #recent = new Map<number, () => void>();
+  #claimed = 0;
+
+  constructor(clock: Pick<Clock, "schedule">) {
+    this.#clock = clock;
+  }
+
+  get size(): number {
+    return this.#pinned.size;
+  }
+
+  /** If the store refuses, this replica has no view. That must not fail the command. */
+  pin(revision: number, open: () => StoreView): void {
+    try {
+      this.#pinned.set(revision, { view: open(), claims: 0 });
+    } catch (error) {
+      if (isStoreError(error)) return;
+      throw error;
+    }
+    const cancel = this.#clock.schedule(CLAIM_WITHIN_MS, () => this.#expire(revision));
+    this.#recent.set(revision, cancel);
+    const [oldest] = this.#recent.keys();
+    if (this.#recent.size > MAX_RECENT && oldest !== undefined) this.#expire(oldest);
+  }
+
+  /** The view is valid only in this turn. @throws KvError for which `isViewLost` holds */
+  find(revision: number): MarkedView {
+    return this.#require(revision);
+  }
+
+  /**
+   * Keeps a view until `release`, which is idempotent.
+   * @throws KvError `OVERLOADED`, or one for which `isViewLost` holds
+   */
+  claim(revision: number): { readonly marked: MarkedView; readonly release: () => void } {
+    const pinned = this.#require(revision);
+    if (pinned.claims === 0) {
+      if (this.#claimed >= MAX_CLAIMED) {
+        const message = `a shard keeps at most ${MAX_CLAIMED} snapshots of different moments`;
+        throw new KvError({ code: "OVERLOADED", message });
+      }
+      this.#claimed += 1;
+    }
+    pinned.claims += 1;
+    let isReleased = false;
+    const release = (): void => {
+      if (isReleased) return;
+      isReleased = true;
+      pinned.claims -= 1;
+      if (pinned.claims === 0) this.#claimed -= 1;
+      this.#dropIfUnused(revision);
+    };
+    return { marked: pinned, release };
+  }
+
+  /** Releases all views, before the store is closed. */
+  forget(): void {
+    for (const cancel of this.#recent.values()) cancel();
+    for (const { view } of this.#pinned.values()) view.release();
+    this.#recent.clear();
+    this.#pinned.clear();
+  }
+
+  #require(revision: number): Pinned {
+    const pinned = this.#pinned.get(revision);
+    if (pinned?.view.isOpen !== true) throw viewLost();
+    return pinned;
+  }
+
+  #expire(revision: number): void {
+    this.#recent.get(revision)?.();
+    this.#recent.delete(revision);
+    this.#dropIfUnused(revision);
+  }
+
+  #dropIfUnused(revision: number): void {
+    const pinned = this.#pinned.get(revision);
+    if (pinned === undefined || pinned.claims > 0 || this.#recent.has(revision)) return;
+    pinned.view.release();
+    this.#pinned.delete(revision);
+  }
+}

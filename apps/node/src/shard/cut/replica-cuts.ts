@@ -1,0 +1,168 @@
+/** A replica's part in cuts: the leader's three steps, and claims on any replica. */
+
+import type { RaftGroup } from "@titan/raft";
+import { KvError } from "../../model/kv/kv-error.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { ClusterTime } from "../../model/time/cluster-clock.js";
+import type { Timers } from "../../model/waiting.js";
+import { decodeResult, encodeCommand } from "../commands/command-codec.js";
+import type { ReadBarrier } from "../read-barrier.js";
+import { assertRunning, notLeader, toShardError, wrongShard } from "../replica-errors.js";
+import type { ShardClock } from "../shard-clock.js";
+import type { ShardMachine } from "../shard-machine.js";
+import type { ShardProposer } from "../shard-proposer.js";
+import { GenerationCheck } from "../split/generation-check.js";
+import { verdictsIn } from "../state/transaction-records.js";
+import type { PartName, Verdict } from "../transaction-types.js";
+import { type CutStore, cutStoreOf } from "./cut-store.js";
+import { type Marked, type Probed, type ShardCut, viewLost } from "./cut-types.js";
+import { CutView } from "./cut-view.js";
+import type { MarkedView } from "./marked-views.js";
+
+interface ReplicaCutsDeps {
+  readonly group: RaftGroup;
+  readonly machine: ShardMachine;
+  readonly barrier: ReadBarrier;
+  readonly proposer: ShardProposer;
+  readonly shardClock: ShardClock;
+  readonly time: ClusterTime;
+  readonly ports: { readonly clock: Timers };
+}
+
+export interface MarkRequest {
+  readonly generation: number;
+  /** Names the hold. */
+  readonly id: number;
+  /** The longest hold; 0 for none. */
+  readonly holdMs: number;
+}
+
+export interface ReleaseRequest {
+  readonly id: number;
+  /** The revision of the mark. */
+  readonly revision: number;
+  /** The parts, prepared at their own marks, whose home this shard is. */
+  readonly parts: readonly PartName[];
+}
+
+const LINEARIZABLE = { type: "linearizable" } as const;
+
+export class ReplicaCuts {
+  readonly #deps: ReplicaCutsDeps;
+  /** All claims on a view share one overlay. */
+  readonly #stores = new WeakMap<MarkedView, CutStore>();
+
+  constructor(deps: ReplicaCutsDeps) {
+    this.#deps = deps;
+  }
+
+  /** The number of views that are pinned. */
+  get views(): number {
+    return this.#deps.machine.marks.size;
+  }
+
+  /** Confirms that this replica leads a majority and is not sealed. It holds and writes nothing. */
+  async probe(generation: number, limits: RequestScope): Promise<Probed> {
+    const { machine, barrier, shardClock, time, ports } = this.#deps;
+    this.#assertLeader();
+    if (!time.isAgreed) {
+      throw new KvError({ code: "NOT_SERVING", message: "the cluster's time is not agreed yet" });
+    }
+    const atMs = Math.floor(time.nowMs());
+    const deadline = new Deadline(ports.clock, limits);
+    const generations = new GenerationCheck(machine, ports.clock);
+    await barrier.pass(LINEARIZABLE, limits);
+    await generations.beforeRead({ type: "linearizable", generation }, deadline);
+    generations.assert(generation);
+    this.#assertLeader();
+    const hasDueKeys = machine.state.hasDueKeys || machine.earliestExpiryMs <= shardClock.nowMs();
+    return { latestChange: machine.latestChange, hasDueKeys, atMs };
+  }
+
+  /** Proposes a mark, and holds all later commands. @returns also the cluster's time after it */
+  async mark(
+    { generation, id, holdMs }: MarkRequest,
+    limits: RequestScope,
+  ): Promise<Marked & { readonly atMs: number }> {
+    const { machine, proposer, time } = this.#deps;
+    this.#assertLeader();
+    // Waiting for the unseal would keep the other shards held.
+    if (machine.isSealed) throw wrongShard(machine.generation);
+    const body = { type: "mark" } as const;
+    const command = encodeCommand({ body, atMs: 0, writeId: undefined, generation });
+    if (holdMs > 0) proposer.hold.begin(id, command, holdMs);
+    try {
+      const result = decodeResult(await proposer.propose(command, limits));
+      if (result.type !== "mark") throw new Error("assertion: expected a mark result");
+      machine.marks.find(result.revision);
+      return { ...result, atMs: Math.ceil(time.nowMs()) };
+    } catch (error) {
+      this.abandon(id);
+      throw error;
+    }
+  }
+
+  /**
+   * Ends a hold, and proves that the shard had committed nothing after its mark when this was called.
+   * @returns the parts' verdicts at the mark; undefined for an undecided one
+   * @throws KvError `TIMED_OUT` if the hold has ended before, `NOT_LEADER`
+   */
+  async release(
+    { id, revision, parts }: ReleaseRequest,
+    limits: RequestScope,
+  ): Promise<(Verdict | undefined)[]> {
+    const { group, machine, barrier, proposer } = this.#deps;
+    const term = proposer.hold.release(id);
+    this.#assertLeader();
+    if (term === undefined) {
+      const message = "the shard resumed its writes before all shards were marked";
+      throw new KvError({ code: "TIMED_OUT", message });
+    }
+    // A newer leader may have taken writes that this one has not heard of.
+    await barrier.pass(LINEARIZABLE, limits);
+    if (group.term !== term) throw notLeader(group.leader);
+    return this.#readStore(() => verdictsIn(machine.marks.find(revision).view, parts));
+  }
+
+  /** Ends a hold, if it still exists. */
+  abandon(id: number): void {
+    this.#deps.proposer.hold.release(id);
+  }
+
+  /**
+   * Waits until this replica has applied the mark. The caller releases the view.
+   * @throws KvError `TOO_STALE`, `OVERLOADED`, or one for which `isViewLost` holds
+   */
+  async claim(cut: ShardCut, limits: RequestScope): Promise<CutView> {
+    const { machine, barrier, ports } = this.#deps;
+    if (machine.refusal !== undefined) throw viewLost(machine.refusal);
+    // The barrier makes the leader announce its commits at once, which costs every write.
+    if (machine.revision < cut.revision) {
+      await barrier.pass({ type: "stale", maxStalenessMs: 0, atLeast: cut.revision }, limits);
+    }
+    const { marked, release } = machine.marks.claim(cut.revision);
+    try {
+      const store = this.#stores.get(marked) ?? this.#readStore(() => cutStoreOf(marked.view, cut));
+      this.#stores.set(marked, store);
+      return new CutView(cut, store, ports.clock, release);
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  #assertLeader(): void {
+    const { group, machine } = this.#deps;
+    assertRunning(group, undefined);
+    if (machine.loss !== undefined) throw notLeader(undefined);
+    if (group.role !== "leader") throw notLeader(group.leader);
+  }
+
+  #readStore<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      throw toShardError(error, this.#deps.group.leader);
+    }
+  }
+}
