@@ -150,6 +150,8 @@ export const CASES: {
   restoreEntries: ADMIN,
   writeStep: ADMIN,
   fenceSteps: ADMIN,
+  takeCut: ADMIN,
+  listChanges: ADMIN,
 
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,

@@ -5,16 +5,31 @@
 
 import { createHash, randomBytes, scrypt } from "node:crypto";
 import { promisify } from "node:util";
-import { brotliCompress, brotliDecompress, constants } from "node:zlib";
+import {
+  brotliCompress,
+  brotliCompressSync,
+  brotliDecompress,
+  brotliDecompressSync,
+  constants,
+} from "node:zlib";
 import { NONCE_BYTES, seal, unseal } from "@titan/platform";
 import { BackupError, corrupt, incomplete } from "./errors.js";
 
-/** Version 2 is written only for quorum keyspaces, so that earlier releases can read the rest. */
-export const FORMAT_VERSION = { oldest: 1, siblings: 2, current: 2 } as const;
+/**
+ * Version 2 is written only for quorum keyspaces, so that earlier releases can read the rest.
+ * Version 3 is that of a continuous backup.
+ */
+export const FORMAT_VERSION = { oldest: 1, siblings: 2, current: 2, feed: 3 } as const;
+const BACKUP_VERSIONS = { oldest: FORMAT_VERSION.oldest, current: FORMAT_VERSION.current };
 
 /** Gives the next `count` bytes, or fewer at the end. */
 export type ReadBytes = (count: number) => Promise<Buffer>;
 type Secret = string | Uint8Array | undefined;
+
+interface Versions {
+  readonly oldest: number;
+  readonly current: number;
+}
 
 const MAGIC = Buffer.from("TITANCLB");
 const AT = { version: 8, cipher: 10, salt: 12, keyCheck: 28, checksum: 44 } as const;
@@ -28,6 +43,8 @@ const SCRYPT = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
 const CHUNK_BYTES = 1024 * 1024;
 const COMPRESSION = { chunkSize: CHUNK_BYTES, params: { [constants.BROTLI_PARAM_QUALITY]: 1 } };
 const DECOMPRESSION = { chunkSize: CHUNK_BYTES, maxOutputLength: MAX_FRAME_BYTES };
+/** For less than this, the thread pool and a large output buffer cost more than the work. */
+const SMALL_BYTES = 64 * 1024;
 
 /** A position in the chain of frames. One that has read some frames can write the next. */
 export class Frames {
@@ -58,8 +75,13 @@ export class Frames {
   }
 
   /** @throws BackupError if the header is not valid, or the secret does not fit it */
-  static async open(header: Buffer, secret: Secret, name: string): Promise<Frames> {
-    checkHeader(header, name);
+  static async open(
+    header: Buffer,
+    secret: Secret,
+    name: string,
+    versions: Versions = BACKUP_VERSIONS,
+  ): Promise<Frames> {
+    checkHeader(header, name, versions);
     const refusal = (problem: string) => new BackupError("BACKUP_KEY", `${name} ${problem}`);
     if (header.readUInt16BE(AT.cipher) === 0) {
       // Otherwise anybody could replace an encrypted backup with a plain one of their own.
@@ -95,7 +117,7 @@ export class Frames {
   }
 
   async encode(content: Uint8Array): Promise<Buffer> {
-    const payload = this.#encrypt(await promisify(brotliCompress)(content, COMPRESSION));
+    const payload = this.#encrypt(await compress(content));
     const length = Buffer.alloc(LENGTH_BYTES);
     length.writeInt32BE(payload.length, 0);
     length.writeInt32BE(~payload.length, 4);
@@ -117,7 +139,7 @@ export class Frames {
     const checksum = sha256(this.checksum, payload);
     if (!checksum.equals(rest.subarray(length))) throw damage("wrong checksum");
     try {
-      const content = await promisify(brotliDecompress)(this.#decrypt(payload), DECOMPRESSION);
+      const content = await decompress(this.#decrypt(payload));
       this.checksum = checksum;
       this.offset += LENGTH_BYTES + rest.length;
       return content;
@@ -142,14 +164,23 @@ export class Frames {
   }
 }
 
-function checkHeader(header: Buffer, name: string): void {
+function compress(bytes: Uint8Array): Buffer | Promise<Buffer> {
+  if (bytes.length >= SMALL_BYTES) return promisify(brotliCompress)(bytes, COMPRESSION);
+  return brotliCompressSync(bytes, { params: COMPRESSION.params });
+}
+
+function decompress(bytes: Uint8Array): Buffer | Promise<Buffer> {
+  if (bytes.length >= SMALL_BYTES) return promisify(brotliDecompress)(bytes, DECOMPRESSION);
+  return brotliDecompressSync(bytes, { maxOutputLength: MAX_FRAME_BYTES });
+}
+
+function checkHeader(header: Buffer, name: string, { oldest, current }: Versions): void {
   if (!header.subarray(0, MAGIC.length).equals(MAGIC.subarray(0, header.length))) {
     const message = `${name} is not a backup of a Titan cluster: specify one created by \`titan backup\``;
     throw new BackupError("BACKUP_FORMAT", message);
   }
   if (header.length < HEADER_BYTES) throw incomplete(name);
   const version = header.readUInt16BE(AT.version);
-  const { oldest, current } = FORMAT_VERSION;
   if (version < oldest || version > current) {
     const message =
       `${name} has format version ${version}, and this release reads versions ${oldest} to ` +

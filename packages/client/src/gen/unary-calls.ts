@@ -44,6 +44,8 @@ export interface UnaryCalls {
   renewPins: [proto.RenewPinsRequest, proto.RenewPinsResponse];
   readPin: [proto.ReadPinRequest, proto.ReadPinResponse];
   restoreEntries: [proto.RestoreEntriesRequest, proto.RestoreEntriesResponse];
+  takeCut: [proto.TakeCutRequest, proto.TakeCutResponse];
+  listChanges: [proto.ListChangesRequest, proto.ListChangesResponse];
   getLogLevels: [proto.GetLogLevelsRequest, proto.GetLogLevelsResponse];
   setLogLevel: [proto.SetLogLevelRequest, proto.SetLogLevelResponse];
   createQuorumKeyspace: [proto.CreateQuorumKeyspaceRequest, proto.CreateQuorumKeyspaceResponse];

@@ -165,6 +165,8 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   restoreEntries: ADMIN_STEP,
   writeStep: ADMIN_STEP,
   fenceSteps: ADMIN_STEP,
+  takeCut: ADMIN_STEP,
+  listChanges: ADMIN_STEP,
 
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,

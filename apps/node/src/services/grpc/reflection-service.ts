@@ -18,6 +18,7 @@ export const SERVED_NAMES: readonly string[] = [
 /** Reflection describes these by name, but its list stays as it was released. */
 const UNLISTED = new Set([
   "titan.v1.AlterService",
+  "titan.v1.FeedService",
   "titan.v1.RestoreService",
   "titan.v1.WatchService",
 ]);

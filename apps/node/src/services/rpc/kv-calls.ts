@@ -53,6 +53,7 @@ type KeyServices = Omit<
   | "alter"
   | "backup"
   | "cluster"
+  | "feed"
   | "monitoring"
   | "pipeline"
   | "quorum"

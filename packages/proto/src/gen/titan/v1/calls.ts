@@ -11,6 +11,7 @@ export const SERVICES = {
   kvExtension: codec.KvExtensionServiceDefinition,
   transaction: codec.TransactionServiceDefinition,
   backup: codec.BackupServiceDefinition,
+  feed: codec.FeedServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
@@ -66,6 +67,8 @@ export type Methods = {
   readonly renewPins: codec.BackupServiceDefinition["methods"]["renewPins"];
   readonly readPin: codec.BackupServiceDefinition["methods"]["readPin"];
   readonly restoreEntries: codec.BackupServiceDefinition["methods"]["restoreEntries"];
+  readonly takeCut: codec.FeedServiceDefinition["methods"]["takeCut"];
+  readonly listChanges: codec.FeedServiceDefinition["methods"]["listChanges"];
   readonly getLogLevels: codec.MonitoringServiceDefinition["methods"]["getLogLevels"];
   readonly setLogLevel: codec.MonitoringServiceDefinition["methods"]["setLogLevel"];
   readonly pipeline: codec.PipelineServiceDefinition["methods"]["pipeline"];
@@ -86,6 +89,7 @@ export const METHODS: Methods = {
   ...codec.KvExtensionServiceDefinition.methods,
   ...codec.TransactionServiceDefinition.methods,
   ...codec.BackupServiceDefinition.methods,
+  ...codec.FeedServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
@@ -554,6 +558,26 @@ export const CALLS = {
     hasWriteId: false,
     isPipelined: false,
     keyOf: (request: codec.RestoreEntriesRequest) => request.entries[0]?.key,
+    rangeOf: undefined,
+  },
+  takeCut: {
+    service: "feed",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  listChanges: {
+    service: "feed",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
     rangeOf: undefined,
   },
   getLogLevels: {

@@ -8,6 +8,7 @@ import type * as alter from "./alter.js";
 import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
 import type * as backup from "./backup.js";
+import type * as feed from "./feed.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
@@ -7187,6 +7188,414 @@ export const RestoreEntriesResponse = /* @__PURE__ */ messageType<backup.Restore
   readRestoreEntriesResponse,
 );
 
+function writeTakeCutRequest($w: WireWriter, $m: feed.DeepPartial<feed.TakeCutRequest>): void {
+  if ($m.revisions != null) {
+    checkCount($m.revisions);
+    for (const $element of $m.revisions) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
+  }
+  if ($m.unlessEpoch != null) { $w.uint64(16, $m.unlessEpoch); }
+}
+
+function readTakeCutRequest($r: WireReader, $end: number): feed.TakeCutRequest {
+  let revisions: feed.TakeCutRequest["revisions"] = [];
+  let unlessEpoch: feed.TakeCutRequest["unlessEpoch"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(revisions, readShardRevision($r, $r.nestedEnd()));
+        break;
+      case 16:
+        unlessEpoch = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { revisions, unlessEpoch };
+}
+
+function completeTakeCutRequest($m: feed.DeepPartial<feed.TakeCutRequest>): feed.TakeCutRequest {
+  return {
+    revisions: $m.revisions?.map(completeShardRevision) ?? [],
+    unlessEpoch: $m.unlessEpoch ?? undefined,
+  };
+}
+
+export type TakeCutRequest = feed.TakeCutRequest;
+export const TakeCutRequest = /* @__PURE__ */ messageType<feed.TakeCutRequest, feed.DeepPartial<feed.TakeCutRequest>>(
+  completeTakeCutRequest,
+  writeTakeCutRequest,
+  readTakeCutRequest,
+);
+
+function writeTakeCutResponse($w: WireWriter, $m: feed.DeepPartial<feed.TakeCutResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(18, $m.snapshotId);
+  if ($m.leaseMs != null && !($m.leaseMs === 0)) $w.uint64(24, $m.leaseMs);
+  if ($m.revisions != null) {
+    checkCount($m.revisions);
+    for (const $element of $m.revisions) { $w.open(34); writeShardRevision($w, $element); $w.close(); }
+  }
+  if ($m.since != null) {
+    checkCount($m.since);
+    for (const $element of $m.since) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
+  }
+  if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(48, $m.wallMs);
+  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(56, $m.epoch);
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(66); writePinnedKeyspace($w, $element); $w.close(); }
+  }
+}
+
+function readTakeCutResponse($r: WireReader, $end: number): feed.TakeCutResponse {
+  let clusterId: feed.TakeCutResponse["clusterId"] = "";
+  let snapshotId: feed.TakeCutResponse["snapshotId"] = EMPTY_BYTES;
+  let leaseMs: feed.TakeCutResponse["leaseMs"] = 0;
+  let revisions: feed.TakeCutResponse["revisions"] = [];
+  let since: feed.TakeCutResponse["since"] = [];
+  let wallMs: feed.TakeCutResponse["wallMs"] = 0;
+  let epoch: feed.TakeCutResponse["epoch"] = 0;
+  let keyspaces: feed.TakeCutResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      case 18:
+        snapshotId = $r.bytes();
+        break;
+      case 24:
+        leaseMs = $r.safeUint64();
+        break;
+      case 34:
+        append(revisions, readShardRevision($r, $r.nestedEnd()));
+        break;
+      case 42:
+        append(since, readShardRevision($r, $r.nestedEnd()));
+        break;
+      case 48:
+        wallMs = $r.safeUint64();
+        break;
+      case 56:
+        epoch = $r.safeUint64();
+        break;
+      case 66:
+        append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, snapshotId, leaseMs, revisions, since, wallMs, epoch, keyspaces };
+}
+
+function completeTakeCutResponse($m: feed.DeepPartial<feed.TakeCutResponse>): feed.TakeCutResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    leaseMs: $m.leaseMs ?? 0,
+    revisions: $m.revisions?.map(completeShardRevision) ?? [],
+    since: $m.since?.map(completeShardRevision) ?? [],
+    wallMs: $m.wallMs ?? 0,
+    epoch: $m.epoch ?? 0,
+    keyspaces: $m.keyspaces?.map(completePinnedKeyspace) ?? [],
+  };
+}
+
+export type TakeCutResponse = feed.TakeCutResponse;
+export const TakeCutResponse = /* @__PURE__ */ messageType<feed.TakeCutResponse, feed.DeepPartial<feed.TakeCutResponse>>(
+  completeTakeCutResponse,
+  writeTakeCutResponse,
+  readTakeCutResponse,
+);
+
+function writeChangePosition($w: WireWriter, $m: feed.DeepPartial<feed.ChangePosition>): void {
+  if ($m.after != null && !($m.after === 0)) $w.uint64(8, $m.after);
+  if ($m.through != null && !($m.through === 0)) $w.uint64(16, $m.through);
+  if ($m.lastKey != null && !($m.lastKey.length === 0)) $w.bytes(26, $m.lastKey);
+}
+
+function readChangePosition($r: WireReader, $end: number): feed.ChangePosition {
+  let after: feed.ChangePosition["after"] = 0;
+  let through: feed.ChangePosition["through"] = 0;
+  let lastKey: feed.ChangePosition["lastKey"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        after = $r.safeUint64();
+        break;
+      case 16:
+        through = $r.safeUint64();
+        break;
+      case 26:
+        lastKey = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { after, through, lastKey };
+}
+
+function completeChangePosition($m: feed.DeepPartial<feed.ChangePosition>): feed.ChangePosition {
+  return {
+    after: $m.after ?? 0,
+    through: $m.through ?? 0,
+    lastKey: $m.lastKey ?? EMPTY_BYTES,
+  };
+}
+
+export type ChangePosition = feed.ChangePosition;
+export const ChangePosition = /* @__PURE__ */ messageType<feed.ChangePosition, feed.DeepPartial<feed.ChangePosition>>(
+  completeChangePosition,
+  writeChangePosition,
+  readChangePosition,
+);
+
+function writeKeyspaceId($w: WireWriter, $m: feed.DeepPartial<feed.KeyspaceId>): void {
+  if ($m.id != null && !($m.id === 0)) $w.uint32(8, $m.id);
+}
+
+function readKeyspaceId($r: WireReader, $end: number): feed.KeyspaceId {
+  let id: feed.KeyspaceId["id"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        id = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id };
+}
+
+function completeKeyspaceId($m: feed.DeepPartial<feed.KeyspaceId>): feed.KeyspaceId {
+  return {
+    id: $m.id ?? 0,
+  };
+}
+
+export type KeyspaceId = feed.KeyspaceId;
+export const KeyspaceId = /* @__PURE__ */ messageType<feed.KeyspaceId, feed.DeepPartial<feed.KeyspaceId>>(
+  completeKeyspaceId,
+  writeKeyspaceId,
+  readKeyspaceId,
+);
+
+function writeListChangesRequest($w: WireWriter, $m: feed.DeepPartial<feed.ListChangesRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(16, $m.shard);
+  if ($m.position != null) { $w.open(26); writeChangePosition($w, $m.position); $w.close(); }
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(34); writeKeyspaceId($w, $element); $w.close(); }
+  }
+  if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(42, $m.prefix);
+}
+
+function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesRequest {
+  let snapshotId: feed.ListChangesRequest["snapshotId"] = EMPTY_BYTES;
+  let shard: feed.ListChangesRequest["shard"] = 0;
+  let position: feed.ListChangesRequest["position"] = undefined;
+  let keyspaces: feed.ListChangesRequest["keyspaces"] = [];
+  let prefix: feed.ListChangesRequest["prefix"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 16:
+        shard = $r.uint32();
+        break;
+      case 26:
+        position = readChangePosition($r, $r.nestedEnd());
+        break;
+      case 34:
+        append(keyspaces, readKeyspaceId($r, $r.nestedEnd()));
+        break;
+      case 42:
+        prefix = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, shard, position, keyspaces, prefix };
+}
+
+function completeListChangesRequest($m: feed.DeepPartial<feed.ListChangesRequest>): feed.ListChangesRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    shard: $m.shard ?? 0,
+    position: $m.position == null ? undefined : completeChangePosition($m.position),
+    keyspaces: $m.keyspaces?.map(completeKeyspaceId) ?? [],
+    prefix: $m.prefix ?? EMPTY_BYTES,
+  };
+}
+
+export type ListChangesRequest = feed.ListChangesRequest;
+export const ListChangesRequest = /* @__PURE__ */ messageType<feed.ListChangesRequest, feed.DeepPartial<feed.ListChangesRequest>>(
+  completeListChangesRequest,
+  writeListChangesRequest,
+  readListChangesRequest,
+);
+
+function writeListChangesResponse($w: WireWriter, $m: feed.DeepPartial<feed.ListChangesResponse>): void {
+  if ($m.changes != null && !($m.changes.length === 0)) $w.bytes(10, $m.changes);
+  if ($m.count != null && !($m.count === 0)) $w.uint32(16, $m.count);
+  if ($m.bytes != null && !($m.bytes === 0)) $w.uint64(24, $m.bytes);
+  if ($m.next != null) { $w.open(34); writeChangePosition($w, $m.next); $w.close(); }
+  if ($m.overflowed != null && !($m.overflowed === false)) $w.bool(40, $m.overflowed);
+}
+
+function readListChangesResponse($r: WireReader, $end: number): feed.ListChangesResponse {
+  let changes: feed.ListChangesResponse["changes"] = EMPTY_BYTES;
+  let count: feed.ListChangesResponse["count"] = 0;
+  let bytes: feed.ListChangesResponse["bytes"] = 0;
+  let next: feed.ListChangesResponse["next"] = undefined;
+  let overflowed: feed.ListChangesResponse["overflowed"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        changes = $r.bytes();
+        break;
+      case 16:
+        count = $r.uint32();
+        break;
+      case 24:
+        bytes = $r.safeUint64();
+        break;
+      case 34:
+        next = readChangePosition($r, $r.nestedEnd());
+        break;
+      case 40:
+        overflowed = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { changes, count, bytes, next, overflowed };
+}
+
+function completeListChangesResponse($m: feed.DeepPartial<feed.ListChangesResponse>): feed.ListChangesResponse {
+  return {
+    changes: $m.changes ?? EMPTY_BYTES,
+    count: $m.count ?? 0,
+    bytes: $m.bytes ?? 0,
+    next: $m.next == null ? undefined : completeChangePosition($m.next),
+    overflowed: $m.overflowed ?? false,
+  };
+}
+
+export type ListChangesResponse = feed.ListChangesResponse;
+export const ListChangesResponse = /* @__PURE__ */ messageType<feed.ListChangesResponse, feed.DeepPartial<feed.ListChangesResponse>>(
+  completeListChangesResponse,
+  writeListChangesResponse,
+  readListChangesResponse,
+);
+
+function writeChangeSet($w: WireWriter, $m: feed.DeepPartial<feed.ChangeSet>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspaceChanges($w, $element); $w.close(); }
+  }
+}
+
+function readChangeSet($r: WireReader, $end: number): feed.ChangeSet {
+  let keyspaces: feed.ChangeSet["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readKeyspaceChanges($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces };
+}
+
+function completeChangeSet($m: feed.DeepPartial<feed.ChangeSet>): feed.ChangeSet {
+  return {
+    keyspaces: $m.keyspaces?.map(completeKeyspaceChanges) ?? [],
+  };
+}
+
+export type ChangeSet = feed.ChangeSet;
+export const ChangeSet = /* @__PURE__ */ messageType<feed.ChangeSet, feed.DeepPartial<feed.ChangeSet>>(
+  completeChangeSet,
+  writeChangeSet,
+  readChangeSet,
+);
+
+function writeKeyspaceChanges($w: WireWriter, $m: feed.DeepPartial<feed.KeyspaceChanges>): void {
+  if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(8, $m.keyspaceId);
+  if ($m.puts != null) {
+    checkCount($m.puts);
+    for (const $element of $m.puts) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
+  }
+  if ($m.deletes != null) {
+    checkCount($m.deletes);
+    for (const $element of $m.deletes) { $w.bytes(26, $element); }
+  }
+}
+
+function readKeyspaceChanges($r: WireReader, $end: number): feed.KeyspaceChanges {
+  let keyspaceId: feed.KeyspaceChanges["keyspaceId"] = 0;
+  let puts: feed.KeyspaceChanges["puts"] = [];
+  let deletes: feed.KeyspaceChanges["deletes"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        keyspaceId = $r.uint32();
+        break;
+      case 18:
+        append(puts, readKeyValue($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(deletes, $r.bytes());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaceId, puts, deletes };
+}
+
+function completeKeyspaceChanges($m: feed.DeepPartial<feed.KeyspaceChanges>): feed.KeyspaceChanges {
+  return {
+    keyspaceId: $m.keyspaceId ?? 0,
+    puts: $m.puts?.map(completeKeyValue) ?? [],
+    deletes: $m.deletes?.slice() ?? [],
+  };
+}
+
+export type KeyspaceChanges = feed.KeyspaceChanges;
+export const KeyspaceChanges = /* @__PURE__ */ messageType<feed.KeyspaceChanges, feed.DeepPartial<feed.KeyspaceChanges>>(
+  completeKeyspaceChanges,
+  writeKeyspaceChanges,
+  readKeyspaceChanges,
+);
+
 function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): void {
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
 }
@@ -9194,6 +9603,30 @@ export const BackupServiceDefinition = {
   },
 } as const;
 export type BackupServiceDefinition = typeof BackupServiceDefinition;
+
+export const FeedServiceDefinition = {
+  name: "FeedService",
+  fullName: "titan.v1.FeedService",
+  methods: {
+    takeCut: {
+      name: "TakeCut",
+      requestType: /* @__PURE__ */ onTheWire(TakeCutRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(TakeCutResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    listChanges: {
+      name: "ListChanges",
+      requestType: /* @__PURE__ */ onTheWire(ListChangesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListChangesResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type FeedServiceDefinition = typeof FeedServiceDefinition;
 
 export const MonitoringServiceDefinition = {
   name: "MonitoringService",

@@ -1,0 +1,246 @@
+/** Reads a continuous backup. A follower may be adding to it meanwhile. */
+
+import { checkOptions, posixCode } from "@titan/platform";
+import { ChangeSet } from "@titan/proto";
+import { throwIfAborted } from "../../retry/call-scope.js";
+import { BackupError, corrupt } from "../errors.js";
+import { VERIFY_OPTIONS, type VerifyOptions } from "../options.js";
+import { openStorage } from "../storage/open-storage.js";
+import { type BackupStorage, locationOf } from "../storage/storage.js";
+import { type Chain, openChain } from "../verify.js";
+import { type CutRecord, FeedStore } from "./feed-store.js";
+import { DELTAS, deltaName, FEED_FILE, parseDeltaName, partName } from "./names.js";
+import { intervalsOf, naming, planFor } from "./timeline.js";
+import type {
+  Delta,
+  DeltaPage,
+  FeedBase,
+  FeedCatalog,
+  FeedCut,
+  FeedIdentity,
+  FeedInterval,
+  FeedPlan,
+  FeedStep,
+} from "./types.js";
+
+/** How many deltas are requested at once, which hides the latency of object storage. */
+const READ_AHEAD = 16;
+/** A delta of up to this size is kept in memory, and a larger one is read again. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+/** A listing costs more than a read, so only some polls look for cuts beyond a missing one. */
+const POLLS_PER_LISTING = 10;
+
+interface Loaded {
+  readonly record: CutRecord;
+  readonly delta: Delta;
+}
+
+export function toStorage(location: string | BackupStorage, signal?: AbortSignal): BackupStorage {
+  return typeof location === "string" ? openStorage(location, { signal }) : location;
+}
+
+/** Whether a directory or `s3://` URL has a continuous backup. */
+export async function isFeed(
+  location: string | BackupStorage,
+  { signal }: Pick<VerifyOptions, "signal"> = {},
+): Promise<boolean> {
+  const reader = await toStorage(location, signal)
+    .open(FEED_FILE)
+    .catch((error: unknown) => {
+      if (posixCode((error as Error).cause) !== "ENOTDIR") throw error;
+    });
+  await reader?.close();
+  return reader !== undefined;
+}
+
+/** @throws BackupError */
+export async function openFeed(
+  location: string | BackupStorage,
+  options: VerifyOptions = {},
+): Promise<Feed> {
+  checkOptions(options, VERIFY_OPTIONS, "openFeed()");
+  const storage = toStorage(location, options.signal);
+  const store = (await isFeed(storage)) && (await FeedStore.open(storage, options.encryptionKey));
+  if (store) return new Feed(store, options);
+  const message =
+    `${storage.location} contains no continuous backup: specify a directory created by ` +
+    "`titan backup --follow`";
+  throw new BackupError("BACKUP_FORMAT", message);
+}
+
+/** It holds nothing open. All methods throw `BackupError`s. */
+export class Feed {
+  readonly location: string;
+  readonly identity: FeedIdentity;
+  readonly isEncrypted: boolean;
+  readonly #store: FeedStore;
+  readonly #options: VerifyOptions;
+  #emptyPolls = 0;
+  #current: CutRecord | undefined;
+
+  constructor(store: FeedStore, options: VerifyOptions) {
+    this.location = store.storage.location;
+    this.identity = store.identity;
+    this.isEncrypted = store.isEncrypted;
+    this.#store = store;
+    this.#options = options;
+  }
+
+  /** The periods that can be restored, oldest first. Gaps lie between them. */
+  intervals(): Promise<FeedInterval[]> {
+    return intervalsOf(this.#store);
+  }
+
+  /**
+   * Selects the last cut that was complete by a time, in milliseconds since the Unix epoch.
+   * @throws BackupError `BACKUP_MISMATCH`, with the nearest times that work, if no interval has it
+   */
+  plan(at: number | "latest"): Promise<FeedPlan> {
+    return planFor(this.#store, at);
+  }
+
+  /** The finished bases, oldest first. */
+  async bases(): Promise<FeedBase[]> {
+    const bases: FeedBase[] = [];
+    for (const entry of await this.#store.entries()) bases.push(await this.#store.base(entry));
+    return bases;
+  }
+
+  async cut(sequence: number): Promise<FeedCut> {
+    return (await this.#store.cutRecord(sequence)).cut;
+  }
+
+  async catalog(sequence: number): Promise<FeedCatalog> {
+    return this.#store.catalogOf(await this.#store.cutRecord(sequence));
+  }
+
+  /** Checks every byte of a base and its parent. The caller closes the result. */
+  async openBase({ name, parent, manifest }: FeedBase): Promise<Chain> {
+    const names = parent === undefined ? [name] : [parent, name];
+    const sources = names.map((one) => this.#store.baseStorage(one));
+    const chain = await openChain(sources, this.#options);
+    if (chain.manifest.checksum === manifest.checksum) return chain;
+    await chain.close();
+    throw corrupt(this.#store.baseStorage(name).location, "it was replaced by another backup");
+  }
+
+  /** Checks every byte that a plan needs. @returns its base, which the caller closes */
+  async verify({ base, cut }: FeedPlan): Promise<Chain> {
+    const deltas = this.deltas(base.from, cut.sequence);
+    const done = { keys: 0, bytes: 0 };
+    for (let last: FeedCut | undefined; ; ) {
+      const isRestorable = last !== undefined && last.sequence >= base.ready;
+      const step = await (isRestorable ? naming(last?.timeMs ?? 0, deltas.next()) : deltas.next());
+      if (step.done === true) return this.openBase(base);
+      last = step.value.cut;
+      done.keys += last.changes;
+      done.bytes += last.bytes;
+      const fraction = (last.sequence - base.from) / (cut.sequence - base.from);
+      await this.#options.onProgress?.({ phase: "verify", ...done, fraction });
+    }
+  }
+
+  /** The deltas after one cut up to another, in order. Each is checked whole before it is given. */
+  async *deltas(after: number, through: number): AsyncGenerator<Delta, void> {
+    const ahead: Promise<Loaded | undefined>[] = [];
+    let previous: CutRecord | undefined;
+    try {
+      for (let sequence = after + 1; sequence <= through; sequence += 1) {
+        while (ahead.length < READ_AHEAD && sequence + ahead.length <= through) {
+          const loading = this.#load(sequence + ahead.length);
+          loading.catch(() => {});
+          ahead.push(loading);
+        }
+        const { record, delta } = (await ahead.shift()) ?? this.#store.missing(deltaName(sequence));
+        if (!follows(record, previous)) {
+          throw corrupt(this.#locationOf(sequence), "it does not follow the cut before it");
+        }
+        previous = record;
+        yield delta;
+      }
+    } finally {
+      await Promise.allSettled(ahead);
+    }
+  }
+
+  /** Looks once for what follows a cut. A delta is checked whole before it is given. */
+  async next(after: FeedCut | number): Promise<FeedStep> {
+    const sequence = typeof after === "number" ? after : after.sequence;
+    let current = this.#current?.cut.sequence === sequence ? this.#current : undefined;
+    let loaded = await this.#load(sequence + 1);
+    if (loaded === undefined) {
+      current ??= await this.#store.readableCut(sequence);
+      this.#current = current;
+      const shouldList = this.#emptyPolls % POLLS_PER_LISTING === 0;
+      if (current !== undefined && !(shouldList && (await this.#hasCutAfter(sequence)))) {
+        this.#emptyPolls += 1;
+        return { type: "end", throughMs: await this.#store.idleThrough(current) };
+      }
+      // It may have been written just now.
+      loaded = await this.#load(sequence + 1);
+    }
+    if (loaded === undefined || !follows(loaded.record, current)) return { type: "gap" };
+    this.#current = loaded.record;
+    return { type: "delta", delta: loaded.delta };
+  }
+
+  async #hasCutAfter(sequence: number): Promise<boolean> {
+    const names = this.#store.storage.list({ prefix: DELTAS, after: deltaName(sequence) });
+    for await (const { name } of names) if (parseDeltaName(name)?.isPart === false) return true;
+    return false;
+  }
+
+  async #load(sequence: number): Promise<Loaded | undefined> {
+    throwIfAborted(this.#options.signal);
+    const opened = await this.#store.openObject<CutRecord>(deltaName(sequence));
+    if (opened === undefined) return undefined;
+    const { record } = opened;
+    let kept: Buffer[] | undefined = record.parts === 0 ? [] : undefined;
+    let bytes = 0;
+    try {
+      for await (const frame of opened.data()) {
+        bytes += frame.length;
+        if (bytes > KEPT_BYTES) kept = undefined;
+        kept?.push(frame);
+      }
+    } finally {
+      await opened.close();
+    }
+    for await (const _ of this.#framesOf(partsOf(record))) throwIfAborted(this.#options.signal);
+    const frames = () => kept ?? this.#framesOf([...partsOf(record), deltaName(sequence)]);
+    const pages = () => pagesOf(frames(), record.asOfMs);
+    return { record, delta: { cut: record.cut, catalog: record.catalog, pages } };
+  }
+
+  async *#framesOf(names: readonly string[]): AsyncGenerator<Buffer> {
+    for (const name of names) {
+      const opened = (await this.#store.openObject(name)) ?? this.#store.missing(name);
+      try {
+        yield* opened.data();
+      } finally {
+        await opened.close();
+      }
+    }
+  }
+
+  #locationOf(sequence: number): string {
+    return locationOf(this.#store.storage, deltaName(sequence));
+  }
+}
+
+function partsOf({ cut, id, parts }: CutRecord): string[] {
+  return Array.from({ length: parts }, (_, part) => partName(cut.sequence, id, part));
+}
+
+function follows({ cut, previous }: CutRecord, before: CutRecord | undefined): boolean {
+  return cut.run !== cut.sequence && (before === undefined || previous?.id === before.id);
+}
+
+async function* pagesOf(
+  frames: Iterable<Buffer> | AsyncIterable<Buffer>,
+  asOfMs: number,
+): AsyncGenerator<DeltaPage> {
+  for await (const frame of frames) {
+    for (const changes of ChangeSet.decode(frame).keyspaces) yield { ...changes, asOfMs };
+  }
+}

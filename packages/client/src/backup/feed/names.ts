@@ -1,0 +1,65 @@
+/** The names of a feed's objects. Numbers are padded, so that a listing is in their order. */
+
+import type { FeedBase } from "./types.js";
+
+export const FEED_FILE = "feed.titan";
+export const IDLE_FILE = "idle";
+export const DELTAS = "deltas/";
+export const BASES = "bases/";
+export const INDEX = "index/";
+
+/** What the name of its index entry says about a base. */
+export interface BaseEntry extends Omit<FeedBase, "manifest" | "parent"> {
+  readonly isFull: boolean;
+}
+
+const DELTA = /^deltas\/(\d{9})\/(\d{3})(\.[\da-f]+\.\d+)?$/;
+const BASE = /^(\d{12})-[\da-f]+-(full|incremental)$/;
+const ENTRY = /^index\/(\d{12})-(\d+)-(\d+)\.(.+)$/;
+
+function padded(sequence: number): string {
+  return String(sequence).padStart(12, "0");
+}
+
+/** A directory has a thousand deltas, so no listing is long. */
+export function deltaName(sequence: number): string {
+  const digits = padded(sequence);
+  return `${DELTAS}${digits.slice(0, -3)}/${digits.slice(-3)}`;
+}
+
+export function partName(sequence: number, id: string, part: number): string {
+  return `${deltaName(sequence)}.${id}.${part}`;
+}
+
+/** @returns undefined for a name that is neither a delta's nor a part's */
+export function parseDeltaName(name: string): { sequence: number; isPart: boolean } | undefined {
+  const match = DELTA.exec(name);
+  if (match === null) return undefined;
+  return { sequence: Number(`${match[1]}${match[2]}`), isPart: match[3] !== undefined };
+}
+
+export function baseName(from: number, id: string, isFull: boolean): string {
+  return `${padded(from)}-${id}-${isFull ? "full" : "incremental"}`;
+}
+
+export function isBaseName(name: string): boolean {
+  return BASE.test(name);
+}
+
+export function entryName({ ready, readyMs, run, name }: Omit<BaseEntry, "isFull">): string {
+  return `${INDEX}${padded(ready)}-${readyMs}-${run}.${name}`;
+}
+
+export function parseEntryName(entry: string): BaseEntry | undefined {
+  const [, ready, readyMs, run, name = ""] = ENTRY.exec(entry) ?? [];
+  const [, from, kind] = BASE.exec(name) ?? [];
+  if (from === undefined) return undefined;
+  return {
+    name,
+    from: Number(from),
+    ready: Number(ready),
+    readyMs: Number(readyMs),
+    run: Number(run),
+    isFull: kind === "full",
+  };
+}
