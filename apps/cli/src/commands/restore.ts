@@ -1,8 +1,10 @@
 /** `restore`. It loads the SDK's backup code only when it runs. */
 
+import type { RestoreChange, RestoreResult } from "@titan/client/backup";
 import { StoppedMidway, UsageError } from "../errors.js";
-import { keyCount } from "../output/format.js";
+import { formatCount, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { parseMoment } from "../parse/moment.js";
 import {
   describe,
   type TransferFlags,
@@ -15,15 +17,32 @@ interface RestoreFlags extends TransferFlags {
   readonly ttl?: "deadline" | "remaining";
   readonly minToken?: number;
   readonly spaceCheck: boolean;
+  readonly at?: string;
+  readonly onlyMissing?: true;
+  readonly into?: string;
+  readonly replace?: true;
+  readonly dryRun?: true;
 }
+
+/** A dry run names this many keys for each kind of change. */
+const SAMPLE_KEYS = 10;
+const VERBS = { created: "create", overwritten: "overwrite", deleted: "delete" } as const;
 
 export function registerRestore(program: CliCommand): void {
   const ttl = "keys keep their deadline (default), or the time that they had left at the backup";
   const command = program
-    .define("restore", "<path...> [options]", "restore a backup into an empty cluster")
+    .define("restore", "<path...> [options]", "restore a backup, or a moment of a continuous one")
     .description("Verifies a backup and restores it into a cluster of any size.")
-    .argument("<path...>", "a full backup and its incremental ones; - for standard input")
+    .argument(
+      "<path...>",
+      "a continuous backup, or a full one and its incremental ones; - for standard input",
+    )
+    .option("--at <time>", "the moment: ISO 8601, or how long ago, such as 10m (default: latest)")
     .option("--prefix <prefix>", "only keys with this prefix")
+    .option("--only-missing", "put back the keys that are missing, and keep all others")
+    .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
+    .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
+    .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
     .choiceOption("--ttl <mode>", ttl, ["deadline", "remaining"])
@@ -31,7 +50,13 @@ export function registerRestore(program: CliCommand): void {
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
-  command.run((context, paths: string[]) => runRestore(context, paths, command.optsWithGlobals()));
+  command.plan((paths: string[]) => {
+    const flags = command.optsWithGlobals<RestoreFlags>();
+    if (flags.onlyMissing && flags.replace) {
+      throw new UsageError("choose either --only-missing or --replace");
+    }
+    return (context) => runRestore(context, paths, flags);
+  });
 }
 
 function parseToken(text: string): number {
@@ -40,42 +65,88 @@ function parseToken(text: string): number {
 }
 
 const RESTORE_HELP = `
-It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: the
-target must be empty. --timeout applies to each call, and is 30s by default.
+It restores all keyspaces, unless --keyspace names some (a,b). The target must be empty,
+unless you pass --only-missing, --into or --replace, which suit a cluster that is in use.
+--timeout applies to each call, and is 30s by default.
 If access control was on, call with the token of an administrator of the original cluster, or
 enable access control in the new one first.
 
 Examples:
   titan restore backups/mon backups/tue
   titan restore backups/mon --keyspace shop --prefix orders/
+  titan restore backups/feed --at 2026-01-31T14:05:00Z
+  titan restore backups/feed --at 10m --keyspace shop --prefix orders/ --only-missing --dry-run
+  titan restore backups/mon --keyspace shop --into shop-monday
   ssh vault cat mon.titan | titan restore - --encryption-key-file backup.key
 `;
 
 async function runRestore(context: CommandContext, paths: string[], flags: RestoreFlags): Ending {
+  const { print, ports } = context;
+  const { assumption, ...moment } = parseMoment(flags.at ?? "latest", ports.clock.wallMs());
+  if (assumption !== undefined) await print.warn(assumption);
   const { restore } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
+  const { ttl, minToken, spaceCheck, into, dryRun } = flags;
+  const existing = flags.replace ? "replace" : flags.onlyMissing && "keep";
+  const samples: Record<RestoreChange["action"], string[]> = {
+    created: [],
+    overwritten: [],
+    deleted: [],
+  };
+  let restoredAt: string | undefined;
   const options = {
     ...(await transferOptions(flags, context)),
-    ttl: flags.ttl,
-    minToken: flags.minToken,
-    spaceCheck: flags.spaceCheck,
+    ...moment,
+    ...({ ttl, minToken, spaceCheck, into, dryRun, existing } as const),
+    onMoment: async (chosen: string) => {
+      restoredAt = chosen;
+      if (!print.isJson && !dryRun) await print.aside(`restoring the moment ${chosen}`, {});
+    },
+    onChange: ({ action, keyspace, key }: RestoreChange) => {
+      if (samples[action].length >= SAMPLE_KEYS) return;
+      samples[action].push(`${print.quoted(key)} in ${keyspace}`);
+    },
   };
   const result = await withProgress(context, (onProgress) =>
     restore(context.client, sources, { ...options, onProgress }),
   ).catch((error: unknown) => {
     const hasBegun = (error as { outcome?: string }).outcome === "unknown";
-    if (!hasBegun && !context.call.signal.aborted) throw error;
+    if (dryRun || (!hasBegun && !context.call.signal.aborted)) throw error;
+    const at = restoredAt === undefined ? "" : ` --at ${restoredAt}`;
     throw new StoppedMidway(error, {
       text: "the restore is unfinished",
       counts: { unknown: 1 },
       outcome: "unknown",
-      advice: "To continue, repeat the command with --resume.",
+      advice: `To continue, repeat the command with --resume${at}.`,
     });
   });
-  const { keys, expired, keptAccess, manifest, accessMode } = result;
-  const access = `\n  access     ${accessMode}`;
-  const kept = keptAccess.map((name) => `\n  KEPT       ${name}, which differs from the backup`);
+  await print.done(summarize(result, samples).join("\n  "), result);
+}
+
+function summarize(
+  result: RestoreResult,
+  samples: Readonly<Record<RestoreChange["action"], readonly string[]>>,
+): string[] {
+  const { keys, expired, keptAccess, manifest, accessMode, restoredAt, changes, dryRun } = result;
   const skipped = expired === 0 ? "" : `; skipped ${keyCount(expired)} that had expired`;
-  const text = `Restored ${keyCount(keys)}${skipped}${describe(manifest)}${access}${kept.join("")}`;
-  await context.print.done(text, result);
+  const title = `${dryRun ? "Dry run, nothing was written. Would restore" : "Restored"} ${keyCount(keys)}${skipped}`;
+  const lines =
+    restoredAt === undefined ? [title + describe(manifest)] : [title, row("moment", restoredAt)];
+  if (changes === undefined) {
+    const kept = keptAccess.map((name) => row("KEPT", `${name}, which differs from the backup`));
+    return [...lines, row("access", `${accessMode}`), ...kept];
+  }
+  for (const action of ["created", "overwritten", "deleted"] as const) {
+    lines.push(row(VERBS[action], formatCount(changes[action])));
+    if (!dryRun) continue;
+    const more = changes[action] - samples[action].length;
+    const names = [...samples[action], ...(more > 0 ? [`and ${formatCount(more)} more`] : [])];
+    lines.push(...names.map((name) => row("", name)));
+  }
+  const { unchanged, kept, locks } = changes;
+  return [...lines, row("leave", formatCount(unchanged + kept + locks))];
+}
+
+function row(label: string, text: string): string {
+  return label.padEnd(11) + text;
 }

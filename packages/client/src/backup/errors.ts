@@ -1,5 +1,6 @@
 /** Failures of a backup itself. A failed call to the cluster is a `ClientError`. */
 import { posixCode, reasonOf } from "@titan/platform";
+import { asUncertain } from "../call/outcomes.js";
 import type { Outcome } from "../errors.js";
 
 export type BackupErrorCode =
@@ -56,6 +57,13 @@ export function incomplete(name: string): BackupError {
 
 export function mismatch(message: string): BackupError {
   return new BackupError("BACKUP_MISMATCH", message);
+}
+
+/** The failure of a restore that has begun to write. */
+export function partlyRestored(cause: unknown): unknown {
+  const outcome = "unknown";
+  if (isBackupError(cause)) return new BackupError(cause.code, cause.message, { cause, outcome });
+  return asUncertain(cause, "the restore is incomplete");
 }
 
 const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);

@@ -11,6 +11,8 @@ export type {
   BackupProgress,
   BackupSource,
   BackupStream,
+  RestoreChange,
+  RestoreChanges,
   RestoreOptions,
   RestoreResult,
   VerifyOptions,

@@ -78,10 +78,49 @@ export interface RestoreOptions extends TransferOptions {
   readonly minToken?: number | undefined;
   /** With `false`, too little estimated disk space only causes a warning. @default true */
   readonly spaceCheck?: boolean | undefined;
+  /**
+   * The moment of a continuous backup, as a date or in milliseconds since the Unix epoch. The last
+   * cut up to it is restored. @default the latest, or with `resume` that of the interrupted run
+   */
+  readonly at?: Date | number | undefined;
+  /** In place of `at`, so long before now. `resume` keeps the interrupted run's moment. */
+  readonly agoMs?: number | undefined;
+  /** Called before the first write with the time of the chosen cut, in ISO 8601. */
+  readonly onMoment?: ((restoredAt: string) => unknown) | undefined;
+  /**
+   * Restores into a cluster that is in use. `"keep"` adds only the keys that are missing.
+   * `"replace"` also overwrites and deletes keys. @default none: the target must be empty
+   */
+  readonly existing?: "keep" | "replace" | undefined;
+  /** Restores one keyspace under this name, into a cluster that may be in use. @default its own */
+  readonly into?: string | undefined;
+  /** Makes all checks and counts the changes, but writes nothing. @default false */
+  readonly dryRun?: boolean | undefined;
+  /** With `existing` or `into`, called before the first write for each key that is to change. */
+  readonly onChange?: ((change: RestoreChange) => unknown) | undefined;
+}
+
+export interface RestoreChange {
+  readonly action: "created" | "overwritten" | "deleted";
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+}
+
+/** Numbers of keys. */
+export interface RestoreChanges {
+  readonly created: number;
+  readonly overwritten: number;
+  readonly deleted: number;
+  /** With `"replace"`, those that already were as in the backup. */
+  readonly unchanged: number;
+  /** With `"keep"`, those of the backup that the cluster already had, with any value. */
+  readonly kept: number;
+  /** With `"replace"`, those that were left alone because they look like held locks. */
+  readonly locks: number;
 }
 
 export interface RestoreResult {
-  /** The manifest of the newest backup that was given. */
+  /** The manifest of the newest backup that was given, or of a continuous backup's base. */
   readonly manifest: BackupManifest;
   /** Keys that were written, including those of interrupted runs. */
   readonly keys: number;
@@ -93,6 +132,14 @@ export interface RestoreResult {
   readonly accessMode?: string | undefined;
   /** What was not restored, or is less protected than in the original cluster. */
   readonly warnings?: readonly string[];
+  /** For a continuous backup, the time of the restored cut, in ISO 8601. */
+  readonly restoredAt?: string;
+  /** For a continuous backup with quorum keyspaces, when their copy began. */
+  readonly quorumCopiedAt?: string;
+  /** With `existing` or `into`, what this run changed. */
+  readonly changes?: RestoreChanges;
+  /** Set if nothing was written. The numbers then say what a restore would do. */
+  readonly dryRun?: true;
 }
 
 export interface BackupContents {

@@ -32,6 +32,11 @@ interface Demand {
   keys: number;
 }
 
+export interface PlannedWrites extends RestoreEntriesRequest {
+  /** The keys exist already, so they need no more room. */
+  readonly overwrites?: boolean;
+}
+
 interface Capacity {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
@@ -48,7 +53,7 @@ interface Capacity {
  * @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low
  */
 export async function checkLimits(
-  batches: AsyncIterable<RestoreEntriesRequest>,
+  batches: AsyncIterable<PlannedWrites>,
   mayExist: number,
   { status, quotas, maxSiblingBytes = 0, nodes = [], spaceCheck = true }: Capacity,
 ): Promise<string[]> {
@@ -78,7 +83,7 @@ export async function checkLimits(
 }
 
 async function measure(
-  batches: AsyncIterable<RestoreEntriesRequest>,
+  batches: AsyncIterable<PlannedWrites>,
   mayExist: number,
   isCompressed: boolean,
 ): Promise<Demand> {
@@ -92,14 +97,15 @@ async function measure(
     keys: 0,
   };
   let count = 0;
-  for await (const { keyspace, entries } of batches) {
+  for await (const { keyspace, entries, overwrites } of batches) {
     count += 1;
+    const isNew = count > mayExist && overwrites !== true;
     const usage = demand.keyspaces.get(keyspace) ?? {
       keys: { all: 0, added: 0 },
       bytes: { all: 0, added: 0 },
     };
     demand.keyspaces.set(keyspace, usage);
-    if (isCompressed && count > mayExist) demand.savedBytes += savedByCompression(entries);
+    if (isCompressed && isNew) demand.savedBytes += savedByCompression(entries);
     for (const entry of entries) {
       const { key, ttlMs, versions } = entry;
       const bytes = sizeOf(entry);
@@ -111,7 +117,7 @@ async function measure(
       largest[whole] = Math.max(largest[whole], bytes);
       usage.keys.all += 1;
       usage.bytes.all += bytes;
-      if (count <= mayExist) continue;
+      if (!isNew) continue;
       usage.keys.added += 1;
       usage.bytes.added += bytes;
       demand.bytes += bytes;

@@ -23,13 +23,20 @@ export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): numbe
   return ownMs + Math.max(0, ...offsets);
 }
 
+interface Floors {
+  readonly nodeTimeMs: number;
+  readonly minToken: number | undefined;
+  /** The highest revision of the restored state, if it is later than the manifest's. */
+  readonly revision?: number;
+}
+
 /** May be repeated. @returns a warning if tokens can still go back */
 export async function raiseRevisions(
   calls: ClusterCalls,
   { shards, startedAt }: BackupManifest,
-  { nodeTimeMs, minToken }: { readonly nodeTimeMs: number; readonly minToken: number | undefined },
+  { nodeTimeMs, minToken, revision: reached = 0 }: Floors,
 ): Promise<string | undefined> {
-  const highest = Math.max(0, ...shards.map(({ revision }) => revision));
+  const highest = Math.max(reached, ...shards.map(({ revision }) => revision));
   const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
   const byClock = nowMs * REVISIONS_PER_MS;
   const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;

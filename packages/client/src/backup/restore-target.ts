@@ -14,6 +14,8 @@ export interface RestorePlan {
   readonly prefix: Buffer;
   readonly isWholeCluster: boolean;
   readonly ttl: "deadline" | "remaining";
+  /** The keyspace for the progress. @default named after the other fields */
+  readonly progressKeyspace?: string;
 }
 
 export interface Checkpoint {
@@ -22,9 +24,13 @@ export interface Checkpoint {
   keys: number;
   bytes: number;
   expired: number;
+  /** The cut of a continuous backup. */
+  restoredAt?: string | undefined;
+  /** The base of that cut, on which `position` depends. */
+  baseId?: string | undefined;
 }
 
-interface Support {
+export interface Support {
   readonly status?: GetStatusResponse;
   readonly supportsQuorum?: boolean | undefined;
   readonly exemptsProgress?: boolean | undefined;
@@ -50,7 +56,7 @@ export class RestoreTarget {
   constructor(calls: ClusterCalls, plan: RestorePlan) {
     this.#calls = calls;
     this.#plan = plan;
-    this.#name = `titan-restore-${checksumOf(plan).slice(0, 16)}`;
+    this.#name = plan.progressKeyspace ?? progressKeyspaceOf(plan);
   }
 
   /**
@@ -107,7 +113,7 @@ export class RestoreTarget {
         `the restore needs ${size} keyspaces${progress}, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
       );
     }
-    return isResumed ? this.#load() : undefined;
+    return isResumed ? loadCheckpoint(this.#calls, this.#name) : undefined;
   }
 
   async createKeyspaces(): Promise<void> {
@@ -115,11 +121,9 @@ export class RestoreTarget {
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
     const isResumed = keyspaces.some(({ name }) => name === own.name);
     if (!isResumed && this.#plan.prefix.length === 0) await this.#restoreDefaultTtl(keyspaces);
-    for (const { name, defaultTtlMs, quorum } of [own, ...this.#plan.keyspaces]) {
-      if (keyspaces.some((present) => present.name === name)) continue;
-      const keyspace = { name, defaultTtlMs, quorum };
-      const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
-      await this.#calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+    for (const keyspace of [own, ...this.#plan.keyspaces]) {
+      if (keyspaces.some(({ name }) => name === keyspace.name)) continue;
+      await createKeyspace(this.#calls, keyspace);
     }
   }
 
@@ -131,24 +135,13 @@ export class RestoreTarget {
     await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
   }
 
-  #compareKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {
-    if ((quorum === undefined) !== (present.quorum === undefined)) {
-      const kind = quorum === undefined ? "Raft" : "quorum";
-      throw mismatch(
-        `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it if it has no keys that you need, or restore into another cluster`,
-      );
-    }
+  #compareKind(saved: BackupKeyspace, present: Keyspace): void {
+    checkKind(saved, present);
+    const { name, quorum } = saved;
     if (isDeepStrictEqual({ ...quorum }, { ...present.quorum })) return;
     this.warnings.push(
       `keyspace "${name}" has different quorum settings than in the backup, and keeps them`,
     );
-  }
-
-  async #load(): Promise<Checkpoint> {
-    const { client, options } = this.#calls;
-    const progress = client.view<Checkpoint>({ keyspace: this.#name, values: "json" });
-    const saved = await this.#calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, options));
-    return saved ?? NO_PROGRESS;
   }
 
   async save(checkpoint: Checkpoint): Promise<void> {
@@ -163,16 +156,55 @@ export class RestoreTarget {
   }
 
   async #checkEmpty(keyspace: string, consistency: QuorumLevel | undefined): Promise<void> {
-    const { client, options } = this.#calls;
-    const { prefix } = this.#plan;
-    const view = client.view({ keyspace, keys: "bytes" });
-    for await (const _key of view.keys({ ...options, prefix, consistency, limit: 1 })) {
-      const message =
-        `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}: ` +
-        "restore into a new cluster, or only a keyspace or prefix that is empty";
-      throw new BackupError("BACKUP_NOT_EMPTY", message);
-    }
+    const refusal = await notEmpty(this.#calls, keyspace, this.#plan.prefix, consistency);
+    if (refusal === undefined) return;
+    throw new BackupError(
+      "BACKUP_NOT_EMPTY",
+      `${refusal}: put back the missing keys with --only-missing, restore beside them with ` +
+        "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster",
+    );
   }
+}
+
+export function progressKeyspaceOf(identity: object): string {
+  return `titan-restore-${checksumOf(identity).slice(0, 16)}`;
+}
+
+export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Promise<Checkpoint> {
+  const progress = calls.client.view<Checkpoint>({ keyspace, values: "json" });
+  const saved = await calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, calls.options));
+  return saved ?? NO_PROGRESS;
+}
+
+/** @returns the start of a refusal, if the keyspace has a key with the prefix */
+export async function notEmpty(
+  { client, options }: ClusterCalls,
+  keyspace: string,
+  prefix: Buffer,
+  consistency: QuorumLevel | undefined,
+): Promise<string | undefined> {
+  const view = client.view({ keyspace, keys: "bytes" });
+  for await (const _key of view.keys({ ...options, prefix, consistency, limit: 1 })) {
+    return `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
+  }
+  return undefined;
+}
+
+export async function createKeyspace(
+  calls: ClusterCalls,
+  { name, defaultTtlMs, quorum }: Omit<BackupKeyspace, "id">,
+): Promise<void> {
+  const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
+  const keyspace = { name, defaultTtlMs, quorum };
+  await calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+}
+
+export function checkKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {
+  if ((quorum === undefined) === (present.quorum === undefined)) return;
+  const kind = quorum === undefined ? "Raft" : "quorum";
+  throw mismatch(
+    `keyspace "${name}" is a ${kind} keyspace in the backup, but not in this cluster: drop it if it has no keys that you need, or restore into another cluster`,
+  );
 }
 
 function unreachableHolder(status: GetStatusResponse | undefined): string | undefined {
@@ -182,7 +214,7 @@ function unreachableHolder(status: GetStatusResponse | undefined): string | unde
     ?.nodeId;
 }
 
-function checkCreatable(
+export function checkCreatable(
   { name, quorum }: BackupKeyspace,
   { status, supportsQuorum }: Support,
 ): void {

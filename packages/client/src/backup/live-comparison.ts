@@ -1,0 +1,168 @@
+/** Compares a backup with the keys of a live cluster. It writes nothing. */
+
+import { createHash } from "node:crypto";
+import type { KeyValue, RestoredKey } from "@titan/proto";
+import { OWNER_DIGITS } from "../locks/lock.js";
+import type { ClusterCalls } from "./cluster-calls.js";
+import { aged } from "./entries.js";
+import { KeyTable, nameOf, parseName } from "./key-table.js";
+import type { BackupKeyspace } from "./manifest.js";
+import type { RestoreChanges } from "./options.js";
+import { toRestoredKey } from "./restore-changes.js";
+import { hasPrefix, type RestoreSource } from "./restore-source.js";
+
+/** A keyspace of the backup, and where its keys go. */
+export interface LiveTarget {
+  readonly saved: BackupKeyspace;
+  readonly name: string;
+  readonly exists: boolean;
+}
+
+export interface Comparison {
+  readonly calls: ClusterCalls;
+  readonly source: RestoreSource;
+  readonly targets: readonly LiveTarget[];
+  readonly prefix: Buffer;
+  readonly replaces: boolean;
+  readonly ttl: "deadline" | "remaining";
+  readonly maxTableBytes?: number;
+}
+
+export interface Difference {
+  readonly action: keyof RestoreChanges | "expired";
+  /** The state that the key is to have. */
+  readonly wanted: RestoredKey;
+  /** The backup's entry, if it is to be written. */
+  readonly entry?: KeyValue;
+  /** The size of the cluster's key with its values. */
+  readonly liveBytes: number;
+}
+
+export interface Differences {
+  readonly keyspace: string;
+  readonly keys: readonly Difference[];
+}
+
+interface LiveKey {
+  readonly digest: string;
+  readonly expiresAtMs: number;
+  readonly bytes: number;
+  readonly isLock: boolean;
+}
+
+type Values = RestoredKey["values"];
+
+/** A listing gives times to live, from which deadlines follow only roughly. */
+const EXPIRY_TOLERANCE_MS = 1_000;
+const MAX_LEASE_MS = 86_400_000;
+const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
+const KEYS_AT_ONCE = 2048;
+const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0, isLock: false };
+
+/** Yields each key of the backup once, and with `replaces` each key that only the cluster has. */
+export async function* differences(comparison: Comparison): AsyncGenerator<Differences> {
+  const { calls, source, targets, prefix, ttl } = comparison;
+  const names = new Map(targets.map(({ saved, name }) => [saved.id, name]));
+  for (const table of KeyTable.passes<LiveKey>(comparison.maxTableBytes)) {
+    for (const target of targets) {
+      if (!target.exists) continue;
+      for await (const [key, live] of liveKeys(comparison, target)) {
+        table.set(nameOf(target.saved.id, key), live);
+      }
+    }
+    for await (const { keyspaceId, asOfMs, entries } of source.pages()) {
+      const keyspace = names.get(keyspaceId);
+      if (keyspace === undefined) continue;
+      const nowMs = ttl === "deadline" ? Math.max(calls.wallMs(), asOfMs) : calls.wallMs();
+      const keys: Difference[] = [];
+      for (const saved of entries) {
+        const name = nameOf(keyspaceId, saved.key);
+        if (!hasPrefix(saved.key, prefix) || !table.covers(name)) continue;
+        const entry = aged(saved, ttl === "deadline" ? nowMs - asOfMs : 0);
+        if (entry === undefined) {
+          keys.push({ action: "expired", wanted: { key: saved.key, values: [] }, liveBytes: 0 });
+          continue;
+        }
+        const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
+        const action = actionOn(live, wanted.values, comparison);
+        keys.push({ action, wanted, entry, liveBytes: live?.bytes ?? 0 });
+        table.delete(name);
+      }
+      yield { keyspace, keys };
+    }
+    if (comparison.replaces) yield* surplus(table, names);
+  }
+}
+
+function actionOn(live: LiveKey | undefined, values: Values, { replaces }: Comparison) {
+  if (live === undefined) return "created";
+  if (!replaces) return "kept";
+  if (live.isLock) return "locks";
+  const { digest, expiresAtMs } = summarize(values);
+  const isOnTime = Math.abs(expiresAtMs - live.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+  return digest === live.digest && isOnTime ? "unchanged" : "overwritten";
+}
+
+function* surplus(
+  table: KeyTable<LiveKey>,
+  names: ReadonlyMap<number, string>,
+): Generator<Differences> {
+  let page = { keyspace: "", keys: [] as Difference[] };
+  for (const [name, { isLock, bytes }] of table.entries()) {
+    const { keyspaceId, key } = parseName(name);
+    const keyspace = names.get(keyspaceId) ?? "";
+    if (keyspace !== page.keyspace || page.keys.length >= KEYS_AT_ONCE) {
+      if (page.keys.length > 0) yield page;
+      page = { keyspace, keys: [] };
+    }
+    const action = isLock ? "locks" : "deleted";
+    page.keys.push({ action, wanted: { key, values: [] }, liveBytes: bytes });
+  }
+  if (page.keys.length > 0) yield page;
+}
+
+async function* liveKeys(
+  { calls, prefix, replaces }: Comparison,
+  { name: keyspace, saved }: LiveTarget,
+): AsyncGenerator<readonly [Uint8Array, LiveKey]> {
+  const view = calls.client.view({ keyspace, keys: "bytes", values: "bytes" });
+  // At the keyspace's own R, a listing could miss keys.
+  const all = saved.quorum === undefined ? {} : ({ consistency: "all" } as const);
+  const whole = { ...calls.options, ...all, prefix };
+  const deadline = (ttlMs?: number) => (ttlMs === undefined ? 0 : calls.wallMs() + ttlMs);
+  // The listing ends at the last key so far, since applications may append faster than it reads.
+  for await (const lte of view.keys({ ...whole, reverse: true, limit: 1 })) {
+    const range = { ...whole, lte };
+    if (!replaces) for await (const key of view.keys(range)) yield [key, UNREAD];
+    else if (saved.quorum === undefined) {
+      for await (const { key, value, ttlMs } of view.entries(range)) {
+        const values = [{ value, writtenAtMs: 0, expiresAtMs: deadline(ttlMs) }];
+        yield [key, summarize(values, key.length, isLock(value, ttlMs))];
+      }
+    } else {
+      for await (const { key, siblings } of view
+        .quorum(keyspace, { values: "bytes" })
+        .entries(range)) {
+        const values = siblings.map((one) => ({ ...one, expiresAtMs: deadline(one.ttlMs) }));
+        yield [key, summarize(values, key.length)];
+      }
+    }
+  }
+}
+
+/** Servers do not know locks, so one is recognized by the form of its value and its lease. */
+function isLock(value: Uint8Array, ttlMs: number | undefined): boolean {
+  if (ttlMs === undefined || ttlMs > MAX_LEASE_MS) return false;
+  return LOCK_OWNER.test(String.fromCharCode(...value.subarray(0, OWNER_DIGITS)));
+}
+
+function summarize(values: Values, keyBytes = 0, isLocked = false): LiveKey {
+  const hash = createHash("sha256");
+  let [bytes, expiresAtMs] = [keyBytes, 0];
+  for (const one of values) {
+    hash.update(`${one.value.length} ${one.writtenAtMs} ${one.expiresAtMs > 0} `).update(one.value);
+    bytes += one.value.length;
+    expiresAtMs = Math.max(expiresAtMs, one.expiresAtMs);
+  }
+  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, isLock: isLocked };
+}

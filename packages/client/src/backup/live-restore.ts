@@ -1,0 +1,289 @@
+/**
+ * Restores into a cluster that is in use. It writes only what differs from the backup, so it keeps
+ * no progress: running it again continues it. It changes no users and no existing keyspace's settings.
+ */
+
+import type { GetStatusResponse, KeyspaceQuota } from "@titan/proto";
+import { type ClusterCalls, quotasOf } from "./cluster-calls.js";
+import { BackupError, mismatch, partlyRestored } from "./errors.js";
+import {
+  type Comparison,
+  type Differences,
+  differences,
+  type LiveTarget,
+} from "./live-comparison.js";
+import { checksumOf } from "./manifest.js";
+import { PROGRESS_KEYSPACE, type RestoreOptions, type RestoreResult } from "./options.js";
+import { checkLimits, type PlannedWrites } from "./restore-limits.js";
+import { protectionWarnings } from "./restore-protection.js";
+import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
+import {
+  type Chosen,
+  choose,
+  isCopied,
+  type RestoreSource,
+  sourceWarnings,
+} from "./restore-source.js";
+import {
+  checkCreatable,
+  checkKind,
+  createKeyspace,
+  notEmpty,
+  type Support,
+} from "./restore-target.js";
+import { bytesOf, type KeyChanges, SteppedWriter } from "./stepped-writer.js";
+
+type Action = Differences["keys"][number]["action"];
+type Counts = Record<Action, number>;
+
+/** By how much the puts and the deletes change a keyspace's usage. */
+type Growth = Record<"puts" | "deletes", { keys: number; bytes: number }>;
+
+interface Job extends Comparison {
+  readonly options: RestoreOptions;
+}
+
+const PUTS: readonly Action[] = ["created", "overwritten"];
+const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
+
+export async function restoreLive(
+  calls: ClusterCalls,
+  source: RestoreSource,
+  options: RestoreOptions,
+): Promise<RestoreResult> {
+  const chosen = choose(source, options);
+  checkChoice(source, chosen, options);
+  const probe = { keyspace: "", entries: [], withCapacity: true };
+  const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
+  const status = await calls.read("getStatus", {});
+  const { quotas } = await calls.read("listQuotas", {});
+  const support = { status, supportsQuorum: maxSiblingBytes > 0 };
+  const targets = await targetsOf(calls, chosen, options, support);
+  const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
+  const job = { calls, source, targets, prefix: chosen.prefix, replaces, ttl, options };
+  const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
+  const [planned, growths] = [noCounts(), new Map<string, Growth>()];
+  const { spaceCheck, minToken } = options;
+  const limits = { status, quotas: [], maxSiblingBytes, nodes: capacity?.nodes, spaceCheck };
+  warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
+  const deletesFirst = checkQuotas(growths, quotas);
+  warnings.push(...planWarnings(job, planned, quotas));
+  for (const warning of warnings) await options.onWarning?.(warning);
+  const resultOf = ({ expired, ...changes }: Counts): RestoreResult => ({
+    ...source.moment,
+    manifest: source.manifest,
+    keys: changes.created + changes.overwritten,
+    expired,
+    changes,
+    keptAccess: [],
+    accessMode: status.accessMode,
+    warnings,
+  });
+  if (options.dryRun) return { ...resultOf(planned), dryRun: true };
+  // A later restore of the same keys takes over from this one.
+  const id = checksumOf([targets.map(({ name }) => name), chosen.prefix.toString("hex")]);
+  const writer = await SteppedWriter.open(calls, id.slice(0, 32));
+  if (writer === undefined) throw mismatch("the shards refuse the ID of this restore");
+  try {
+    // Within one cluster, revisions are past those of its backups already.
+    if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined) {
+      const nodeTimeMs = latestNodeTime(status, capacity?.wallMs);
+      const fencing = await raiseRevisions(calls, source.manifest, {
+        nodeTimeMs,
+        minToken,
+        revision: source.revision,
+      });
+      if (fencing !== undefined) await options.onWarning?.(fencing);
+      if (fencing !== undefined) warnings.push(fencing);
+    }
+    return resultOf(await write(job, writer, planned, deletesFirst));
+  } catch (error) {
+    throw partlyRestored(error);
+  }
+}
+
+function checkChoice({ manifest }: RestoreSource, chosen: Chosen, options: RestoreOptions): void {
+  const { into, existing, keyspaces } = options;
+  const names = chosen.keyspaces.map(({ name }) => name);
+  const which = `choose with --keyspace from ${names.join(", ")}`;
+  if (into !== undefined && names.length !== 1)
+    throw mismatch(`--into takes one keyspace: ${which}`);
+  if (into !== undefined && (!KEYSPACE_NAME.test(into) || PROGRESS_KEYSPACE.test(into))) {
+    throw mismatch(
+      `--into takes a name of 1 to 64 of a-z, 0-9, "-" and "_" that begins with a letter, not ${JSON.stringify(into)}`,
+    );
+  }
+  if (existing !== "replace") return;
+  if (keyspaces === undefined && (names.length !== 1 || chosen.prefix.length === 0)) {
+    throw mismatch(`--replace deletes keys, so it needs to be told where: ${which}`);
+  }
+  const uncopied = chosen.keyspaces.find((one) => !isCopied(one, manifest));
+  if (uncopied !== undefined) {
+    throw mismatch(
+      `quorum keyspace "${uncopied.name}" had not been copied by that moment, so --replace would delete all its keys: choose a later time`,
+    );
+  }
+  if (manifest.missingShards.length > 0) {
+    throw mismatch(
+      "the backup lacks whole shards, whose keys --replace would delete: use --only-missing or --into",
+    );
+  }
+}
+
+async function targetsOf(
+  calls: ClusterCalls,
+  chosen: Chosen,
+  { into, existing, resume }: RestoreOptions,
+  support: Support,
+): Promise<LiveTarget[]> {
+  const { keyspaces } = await calls.read("listKeyspaces", {});
+  const targets: LiveTarget[] = [];
+  for (const saved of chosen.keyspaces) {
+    const name = into ?? saved.name;
+    const present = keyspaces.find((one) => one.name === name);
+    targets.push({ saved, name, exists: present !== undefined });
+    if (present === undefined) checkCreatable({ ...saved, name }, support);
+    else checkKind({ ...saved, name }, present);
+    if (present === undefined || existing !== undefined || resume) continue;
+    const { prefix } = chosen;
+    const refusal = await notEmpty(calls, name, prefix, present.quorum && "all");
+    if (refusal === undefined) continue;
+    throw new BackupError(
+      "BACKUP_NOT_EMPTY",
+      `${refusal}: name a new keyspace, add the missing keys with --only-missing, or pass --replace`,
+    );
+  }
+  return targets;
+}
+
+function accessWarnings({ source: { settings }, options }: Job, status: GetStatusResponse) {
+  const warnings = protectionWarnings(settings, status);
+  if (settings.protection?.accessMode !== "on" || status.accessMode === "on") return warnings;
+  const problem = "access control was on in the original cluster and is not here";
+  if (options.access === false)
+    return [`${problem}: the restored keys are unprotected`, ...warnings];
+  throw mismatch(
+    `${problem}: run titan access enable first, or restore the keys unprotected with --no-access`,
+  );
+}
+
+function noCounts(): Counts {
+  return { created: 0, overwritten: 0, deleted: 0, unchanged: 0, kept: 0, locks: 0, expired: 0 };
+}
+
+/** Compares everything once, and yields what would be written. */
+async function* plan(
+  job: Job,
+  counts: Counts,
+  growths: Map<string, Growth>,
+): AsyncGenerator<PlannedWrites> {
+  const { onChange, onProgress } = job.options;
+  const progress = { keys: 0, bytes: 0 };
+  for await (const { keyspace, keys } of differences(job)) {
+    const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
+    const growth = growths.get(keyspace) ?? none;
+    growths.set(keyspace, growth);
+    for (const { action, wanted, liveBytes } of keys) {
+      counts[action] += 1;
+      progress.keys += 1;
+      progress.bytes += bytesOf(wanted);
+      if (action === "deleted") {
+        growth.deletes.keys -= 1;
+        growth.deletes.bytes -= liveBytes;
+      } else if (action === "created" || action === "overwritten") {
+        growth.puts.keys += Number(action === "created");
+        growth.puts.bytes += bytesOf(wanted) - liveBytes;
+      } else continue;
+      if (onChange !== undefined) await onChange({ action, keyspace, key: wanted.key });
+    }
+    for (const kind of PUTS) {
+      const entries = keys.flatMap(({ action, entry }) => (action === kind && entry) || []);
+      if (entries.length > 0) yield { keyspace, entries, overwrites: kind === "overwritten" };
+    }
+    await onProgress?.({ phase: "verify", ...progress, fraction: undefined });
+  }
+}
+
+/**
+ * @returns whether the puts fit only after the deletes
+ * @throws BackupError `BACKUP_MISMATCH` if they do not fit even then
+ */
+function checkQuotas(growths: ReadonlyMap<string, Growth>, quotas: readonly KeyspaceQuota[]) {
+  let deletesFirst = false;
+  for (const { keyspace, maxKeys, maxBytes, usedKeys, usedBytes } of quotas) {
+    const growth = growths.get(keyspace);
+    if (growth === undefined) continue;
+    const units = [
+      ["keys", usedKeys, maxKeys],
+      ["bytes", usedBytes, maxBytes],
+    ] as const;
+    for (const [unit, used, max] of units) {
+      const peak = used + growth.puts[unit];
+      if (max === 0 || growth.puts[unit] <= 0 || peak <= max) continue;
+      deletesFirst = true;
+      const total = peak + growth.deletes[unit];
+      if (total <= max) continue;
+      throw mismatch(
+        `keyspace "${keyspace}" would have ${total} ${unit}, so raise its quota from ${max} (titan quota)`,
+      );
+    }
+  }
+  return deletesFirst;
+}
+
+function* planWarnings(job: Job, planned: Counts, quotas: readonly KeyspaceQuota[]) {
+  const { created, overwritten, unchanged, kept, expired, locks } = planned;
+  if (created + overwritten + unchanged + kept + expired + locks === 0) {
+    yield "the backup has no keys there: check the keyspace, the prefix and the time";
+  }
+  if (locks > 0) {
+    yield `keys that look like held locks stay as they are (${locks}): to replace one, delete it and restore again`;
+  }
+  for (const target of job.targets) {
+    const isLimited = quotas.some(({ keyspace }) => keyspace === target.name);
+    if (isLimited || savedQuota(job, target) === undefined || isRecreated(job, target)) continue;
+    yield `keyspace "${target.name}" does not get the quota that is in the backup`;
+  }
+}
+
+function savedQuota({ source }: Job, { saved }: LiveTarget) {
+  const quotas = quotasOf(source.settings.quotas, [saved]);
+  return quotas.find((one) => one.maxBytes + one.maxKeys + one.maxRate > 0);
+}
+
+/** Whether the whole of a dropped keyspace comes back. */
+function isRecreated({ prefix }: Job, { saved, name, exists }: LiveTarget): boolean {
+  return !exists && name === saved.name && prefix.length === 0;
+}
+
+async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFirst: boolean) {
+  const { calls, targets, replaces, options } = job;
+  for (const { saved, name, exists } of targets) {
+    if (!exists) await createKeyspace(calls, { ...saved, name });
+  }
+  const total = planned.created + planned.overwritten + planned.deleted;
+  const progress = { keys: 0, bytes: 0 };
+  async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
+    for await (const { keyspace, keys: all } of differences(job)) {
+      for (const { action } of all) counts[action] += 1;
+      const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
+      if (keys.length === 0) continue;
+      yield { keyspace, keys };
+      progress.keys += keys.length;
+      for (const key of keys) progress.bytes += bytesOf(key);
+      const fraction = Math.min(1, progress.keys / total);
+      await options.onProgress?.({ phase: "restore", ...progress, fraction });
+    }
+  }
+  const [early, counts] = [noCounts(), noCounts()];
+  if (deletesFirst) await writer.step(changes(["deleted"], early));
+  const kept = await writer.step(changes([...PUTS, "deleted"], counts), { onlyAbsent: !replaces });
+  // No delayed copy of these writes may overwrite what applications write from now on.
+  if (!(await writer.fence())) throw mismatch("another restore of the same keys has taken over");
+  for (const target of targets) {
+    const quota = savedQuota(job, target);
+    if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);
+  }
+  const deleted = early.deleted + counts.deleted;
+  return { ...counts, created: counts.created - kept, kept: counts.kept + kept, deleted };
+}

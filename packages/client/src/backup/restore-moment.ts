@@ -1,0 +1,129 @@
+/**
+ * Reads a moment of a continuous backup as if it were one backup. The deltas are folded into the
+ * base, so each key is written once, with its final value, and deleted keys never appear.
+ */
+
+import { sleep } from "@titan/platform";
+import type { KeyValue } from "@titan/proto";
+import { throwIfAborted } from "../retry/call-scope.js";
+import type { ClusterCalls } from "./cluster-calls.js";
+import { aged } from "./entries.js";
+import type { Feed } from "./feed/feed.js";
+import type { DeltaPage, FeedPlan } from "./feed/types.js";
+import { KeyTable, nameOf } from "./key-table.js";
+import type { BackupKeyspace } from "./manifest.js";
+import type { RestoreOptions } from "./options.js";
+import {
+  type Chosen,
+  choose,
+  hasPrefix,
+  isCopied,
+  type RestoreSource,
+  type SourcePage,
+} from "./restore-source.js";
+import type { Page } from "./verify.js";
+
+/** A moment this recent may still be on its way to the backup. */
+const MAX_LAG_MS = 5_000;
+const POLL_MS = 250;
+const DELETED = -1;
+
+/** Verifies everything that the moment needs. @throws BackupError */
+export async function momentSource(
+  calls: ClusterCalls,
+  feed: Feed,
+  atMs: number | undefined,
+  options: RestoreOptions,
+): Promise<RestoreSource> {
+  if (atMs !== undefined) await awaitMoment(calls, feed, atMs);
+  const plan = await feed.plan(atMs ?? "latest");
+  const { cut, catalog, base } = plan;
+  const { manifest } = base;
+  const chosen = choose({ manifest, keyspaces: catalog.keyspaces }, options);
+  const restoredAt = new Date(cut.timeMs).toISOString();
+  await options.onMoment?.(restoredAt);
+  const chain = await feed.verify(plan);
+  const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
+  const parts = { base: () => chain.pages(), deltas: () => deltaPages(feed, plan) };
+  return {
+    manifest,
+    keyspaces: catalog.keyspaces,
+    settings: catalog.settings,
+    revision: Math.max(0, ...cut.revisions),
+    warnings: quorum.map((keyspace) => quorumWarning(keyspace, plan)),
+    moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
+    pages: () => fold(parts, chosen, cut.timeMs),
+    close: () => chain.close(),
+  };
+}
+
+async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promise<void> {
+  const waitMs = atMs + MAX_LAG_MS - calls.wallMs();
+  if (waitMs > 2 * MAX_LAG_MS) return;
+  const endMs = calls.clock.monotonicMs() + waitMs;
+  while (calls.clock.monotonicMs() < endMs) {
+    const latest = (await feed.intervals()).at(-1);
+    if (latest !== undefined && Date.parse(latest.to) >= atMs) return;
+    await sleep(calls.clock, POLL_MS);
+    throwIfAborted(calls.options.signal);
+  }
+}
+
+function quorumWarning(keyspace: BackupKeyspace, { cut, base }: FeedPlan): string {
+  const [{ name }, { startedAt }] = [keyspace, base.manifest];
+  if (!isCopied(keyspace, base.manifest)) {
+    return `quorum keyspace "${name}" had not been copied by that moment, so it has no keys in the backup`;
+  }
+  const seconds = Math.max(0, Math.ceil((cut.timeMs - Date.parse(startedAt)) / 1000));
+  return `quorum keyspace "${name}" comes from the copy of ${startedAt}, ${seconds} s before the restored moment`;
+}
+
+async function* deltaPages(feed: Feed, { base, cut }: FeedPlan): AsyncGenerator<DeltaPage> {
+  for await (const delta of feed.deltas(base.from, cut.sequence)) yield* delta.pages();
+}
+
+interface Parts {
+  base(): AsyncIterable<Page>;
+  deltas(): AsyncIterable<DeltaPage>;
+}
+
+/** Yields the chosen keys as they were at `timeMs`, from which their times to live then count. */
+export async function* fold(
+  parts: Parts,
+  { keyspaces, prefix }: Chosen,
+  timeMs: number,
+  maxTableBytes?: number,
+): AsyncGenerator<SourcePage> {
+  const ids = new Set(keyspaces.map(({ id }) => id));
+  const pageOf = (keyspaceId: number, asOfMs: number, entries: readonly KeyValue[]) => ({
+    keyspaceId,
+    asOfMs: timeMs,
+    entries: entries.flatMap((entry) => aged(entry, timeMs - asOfMs) ?? []),
+  });
+  // For each changed key, the position of its last put among all puts.
+  for (const last of KeyTable.passes<number>(maxTableBytes)) {
+    let position = 0;
+    for await (const { keyspaceId, puts, deletes } of parts.deltas()) {
+      if (!ids.has(keyspaceId)) continue;
+      const note = (key: Uint8Array, at: number): void => {
+        if (hasPrefix(key, prefix)) last.set(nameOf(keyspaceId, key), at);
+      };
+      for (const key of deletes) note(key, DELETED);
+      for (const { key } of puts) note(key, position++);
+    }
+    for await (const { keyspaceId, pin, entries } of parts.base()) {
+      if (!ids.has(keyspaceId)) continue;
+      const unchanged = entries.filter(({ key }) => {
+        const name = nameOf(keyspaceId, key);
+        return hasPrefix(key, prefix) && last.covers(name) && last.get(name) === undefined;
+      });
+      yield pageOf(keyspaceId, pin.pinnedAtMs, unchanged);
+    }
+    position = 0;
+    for await (const { keyspaceId, asOfMs, puts } of parts.deltas()) {
+      if (!ids.has(keyspaceId)) continue;
+      const final = puts.filter(({ key }) => last.get(nameOf(keyspaceId, key)) === position++);
+      if (final.length > 0) yield pageOf(keyspaceId, asOfMs, final);
+    }
+  }
+}
