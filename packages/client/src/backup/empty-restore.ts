@@ -179,9 +179,12 @@ function resultOf(
   return { manifest, keys, expired, keptAccess, accessMode, warnings, ...moment };
 }
 
-function save({ target, source: { moment, manifest } }: Job, progress: Checkpoint): Promise<void> {
-  const cut = moment && { restoredAt: moment.restoredAt, baseId: manifest.id };
-  return target.save({ ...progress, ...cut });
+function save(
+  { target, source: { moment, manifest, cut } }: Job,
+  progress: Checkpoint,
+): Promise<void> {
+  const origin = moment && { restoredAt: moment.restoredAt, cut, baseId: manifest.id };
+  return target.save({ ...progress, ...origin });
 }
 
 async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {

@@ -52,6 +52,7 @@ export async function momentSource(
     revision: Math.max(0, ...cut.revisions),
     warnings: quorum.map((keyspace) => quorumWarning(keyspace, plan)),
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
+    cut: cut.sequence,
     pages: () => fold(parts, chosen, cut.timeMs),
     close: () => chain.close(),
   };

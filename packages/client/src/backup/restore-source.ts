@@ -31,6 +31,8 @@ export interface RestoreSource {
   readonly warnings: readonly string[];
   /** Set for a continuous backup. */
   readonly moment?: Pick<RestoreResult, "restoredAt" | "quorumCopiedAt">;
+  /** The number of that moment's cut. */
+  readonly cut?: number;
   /** Every call yields the same entries in the same order. Unselected ones may be among them. */
   pages(): AsyncIterable<SourcePage>;
   close(): Promise<void>;

@@ -24,7 +24,8 @@ export interface Checkpoint {
   keys: number;
   bytes: number;
   expired: number;
-  /** The cut of a continuous backup. */
+  /** The time and number of the cut of a continuous backup. */
+  cut?: number | undefined;
   restoredAt?: string | undefined;
   /** The base of that cut, on which `position` depends. */
   baseId?: string | undefined;

@@ -18,6 +18,7 @@ import { momentSource } from "./restore-moment.js";
 import { MAX_MIN_TOKEN } from "./restore-revisions.js";
 import { backupSource, type RestoreSource } from "./restore-source.js";
 import { loadCheckpoint, progressKeyspaceOf } from "./restore-target.js";
+import { findManifest } from "./sources.js";
 import { isStorage } from "./storage/storage.js";
 import { openChain } from "./verify.js";
 
@@ -53,6 +54,7 @@ export async function restore(
   const nowMs = calls.wallMs();
   const asked = agoMs === undefined ? at && Number(at) : nowMs - agoMs;
   const feed = await findFeed([sources].flat(), options);
+  if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
   let source: RestoreSource;
   let progressKeyspace: string | undefined;
   if (feed === undefined) source = backupSource(await openChain(sources, options));
@@ -63,11 +65,6 @@ export async function restore(
     source = await momentSource(calls, feed, resumed ?? asked, options);
   }
   try {
-    if (feed === undefined && asked !== undefined) {
-      throw mismatch(
-        `--at needs a continuous backup (titan backup --follow), and this one has only the moment ${source.manifest.moment.to}`,
-      );
-    }
     if (isLive(options)) return await restoreLive(calls, source, options);
     return await restoreIntoEmpty(calls, source, options, progressKeyspace);
   } finally {
@@ -120,6 +117,15 @@ async function findFeed(
   return undefined;
 }
 
+async function refuseMoment(sources: readonly BackupInput[], { signal }: RestoreOptions) {
+  const last = sources.at(-1);
+  const manifest = typeof last === "string" ? await findManifest(last, signal) : undefined;
+  const moment = manifest === undefined ? "one moment" : `only the moment ${manifest.moment.to}`;
+  throw mismatch(
+    `--at needs a continuous backup (titan backup --follow), and this one has ${moment}: omit --at`,
+  );
+}
+
 /** The moment of the interrupted run. A relative time, or none, would name another one by now. */
 async function resumedMoment(
   calls: ClusterCalls,
@@ -135,11 +141,10 @@ async function resumedMoment(
   }
   const { keyspaces } = await calls.read("listKeyspaces", {});
   if (!keyspaces.some(({ name }) => name === progressKeyspace)) return undefined;
-  const { restoredAt } = await loadCheckpoint(calls, progressKeyspace);
+  const { restoredAt, cut } = await loadCheckpoint(calls, progressKeyspace);
   if (restoredAt === undefined) return undefined;
-  const recordedMs = Date.parse(restoredAt);
-  if (at === undefined || (await feed.plan(Number(at))).cut.timeMs === recordedMs)
-    return recordedMs;
+  const atMs = at === undefined ? Date.parse(restoredAt) : Number(at);
+  if ((await feed.plan(atMs)).cut.sequence === cut) return atMs;
   throw mismatch(
     `the interrupted restore is of the moment ${restoredAt}: resume it with that time, or without --at`,
   );
