@@ -423,6 +423,11 @@ export class OpenShardReplica implements ShardReplica {
     });
   }
 
+  /** The commands in the log up to an index, newest first. */
+  loggedCommands(through: number) {
+    return this.#init.commands?.(through) ?? [];
+  }
+
   holdsKeyspace(keyspace: number): boolean {
     const parts = this.#machine.prepared?.all() ?? [];
     return this.#hasKeys(keyspace) || parts.some((part) => part.keyspace === keyspace);

@@ -331,11 +331,11 @@ export class ShardMachine implements OnDiskStateMachine {
     const { flushBytes } = this.#deps.options;
     let mustWrite = false;
     while (!mustWrite && results.length < commands.length) {
-      const { index, data } = commands[results.length] as Command;
+      const { index, data, term } = commands[results.length] as Command;
       mustWrite = store.bytes >= (hasTrait(data, "walksKeys") ? MAX_WALKED_BYTES : flushBytes);
       mustWrite ||= this.#awaitsClone(data);
       if (mustWrite) break;
-      const result = runner.run(index, data);
+      const result = runner.run(index, data, term);
       // Nobody waits for the marks that are replayed after a restart.
       if (isMarkResult(result) && index > this.#committedAtOpen) {
         this.marks.pin(state.revision, () => store.viewAt(state.head));

@@ -8,6 +8,7 @@ import {
   checked,
   either,
   flag,
+  join,
   list,
   malformed,
   oneOf,
@@ -21,6 +22,7 @@ import {
   varint,
 } from "../model/layout.js";
 import { DURATION, lastFlag, REVISION, STEP_RESULTS, TXN_FIELDS } from "./commands/fields.js";
+import { ifTracked, LOG_POSITION, withTracking } from "./tracking.js";
 
 const MAX_ID_BYTES = 32;
 const MAX_SHARD = 0xffff;
@@ -86,7 +88,7 @@ export const VOTE = struct({
 });
 export type Vote = ValueOf<typeof VOTE>;
 
-export const PREPARE = struct({
+const PREPARE_FIELDS = struct({
   type: "prepare",
   /** Unique to the attempt, so that a repeated command finds the part that it has prepared. */
   id: ID,
@@ -98,13 +100,22 @@ export const PREPARE = struct({
   /** How long recovery should leave the part to its coordinator. */
   patienceMs: DURATION,
   ...PART_FIELDS,
-  credit: CREDIT,
 });
+/** Encoded `WRITTEN_KEYS`; empty if they are too many. */
+const TRACKED_KEYS = { keys: sizedBytes };
+export const PREPARE = join(
+  PREPARE_FIELDS,
+  withTracking(struct(TRACKED_KEYS), struct({ credit: CREDIT })),
+);
 export type Prepare = ValueOf<typeof PREPARE>;
+
+/** The term of the command's log entry. It is present only if the command has `tracking`. */
+const TERM = ifTracked(varint);
+const VOTED = { ticket: varint, finishedThrough: varint, vote: VOTE, term: TERM };
 
 export const PREPARE_RESULT = union(
   [
-    [0, { type: "prepare", status: "voted", ticket: varint, finishedThrough: varint, vote: VOTE }],
+    [0, { type: "prepare", status: "voted", ...VOTED }],
     // Nothing was locked, because of another transaction's lock or a backup's gate.
     [1, { type: "prepare", status: "locked" }],
     [2, { type: "prepare", status: "gated" }],
@@ -124,7 +135,7 @@ export type Participant = ValueOf<typeof PARTICIPANT>;
 export type PartName = Pick<Participant, "shard" | "ticket">;
 
 /** Without participants, this is a whole transaction on one shard. */
-export const DECIDE = struct({
+const DECIDE_FIELDS = struct({
   type: "decide",
   id: ID,
   participants: list(PARTICIPANT, 3),
@@ -133,8 +144,13 @@ export const DECIDE = struct({
   /** Returned in the result, so that a retry with the write id learns the other shards' results. */
   memo: sizedBytes,
   ...PART_FIELDS,
-  credit: CREDIT,
 });
+/** `terms` are those of the participants' votes, in their order. */
+const DECIDE_TRACKING = struct({ ...TRACKED_KEYS, terms: list(varint, 1) });
+export const DECIDE = join(
+  DECIDE_FIELDS,
+  withTracking(DECIDE_TRACKING, struct({ credit: CREDIT })),
+);
 export type Decide = ValueOf<typeof DECIDE>;
 
 export const DECIDE_RESULT = either(
@@ -151,6 +167,7 @@ export const DECIDE_RESULT = either(
     revision: REVISION,
     nowMs: varint,
     memo: sizedBytes,
+    term: TERM,
   },
 );
 export type DecideResult = ValueOf<typeof DECIDE_RESULT>;
@@ -159,15 +176,31 @@ export type DecideResult = ValueOf<typeof DECIDE_RESULT>;
 export const RESOLVE = struct({
   type: "resolve",
   parts: list(struct({ shard: SHARD, ticket: varint }), 2),
+  /** Asks for `position`. Needs feature level 7. */
+  tracking: ifTracked(struct({})),
 });
+export type Resolve = ValueOf<typeof RESOLVE>;
+
+export const RESOLVE_RESULT = struct({
+  type: "resolve",
+  verdicts: list(VERDICT, 1),
+  /** The command's own entry, which follows the decisions. */
+  position: ifTracked(LOG_POSITION),
+});
+export type ResolveResult = ValueOf<typeof RESOLVE_RESULT>;
 
 /** Applies or discards prepared parts and unlocks their keys. Unknown tickets are ignored. */
-export const FINISH = struct({
-  type: "finish",
-  parts: list(struct({ ticket: varint, verdict: VERDICT }), 2),
-  /** The shard remembers the revision for a later finish of the same part. Needs feature level 7. */
-  isRecorded: lastFlag(),
-});
+export const FINISH = join(
+  struct({ type: "finish", parts: list(struct({ ticket: varint, verdict: VERDICT }), 2) }),
+  withTracking(
+    /** For each part, an entry of its home at or after the decision; revision 0 if none is known. */
+    list(LOG_POSITION, 2),
+    struct({
+      /** The shard remembers the revision for a later finish of the part. Needs feature level 7. */
+      isRecorded: lastFlag(),
+    }),
+  ),
+);
 export type Finish = ValueOf<typeof FINISH>;
 
 /** A write id never keeps a finish from running. It only repeats the first result with a commit. */

@@ -106,7 +106,11 @@ export class FakeShard {
   apply(command: ShardCommand): Uint8Array {
     const before = this.revision;
     this.applied += 1;
-    const result = this.#runner.run(this.applied, encodeCommand({ ...command, atMs: this.nowMs }));
+    const result = this.#runner.run(
+      this.applied,
+      encodeCommand({ ...command, atMs: this.nowMs }),
+      1,
+    );
     const news = this.#history.read(before, this.revision, UNBOUNDED, (key) =>
       this.db.getSync(key),
     );

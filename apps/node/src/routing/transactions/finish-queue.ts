@@ -1,9 +1,11 @@
 /** The verdicts that wait to be sent to one shard. Under load, more of them share a command. */
 
 import { MAX_PREPARED } from "../../shard/state/prepared-table.js";
+import type { LogPosition } from "../../shard/tracking.js";
 import type { Finish } from "../../shard/transaction-types.js";
 
-type PartVerdict = Finish["parts"][number];
+/** `decision` is an entry of the home at or after the one that committed the part. */
+export type PartVerdict = Finish["parts"][number] & { readonly decision?: LogPosition | undefined };
 
 /** @param isMerged whether the parts were added with `mayMerge` */
 type Send = (parts: readonly PartVerdict[], isMerged: boolean) => Promise<unknown>;

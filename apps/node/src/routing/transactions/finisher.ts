@@ -15,13 +15,16 @@ import type {
 } from "../../shard/transaction-types.js";
 import type { FeatureGate } from "../feature-gate.js";
 import type { ShardRequests } from "../shard-requests.js";
-import { FinishQueue } from "./finish-queue.js";
+import { FinishQueue, type PartVerdict } from "./finish-queue.js";
+
+type DecidedPart = PartName & Pick<PartVerdict, "decision">;
 
 export const BACKGROUND: RequestScope = { timeoutMs: 5_000 };
 /** Only parts up to this size share a command. */
 const SMALL = { steps: 16, bytes: 16 * 1024 };
 const MAX_BACKGROUND_RESOLVES = 256;
 const RETRY_MS = 50;
+const NO_DECISION = { revision: 0, term: 0 };
 
 export class Finisher {
   readonly #requests: ShardRequests;
@@ -51,7 +54,7 @@ export class Finisher {
    * @throws KvError with an unknown outcome, if the shard does not confirm it by the deadline
    */
   async apply(
-    part: PartName,
+    part: DecidedPart,
     verdict: Branch,
     steps: readonly TxnOperation[],
     deadline: Deadline,
@@ -74,7 +77,7 @@ export class Finisher {
    * @throws KvError with an unknown outcome
    */
   async applyAlone(
-    part: PartName,
+    part: DecidedPart,
     verdict: Branch,
     writeId: WriteId | undefined,
     deadline: Deadline,
@@ -95,11 +98,17 @@ export class Finisher {
     parts: readonly PartName[],
     limits: RequestScope,
   ): Promise<readonly Verdict[]> {
-    const body = { type: "resolve", parts } as const;
-    const { verdicts } = await this.#requests.write(home, body, undefined, limits);
+    const body = { type: "resolve", parts, tracking: this.#mayRecord ? {} : undefined } as const;
+    const { verdicts, position: decision } = await this.#requests.write(
+      home,
+      body,
+      undefined,
+      limits,
+    );
     for (const [at, verdict] of verdicts.entries()) {
       const part = parts[at];
-      if (part !== undefined) void this.#enqueue(part, verdict, verdict === "abort");
+      if (part !== undefined)
+        void this.#enqueue({ ...part, decision }, verdict, verdict === "abort");
     }
     return verdicts;
   }
@@ -121,12 +130,12 @@ export class Finisher {
 
   /** Repeats a finish until the deadline. After that it is left to the background. */
   async #deliver(
-    part: PartName,
+    part: DecidedPart,
     verdict: Branch,
     call: { isRecorded: boolean; writeId: WriteId | undefined; deadline: Deadline },
   ): Promise<FinishResult> {
     const { isRecorded, writeId, deadline } = call;
-    const body: Finish = { type: "finish", parts: [{ ticket: part.ticket, verdict }], isRecorded };
+    const body = toFinish([{ ticket: part.ticket, verdict, decision: part.decision }], isRecorded);
     try {
       for (;;) {
         try {
@@ -142,10 +151,11 @@ export class Finisher {
     }
   }
 
-  #enqueue({ shard, ticket }: PartName, verdict: Verdict, mayMerge: boolean): Promise<boolean> {
+  #enqueue(part: DecidedPart, verdict: Verdict, mayMerge: boolean): Promise<boolean> {
+    const { shard, ticket, decision } = part;
     if (ticket === 0) return Promise.resolve(true);
     const queue = this.#queues.get(shard) ?? this.#addQueue(shard);
-    const delivered = queue.add({ ticket, verdict }, mayMerge);
+    const delivered = queue.add({ ticket, verdict, decision }, mayMerge);
     this.#track(delivered);
     return delivered;
   }
@@ -153,7 +163,7 @@ export class Finisher {
   #addQueue(shard: number): FinishQueue {
     const queue = new FinishQueue(async (parts, isMerged) => {
       // The coordinator of a part that is finished in its place may yet ask for the revision.
-      const body: Finish = { type: "finish", parts, isRecorded: !isMerged && this.#mayRecord };
+      const body = toFinish(parts, !isMerged && this.#mayRecord);
       await this.#requests.write(shard, body, undefined, BACKGROUND);
     });
     this.#queues.set(shard, queue);
@@ -166,6 +176,12 @@ export class Finisher {
     this.#running.add(work);
     work.then(end, end);
   }
+}
+
+function toFinish(parts: readonly PartVerdict[], isRecorded: boolean): Finish {
+  const isTracked = parts.some(({ decision }) => decision !== undefined);
+  const tracking = isTracked ? parts.map(({ decision }) => decision ?? NO_DECISION) : undefined;
+  return { type: "finish", parts, tracking, isRecorded };
 }
 
 function unconfirmed(shard: number, cause: KvError): KvError {

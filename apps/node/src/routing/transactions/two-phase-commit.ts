@@ -35,6 +35,7 @@ import {
   withinLimit,
   withShare,
 } from "./votes.js";
+import { encodeWrittenKeys } from "./written-keys.js";
 
 export interface CommitDeps extends Pick<RoutingDeps, "view" | "routes" | "clock" | "random"> {
   readonly requests: ShardRequests;
@@ -61,9 +62,11 @@ const RETRY_REASONS = {
 type RetryReason = keyof typeof RETRY_REASONS;
 type Decision = Located<Extract<DecideResult, { status: "committed" }>>;
 
+type Voter = Participant & { readonly term?: number | undefined };
+
 interface Attempt {
   readonly id: Uint8Array;
-  readonly votes: (PreparedVote & Participant)[];
+  readonly votes: (PreparedVote & Voter)[];
   refusal: RetryReason | undefined;
   failure: { readonly error: unknown } | undefined;
 }
@@ -82,6 +85,8 @@ export class TwoPhaseCommit {
   #isOrdered: boolean;
   #patienceMs: number;
   #hasTriedCredits = false;
+  /** Undefined below feature level 7, and on one shard. */
+  readonly #tracking: Prepare["tracking"];
 
   constructor(deps: CommitDeps, plan: Plan, call: CommitCall) {
     this.#deps = deps;
@@ -89,6 +94,9 @@ export class TwoPhaseCommit {
     this.#call = call;
     this.#isOrdered = plan.others.length <= 1;
     this.#patienceMs = Math.max(FIRST_PATIENCE_MS, deps.view.electionMs ?? 0);
+    const isTracked =
+      plan.others.length > 0 && featureLevelOf(deps.view.map) >= FEATURE_LEVELS.corrections;
+    this.#tracking = isTracked ? { keys: encodeWrittenKeys(plan) } : undefined;
   }
 
   /** @throws KvError whose outcome is unknown only if the home may have committed */
@@ -202,6 +210,7 @@ export class TwoPhaseCommit {
       mayWait: this.#isOrdered,
       skipIfFalse: this.#plan.skipIfFalse,
       patienceMs: this.#patienceMs,
+      tracking: this.#tracking,
       ...(this.#isOrdered ? part : withShare(part, this.#plan.others.length)),
     };
     const result = await requests
@@ -214,7 +223,7 @@ export class TwoPhaseCommit {
     if (this.#isOver(attempt)) finisher.abort(attempt.votes.slice(aborted));
   }
 
-  #count(attempt: Attempt, voted: PreparedVote & Participant, body: Prepare): void {
+  #count(attempt: Attempt, voted: PreparedVote & Voter, body: Prepare): void {
     const { votes } = attempt;
     if (this.#isOrdered) {
       votes.push({ ...voted, vote: withinLimit(voted.vote, votes, body.responseBytes) });
@@ -227,14 +236,17 @@ export class TwoPhaseCommit {
   async #decide(
     id: Uint8Array,
     home: PlannedPart,
-    participants: readonly Participant[],
+    participants: readonly Voter[],
     votes: readonly PreparedVote[],
   ): Promise<TransactionOutcome | RetryReason> {
     const { requests, finisher } = this.#deps;
     const { writeId, deadline, needs } = this.#call;
     const { layout } = this.#plan;
     const memo = writeId === undefined ? NO_MEMO : encodeMemo(votes, needs === "results", layout);
-    const body: Decide = { type: "decide", id, participants, others: tally(votes), memo, ...home };
+    const keys = participants.length > 0 ? this.#tracking?.keys : undefined;
+    const tracking = keys && { keys, terms: participants.map(({ term = 0 }) => term) };
+    const others = tally(votes);
+    const body: Decide = { type: "decide", id, participants, others, memo, tracking, ...home };
     let result: Located<AnswerTo<"decide" | "batch" | "txn">>;
     try {
       result = await requests.write(home.shard, body, writeId, deadline.limits(), home.generation);
@@ -311,14 +323,16 @@ export class TwoPhaseCommit {
   ): Promise<TransactionOutcome> {
     const { finisher, clock } = this.#deps;
     const { writeId, deadline, needs } = this.#call;
-    const { succeeded } = decision;
+    const { succeeded, term } = decision;
+    const position = term === undefined ? undefined : { revision: decision.revision, term };
     const branch = succeeded ? "then" : "otherwise";
     const parts = votes.map(async (vote): Promise<PartOutcome> => {
       const steps = plan.others.find(({ shard }) => shard === vote.shard)?.[branch] ?? [];
       let revision = toRevision(vote.ticket || vote.vote.revision);
+      const part = { shard: vote.shard, ticket: vote.ticket, decision: position };
       if (!hasWrites(steps)) finisher.release(vote, branch);
-      else if (needs === "decision") await finisher.apply(vote, branch, steps, deadline, clock);
-      else revision = await finisher.applyAlone(vote, branch, writeId, deadline);
+      else if (needs === "decision") await finisher.apply(part, branch, steps, deadline, clock);
+      else revision = await finisher.applyAlone(part, branch, writeId, deadline);
       return partOutcome(vote, succeeded, revision);
     });
     return { plan, succeeded, parts: [...(await Promise.all(parts)), decision] };

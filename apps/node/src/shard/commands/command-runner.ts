@@ -77,7 +77,8 @@ export class CommandRunner {
   }
 
   /** @returns the encoded result; all replicas refuse an unreadable command alike */
-  run(index: number, data: Uint8Array): Uint8Array {
+  run(index: number, data: Uint8Array, term: number): Uint8Array {
+    this.#state.term = term;
     const reader = new ByteReader(data);
     let head: CommandHead;
     try {

@@ -43,7 +43,7 @@ const SEAL = storeCommand({
     const seal = { child, epoch, middle, index, revision, nowMs: state.nowMs() };
     state.setLayout({ ...NEVER_SPLIT, start, end, ...state.layout, seal });
     // A backup that began earlier does not know the child, and notices this as a lost cut.
-    transactions.noteCommit(revision);
+    transactions.noteCommit(revision, true);
     transactions.dropGates();
     return { type, isSealed: true };
   },

@@ -38,13 +38,17 @@ const FINISH = storeCommand<messages.Finish, messages.FinishResult>({
   result: messages.FINISH_RESULT,
 });
 
-const RESOLVE = storeCommand({
+const RESOLVE = storeCommand<messages.Resolve, messages.ResolveResult>({
   kind: 13,
   ignoresGeneration: true,
   ...ALWAYS_ADMITTED,
   body: messages.RESOLVE,
-  result: struct({ type: "resolve", verdicts: list(messages.VERDICT, 1) }),
-  apply: (shard, { type, parts }) => ({ type, verdicts: parts.map((one) => resolve(shard, one)) }),
+  result: messages.RESOLVE_RESULT,
+  apply(shard, { type, parts, tracking }) {
+    const { revision, term } = shard.state;
+    const verdicts = parts.map((one) => resolve(shard, one));
+    return { type, verdicts, position: tracking && { revision, term } };
+  },
 });
 
 const GATE = storeCommand({

@@ -31,13 +31,13 @@ export function prepare(shard: ShardParts, body: Prepare): PrepareResult {
   const { prepared, transactions, revision: ticket } = state;
   const { type, home, keyspace, patienceMs } = body;
   const known = prepared.withId(body.id);
-  if (known !== undefined) return voted(shard, home, known.ticket, voteAgain(shard, known, body));
+  if (known !== undefined) return voted(shard, body, known.ticket, voteAgain(shard, known, body));
   const atMs = state.nowMs();
   if (transactions.isGateClosed(atMs)) return { type, status: "gated" };
   const footprint = partFootprint(body);
   if (prepared.blocks(footprint, atMs)) return { type, status: "locked" };
   const vote = evaluate(db, state, body);
-  if (body.skipIfFalse && vote.failedKeys.length > 0) return voted(shard, home, 0, vote);
+  if (body.skipIfFalse && vote.failedKeys.length > 0) return voted(shard, body, 0, vote);
   if (prepared.isFull) {
     const message = "too many transactions are in progress on this shard";
     throw new KvError({ code: "OVERLOADED", message });
@@ -49,7 +49,7 @@ export function prepare(shard: ShardParts, body: Prepare): PrepareResult {
   const id = toMapKey(body.id);
   const head = { id, ticket, home, keyspace, atMs, patienceMs, expiresAtMs, footprint };
   prepared.add(head, ifTrue, ifFalse);
-  return voted(shard, home, ticket, vote);
+  return voted(shard, body, ticket, vote);
 }
 
 /** The part's keys have not changed, so at the time of the first vote they give the same one. */
@@ -58,16 +58,17 @@ function voteAgain({ db, state }: ShardParts, { ticket, atMs }: PreparedPart, bo
   return evaluate(db, { revision: toRevision(ticket), nowMs: () => atMs, entry }, body);
 }
 
-function voted({ state }: ShardParts, home: number, ticket: number, vote: Vote): PrepareResult {
-  const oldest = state.prepared.all().find((part) => part.home === home);
+function voted({ state }: ShardParts, body: Prepare, ticket: number, vote: Vote): PrepareResult {
+  const oldest = state.prepared.all().find((part) => part.home === body.home);
   const finishedThrough = (oldest?.ticket ?? state.revision) - 1;
-  return { type: "prepare", status: "voted", vote, ticket, finishedThrough };
+  const term = body.tracking && state.term;
+  return { type: "prepare", status: "voted", vote, ticket, finishedThrough, term };
 }
 
 export function decide(shard: ShardParts, body: Decide): DecideResult {
   const { db, state } = shard;
   const { transactions, revision } = state;
-  const { type, id, participants, others, memo } = body;
+  const { type, id, participants, others, memo, tracking } = body;
   for (const participant of participants) {
     const verdict = transactions.hasRoomFor(participant)
       ? transactions.verdictOf(participant)
@@ -84,13 +85,22 @@ export function decide(shard: ShardParts, body: Decide): DecideResult {
   checkResponse(bytes + (succeeded ? others.bytesIfTrue : others.bytesIfFalse), body.responseBytes);
   const writes = writesOf(state, body.keyspace, body[branch]);
   for (const participant of participants) transactions.commit(participant, succeeded);
+  if (tracking !== undefined) {
+    for (const [at, { shard: other, ticket }] of participants.entries()) {
+      transactions.dependOn(other, { revision: ticket, term: tracking.terms[at] ?? 0 });
+    }
+    // A rescue has to tell from the log that the transaction committed.
+    if (writes.length === 0) transactions.noteEffect(revision, branch);
+  }
   if (changes.length > 0) {
     write(shard, writes);
     transactions.noteEffect(revision, branch);
-    if (participants.length > 0) transactions.noteCommit(revision);
+    if (participants.length > 0) transactions.noteCommit(revision, tracking !== undefined);
   }
   const nowMs = state.nowMs();
-  return { type, status: "committed", id, succeeded, failedKeys, results, revision, nowMs, memo };
+  const term = tracking && state.term;
+  const status = "committed";
+  return { type, status, id, succeeded, failedKeys, results, revision, nowMs, memo, term };
 }
 
 export function resolve({ state }: ShardParts, part: PartName): Verdict {
@@ -99,21 +109,27 @@ export function resolve({ state }: ShardParts, part: PartName): Verdict {
   return verdict ?? "abort";
 }
 
-export function finish(shard: ShardParts, { parts, isRecorded }: Finish): FinishResult {
+export function finish(shard: ShardParts, { parts, isRecorded, tracking }: Finish): FinishResult {
   const { state } = shard;
   const changes: Change[] = [];
   let applied = 0;
-  for (const { ticket, verdict } of parts) {
+  let isTracked = true;
+  for (const [at, { ticket, verdict }] of parts.entries()) {
     const part = state.prepared.remove(ticket);
     if (part === undefined || (verdict !== "then" && verdict !== "otherwise")) continue;
     applied += 1;
     if (isRecorded === true) state.transactions.noteFinish(ticket, state.revision);
-    for (const change of changesOf(part, verdict === "then")) changes.push(change);
+    const writes = changesOf(part, verdict === "then");
+    if (writes.length === 0) continue;
+    for (const change of writes) changes.push(change);
+    const decision = tracking?.[at];
+    if (decision === undefined || decision.revision === 0) isTracked = false;
+    else state.transactions.dependOn(part.home, decision);
   }
   state.resumeExpiry();
   if (changes.length > 0) {
     write(shard, changes);
-    state.transactions.noteCommit(state.revision);
+    state.transactions.noteCommit(state.revision, isTracked);
   }
   const repeated = applied === 0 && parts.length === 1 ? parts[0] : undefined;
   const isCommit = repeated?.verdict === "then" || repeated?.verdict === "otherwise";

@@ -31,7 +31,7 @@ export async function adoptClone(db: ShardStore, shard: number | undefined): Pro
     changes.push({ type: "delete", key });
   };
   for (const key of db.keysSync({ prefix: TRANSACTION_PREFIX })) removeRecord(key);
-  new TransactionRecords(db, { putRecord, removeRecord }).noteCommit(revision);
+  new TransactionRecords(db, { putRecord, removeRecord }).keepForChild(revision);
   const head = { index: FOUNDING_INDEX, revisionOffset: revision - FOUNDING_INDEX, nowMs };
   putRecord(HEAD_KEY, encodeHead({ ...readShardHead(db), ...head }));
   const layout = {

@@ -25,6 +25,8 @@ export class ShardState {
   readonly prepared: PreparedTable;
   readonly transactions: TransactionRecords;
   readonly restoreSteps: RestoreStepTable;
+  /** The term of the log entry that is being applied. */
+  term = 0;
   readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
   readonly #isAlone: () => boolean;

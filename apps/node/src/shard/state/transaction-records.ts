@@ -5,6 +5,7 @@
 
 import { ByteReader, ByteWriter } from "@titan/platform";
 import type { StoreReader } from "../store/shard-store.js";
+import type { LogPosition } from "../tracking.js";
 import type { Participant, PartName, Verdict } from "../transaction-types.js";
 import type { Lookup } from "./change-history.js";
 import { type RecordWriter, TRANSACTION_PREFIX, transactionKey } from "./system-keys.js";
@@ -19,6 +20,7 @@ const FINISH_COUNT = 3;
 const FIRST_FINISHES = 128;
 const FIRST_EFFECTS = 256;
 const FIRST_VERDICTS = 512;
+const FIRST_DEPENDENCIES = 0x2_0000;
 
 /** Most verdicts for one shard's parts. They pile up only behind a part that awaits recovery. */
 const MAX_VERDICTS = 4096;
@@ -59,8 +61,51 @@ export class TransactionRecords {
     return this.#get(LAST_COMMIT)[0] ?? 0;
   }
 
-  noteCommit(revision: number): void {
-    this.#set(LAST_COMMIT, [revision]);
+  /** The last revision at which a transaction wrote without recording its dependencies, or 0. */
+  get untrackedThrough(): number {
+    return this.#get(LAST_COMMIT).at(-1) ?? 0;
+  }
+
+  noteCommit(revision: number, isTracked: boolean): void {
+    this.#set(LAST_COMMIT, isTracked ? [revision, this.untrackedThrough] : [revision]);
+  }
+
+  /** Records that this state is part of a cut only with another shard's log up to a position. */
+  dependOn(shard: number, { revision, term }: LogPosition): void {
+    const number = FIRST_DEPENDENCIES + shard;
+    if (revision > (this.#get(number)[0] ?? 0)) this.#set(number, [revision, term]);
+  }
+
+  /** By shard. A decision without tracking shows only in the verdicts, which have no term. */
+  dependencies(): (LogPosition & { readonly shard: number })[] {
+    const found = new Map<number, LogPosition>();
+    for (const { shard, record } of this.verdictRecords()) {
+      const tickets = record.filter((_, at) => at >= 2 && at % 2 === 0);
+      if (tickets.length > 0) found.set(shard, { revision: Math.max(...tickets), term: 0 });
+    }
+    for (const [number, [revision = 0, term = 0]] of this.#records) {
+      const shard = number - FIRST_DEPENDENCIES;
+      if (shard < 0 || revision < (found.get(shard)?.revision ?? 0)) continue;
+      found.set(shard, { revision, term });
+    }
+    return [...found]
+      .sort(([a], [b]) => a - b)
+      .map(([shard, position]) => ({ shard, ...position }));
+  }
+
+  /** Each is an argument for {@link verdictIn}. */
+  verdictRecords(): { readonly shard: number; readonly record: readonly number[] }[] {
+    return [...this.#records]
+      .filter(([number]) => number >= FIRST_VERDICTS && number < FIRST_DEPENDENCIES)
+      .map(([number, record]) => ({ shard: number - FIRST_VERDICTS, record }));
+  }
+
+  /** Writes the only records that a child inherits. @param revision that of the seal */
+  keepForChild(revision: number): void {
+    this.noteCommit(revision, true);
+    for (const one of this.dependencies()) {
+      this.#set(FIRST_DEPENDENCIES + one.shard, [one.revision, one.term]);
+    }
   }
 
   /** Records the revision at which a part was applied, in place of the oldest such record. */
@@ -183,7 +228,7 @@ export function verdictsIn(view: StoreReader, parts: readonly PartName[]): (Verd
   });
 }
 
-function verdictIn(record: readonly number[], ticket: number): Verdict | undefined {
+export function verdictIn(record: readonly number[], ticket: number): Verdict | undefined {
   const [finished = 0, fence = 0] = record;
   if (ticket <= finished) return "forgotten";
   for (let at = 2; at < record.length; at += 2) {

@@ -1,0 +1,62 @@
+/**
+ * What the commands of a transaction carry for a rescue after a lost majority
+ * (docs/internals/transactions.md#rescue). It needs feature level 7.
+ */
+
+import { ByteReader } from "@titan/platform";
+import {
+  converted,
+  type Layout,
+  list,
+  sizedBytes,
+  struct,
+  type ValueOf,
+  varint,
+} from "../model/layout.js";
+
+/** Identifies a committed log entry, and with it all entries before it. */
+export const LOG_POSITION = struct({ revision: varint, term: varint });
+export type LogPosition = ValueOf<typeof LOG_POSITION>;
+
+/** The keys that each branch writes, on all shards. Only the log keeps them. */
+export const WRITTEN_KEYS = struct({ then: list(sizedBytes, 1), otherwise: list(sizedBytes, 1) });
+export type WrittenKeys = ValueOf<typeof WRITTEN_KEYS>;
+
+const TRACKING_TAG = 0x54;
+
+/** A last field that takes no bytes if it is absent. Other bytes in its place are left over. */
+export function ifTracked<Value>(layout: Layout<Value>): Layout<Value | undefined> {
+  return converted(
+    withTracking(layout, struct({})),
+    ({ tracking }) => tracking,
+    (tracking) => ({ tracking }),
+  );
+}
+
+/**
+ * Ends a command with `tracking`, if there is any, and then the optional fields of `last`, whose
+ * first byte is never the tag.
+ */
+export function withTracking<Tracking, Last extends object>(
+  tracking: Layout<Tracking>,
+  last: Layout<Last>,
+): Layout<Last & { readonly tracking: Tracking | undefined }> {
+  return {
+    write(writer, value) {
+      if (value.tracking !== undefined) {
+        writer.u8(TRACKING_TAG);
+        tracking.write(writer, value.tracking);
+      }
+      last.write(writer, value);
+    },
+    read(reader) {
+      const bytes = reader.rest();
+      const isTracked = bytes[0] === TRACKING_TAG;
+      const rest = new ByteReader(bytes, Number(isTracked));
+      const found = { tracking: isTracked ? tracking.read(rest) : undefined };
+      const value = Object.assign(last.read(rest), found);
+      rest.expectEnd();
+      return value;
+    },
+  };
+}
