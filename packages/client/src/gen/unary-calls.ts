@@ -53,4 +53,9 @@ export interface UnaryCalls {
   listQuotas: [proto.ListQuotasRequest, proto.ListQuotasResponse];
   writeStep: [proto.WriteStepRequest, proto.WriteStepResponse];
   fenceSteps: [proto.FenceStepsRequest, proto.FenceStepsResponse];
+  openSnapshot: [proto.OpenSnapshotRequest, proto.OpenSnapshotResponse];
+  renewSnapshot: [proto.RenewSnapshotRequest, proto.RenewSnapshotResponse];
+  releaseSnapshot: [proto.ReleaseSnapshotRequest, proto.ReleaseSnapshotResponse];
+  readSnapshot: [proto.ReadSnapshotRequest, proto.ReadSnapshotResponse];
+  scanSnapshot: [proto.ScanSnapshotRequest, proto.ScanSnapshotResponse];
 }

@@ -459,56 +459,77 @@ export const DESCRIPTORS_BASE64 =
   "ZVN0ZXBSAmF0IjUKEkZlbmNlU3RlcHNSZXNwb25zZRIfCgtoaWdoZXN0X3J1bhgBIAEoBFIKaGlnaGVzdFJ1bjKpAQoOUmVz" +
   "dG9yZVNlcnZpY2USSQoJV3JpdGVTdGVwEhoudGl0YW4udjEuV3JpdGVTdGVwUmVxdWVzdBobLnRpdGFuLnYxLldyaXRlU3Rl" +
   "cFJlc3BvbnNlIgOQAgISTAoKRmVuY2VTdGVwcxIbLnRpdGFuLnYxLkZlbmNlU3RlcHNSZXF1ZXN0GhwudGl0YW4udjEuRmVu" +
-  "Y2VTdGVwc1Jlc3BvbnNlIgOQAgJiBnByb3RvMwruBgoUdGl0YW4vdjEvd2F0Y2gucHJvdG8SCHRpdGFuLnYxGhF0aXRhbi92" +
-  "MS9rdi5wcm90bxoXdGl0YW4vdjEvcGlwZWxpbmUucHJvdG8iogEKEFdhdGNoTWFueVJlcXVlc3QSLwoHY2FuY2VscxgBIAMo" +
-  "CzIVLnRpdGFuLnYxLldhdGNoQ2FuY2VsUgdjYW5jZWxzEiwKBnN0YXJ0cxgCIAMoCzIULnRpdGFuLnYxLldhdGNoU3RhcnRS" +
-  "BnN0YXJ0cxIvCgdjcmVkaXRzGAMgAygLMhUudGl0YW4udjEuV2F0Y2hDcmVkaXRSB2NyZWRpdHMiHQoLV2F0Y2hDYW5jZWwS" +
-  "DgoCaWQYASABKARSAmlkIqgBCgpXYXRjaFN0YXJ0Eg4KAmlkGAEgASgEUgJpZBIwCgdyZXF1ZXN0GAIgASgLMhYudGl0YW4u" +
-  "djEuV2F0Y2hSZXF1ZXN0UgdyZXF1ZXN0EiEKDGNyZWRpdF9ieXRlcxgDIAEoDVILY3JlZGl0Qnl0ZXMSJQoLdHJhY2VwYXJl" +
-  "bnQYBCABKAlIAFILdHJhY2VwYXJlbnSIAQFCDgoMX3RyYWNlcGFyZW50IjMKC1dhdGNoQ3JlZGl0Eg4KAmlkGAEgASgEUgJp" +
-  "ZBIUCgVieXRlcxgCIAEoDVIFYnl0ZXMijAEKEVdhdGNoTWFueVJlc3BvbnNlEhYKBmZyYW1lcxgBIAMoDFIGZnJhbWVzEjcK" +
-  "CmRlbGl2ZXJpZXMYAiADKAsyFy50aXRhbi52MS5XYXRjaERlbGl2ZXJ5UgpkZWxpdmVyaWVzEiYKBGVuZHMYAyADKAsyEi50" +
-  "aXRhbi52MS5XYXRjaEVuZFIEZW5kcyI1Cg1XYXRjaERlbGl2ZXJ5Eg4KAmlkGAEgASgEUgJpZBIUCgVmcmFtZRgCIAEoDVIF" +
-  "ZnJhbWUiTwoIV2F0Y2hFbmQSDgoCaWQYASABKARSAmlkEjMKB2ZhaWx1cmUYAiABKAsyGS50aXRhbi52MS5QaXBlbGluZUZh" +
-  "aWx1cmVSB2ZhaWx1cmUyXQoMV2F0Y2hTZXJ2aWNlEk0KCVdhdGNoTWFueRIaLnRpdGFuLnYxLldhdGNoTWFueVJlcXVlc3Qa" +
-  "Gy50aXRhbi52MS5XYXRjaE1hbnlSZXNwb25zZSIDkAIBKAEwAWIGcHJvdG8zCvsBCh5nb29nbGUvcHJvdG9idWYvZHVyYXRp" +
-  "b24ucHJvdG8SD2dvb2dsZS5wcm90b2J1ZiI6CghEdXJhdGlvbhIYCgdzZWNvbmRzGAEgASgDUgdzZWNvbmRzEhQKBW5hbm9z" +
-  "GAIgASgFUgVuYW5vc0KDAQoTY29tLmdvb2dsZS5wcm90b2J1ZkINRHVyYXRpb25Qcm90b1ABWjFnb29nbGUuZ29sYW5nLm9y" +
-  "Zy9wcm90b2J1Zi90eXBlcy9rbm93bi9kdXJhdGlvbnBi+AEBogIDR1BCqgIeR29vZ2xlLlByb3RvYnVmLldlbGxLbm93blR5" +
-  "cGVzYgZwcm90bzMK2QIKHmdvb2dsZS9ycGMvZXJyb3JfZGV0YWlscy5wcm90bxIKZ29vZ2xlLnJwYxoeZ29vZ2xlL3Byb3Rv" +
-  "YnVmL2R1cmF0aW9uLnByb3RvIrkBCglFcnJvckluZm8SFgoGcmVhc29uGAEgASgJUgZyZWFzb24SFgoGZG9tYWluGAIgASgJ" +
-  "UgZkb21haW4SPwoIbWV0YWRhdGEYAyADKAsyIy5nb29nbGUucnBjLkVycm9ySW5mby5NZXRhZGF0YUVudHJ5UghtZXRhZGF0" +
-  "YRo7Cg1NZXRhZGF0YUVudHJ5EhAKA2tleRgBIAEoCVIDa2V5EhQKBXZhbHVlGAIgASgJUgV2YWx1ZToCOAEiRwoJUmV0cnlJ" +
-  "bmZvEjoKC3JldHJ5X2RlbGF5GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uUgpyZXRyeURlbGF5YgZwcm90bzMK" +
-  "ygMKG2dycGMvaGVhbHRoL3YxL2hlYWx0aC5wcm90bxIOZ3JwYy5oZWFsdGgudjEiLgoSSGVhbHRoQ2hlY2tSZXF1ZXN0EhgK" +
-  "B3NlcnZpY2UYASABKAlSB3NlcnZpY2UisQEKE0hlYWx0aENoZWNrUmVzcG9uc2USSQoGc3RhdHVzGAEgASgOMjEuZ3JwYy5o" +
-  "ZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZS5TZXJ2aW5nU3RhdHVzUgZzdGF0dXMiTwoNU2VydmluZ1N0YXR1cxILCgdV" +
-  "TktOT1dOEAASCwoHU0VSVklORxABEg8KC05PVF9TRVJWSU5HEAISEwoPU0VSVklDRV9VTktOT1dOEAMyrgEKBkhlYWx0aBJQ" +
-  "CgVDaGVjaxIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNr" +
-  "UmVzcG9uc2USUgoFV2F0Y2gSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhlYWx0aC52MS5I" +
-  "ZWFsdGhDaGVja1Jlc3BvbnNlMAFiBnByb3RvMwq9DAojZ3JwYy9yZWZsZWN0aW9uL3YxL3JlZmxlY3Rpb24ucHJvdG8SEmdy" +
-  "cGMucmVmbGVjdGlvbi52MSLzAgoXU2VydmVyUmVmbGVjdGlvblJlcXVlc3QSEgoEaG9zdBgBIAEoCVIEaG9zdBIqChBmaWxl" +
-  "X2J5X2ZpbGVuYW1lGAMgASgJSABSDmZpbGVCeUZpbGVuYW1lEjYKFmZpbGVfY29udGFpbmluZ19zeW1ib2wYBCABKAlIAFIU" +
-  "ZmlsZUNvbnRhaW5pbmdTeW1ib2wSYgoZZmlsZV9jb250YWluaW5nX2V4dGVuc2lvbhgFIAEoCzIkLmdycGMucmVmbGVjdGlv" +
-  "bi52MS5FeHRlbnNpb25SZXF1ZXN0SABSF2ZpbGVDb250YWluaW5nRXh0ZW5zaW9uEkIKHWFsbF9leHRlbnNpb25fbnVtYmVy" +
-  "c19vZl90eXBlGAYgASgJSABSGWFsbEV4dGVuc2lvbk51bWJlcnNPZlR5cGUSJQoNbGlzdF9zZXJ2aWNlcxgHIAEoCUgAUgxs" +
-  "aXN0U2VydmljZXNCEQoPbWVzc2FnZV9yZXF1ZXN0ImYKEEV4dGVuc2lvblJlcXVlc3QSJwoPY29udGFpbmluZ190eXBlGAEg" +
-  "ASgJUg5jb250YWluaW5nVHlwZRIpChBleHRlbnNpb25fbnVtYmVyGAIgASgFUg9leHRlbnNpb25OdW1iZXIirgQKGFNlcnZl" +
-  "clJlZmxlY3Rpb25SZXNwb25zZRIdCgp2YWxpZF9ob3N0GAEgASgJUgl2YWxpZEhvc3QSVgoQb3JpZ2luYWxfcmVxdWVzdBgC" +
-  "IAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdFIPb3JpZ2luYWxSZXF1ZXN0EmYKGGZp" +
-  "bGVfZGVzY3JpcHRvcl9yZXNwb25zZRgEIAEoCzIqLmdycGMucmVmbGVjdGlvbi52MS5GaWxlRGVzY3JpcHRvclJlc3BvbnNl" +
-  "SABSFmZpbGVEZXNjcmlwdG9yUmVzcG9uc2UScgoeYWxsX2V4dGVuc2lvbl9udW1iZXJzX3Jlc3BvbnNlGAUgASgLMisuZ3Jw" +
-  "Yy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvbk51bWJlclJlc3BvbnNlSABSG2FsbEV4dGVuc2lvbk51bWJlcnNSZXNwb25zZRJf" +
-  "ChZsaXN0X3NlcnZpY2VzX3Jlc3BvbnNlGAYgASgLMicuZ3JwYy5yZWZsZWN0aW9uLnYxLkxpc3RTZXJ2aWNlUmVzcG9uc2VI" +
-  "AFIUbGlzdFNlcnZpY2VzUmVzcG9uc2USSgoOZXJyb3JfcmVzcG9uc2UYByABKAsyIS5ncnBjLnJlZmxlY3Rpb24udjEuRXJy" +
-  "b3JSZXNwb25zZUgAUg1lcnJvclJlc3BvbnNlQhIKEG1lc3NhZ2VfcmVzcG9uc2UiTAoWRmlsZURlc2NyaXB0b3JSZXNwb25z" +
-  "ZRIyChVmaWxlX2Rlc2NyaXB0b3JfcHJvdG8YASADKAxSE2ZpbGVEZXNjcmlwdG9yUHJvdG8iPwoXRXh0ZW5zaW9uTnVtYmVy" +
-  "UmVzcG9uc2USJAoOYmFzZV90eXBlX25hbWUYASABKAlSDGJhc2VUeXBlTmFtZSJUChNMaXN0U2VydmljZVJlc3BvbnNlEj0K" +
-  "B3NlcnZpY2UYASADKAsyIy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmljZVJlc3BvbnNlUgdzZXJ2aWNlIiUKD1NlcnZpY2VS" +
-  "ZXNwb25zZRISCgRuYW1lGAEgASgJUgRuYW1lIlMKDUVycm9yUmVzcG9uc2USHQoKZXJyb3JfY29kZRgBIAEoBVIJZXJyb3JD" +
-  "b2RlEiMKDWVycm9yX21lc3NhZ2UYAiABKAlSDGVycm9yTWVzc2FnZTKJAQoQU2VydmVyUmVmbGVjdGlvbhJ1ChRTZXJ2ZXJS" +
-  "ZWZsZWN0aW9uSW5mbxIrLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdBosLmdycGMucmVmbGVj" +
-  "dGlvbi52MS5TZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2UoATABYgZwcm90bzM=";
+  "Y2VTdGVwc1Jlc3BvbnNlIgOQAgJiBnByb3RvMwrwCwoXdGl0YW4vdjEvc25hcHNob3QucHJvdG8SCHRpdGFuLnYxGhF0aXRh" +
+  "bi92MS9rdi5wcm90byJiChNPcGVuU25hcHNob3RSZXF1ZXN0Eh0KCmZvcl9iYWNrdXAYASABKAhSCWZvckJhY2t1cBIfCghr" +
+  "ZXlzcGFjZRgCIAEoCUgAUghrZXlzcGFjZYgBAUILCglfa2V5c3BhY2UixwEKFE9wZW5TbmFwc2hvdFJlc3BvbnNlEh8KC3Nu" +
+  "YXBzaG90X2lkGAEgASgMUgpzbmFwc2hvdElkEhkKCGxlYXNlX21zGAIgASgEUgdsZWFzZU1zEhwKCm1heF9hZ2VfbXMYAyAB" +
+  "KARSCG1heEFnZU1zEh4KC3Rha2VuX2F0X21zGAQgASgEUgl0YWtlbkF0TXMSNQoJcmV2aXNpb25zGAUgAygLMhcudGl0YW4u" +
+  "djEuU2hhcmRSZXZpc2lvblIJcmV2aXNpb25zIjcKFFJlbmV3U25hcHNob3RSZXF1ZXN0Eh8KC3NuYXBzaG90X2lkGAEgASgM" +
+  "UgpzbmFwc2hvdElkIhcKFVJlbmV3U25hcHNob3RSZXNwb25zZSI5ChZSZWxlYXNlU25hcHNob3RSZXF1ZXN0Eh8KC3NuYXBz" +
+  "aG90X2lkGAEgASgMUgpzbmFwc2hvdElkIhkKF1JlbGVhc2VTbmFwc2hvdFJlc3BvbnNlIoMBChNSZWFkU25hcHNob3RSZXF1" +
+  "ZXN0Eh8KC3NuYXBzaG90X2lkGAEgASgMUgpzbmFwc2hvdElkEhoKCGtleXNwYWNlGAIgASgJUghrZXlzcGFjZRISCgRrZXlz" +
+  "GAMgAygMUgRrZXlzEhsKCWtleXNfb25seRgEIAEoCFIIa2V5c09ubHkiRwoUUmVhZFNuYXBzaG90UmVzcG9uc2USLwoHcmVz" +
+  "dWx0cxgBIAMoCzIVLnRpdGFuLnYxLkdldFJlc3BvbnNlUgdyZXN1bHRzIugBChNTY2FuU25hcHNob3RSZXF1ZXN0Eh8KC3Nu" +
+  "YXBzaG90X2lkGAEgASgMUgpzbmFwc2hvdElkEhoKCGtleXNwYWNlGAIgASgJUghrZXlzcGFjZRIoCgVyYW5nZRgDIAEoCzIS" +
+  "LnRpdGFuLnYxLktleVJhbmdlUgVyYW5nZRIYCgdyZXZlcnNlGAQgASgIUgdyZXZlcnNlEhsKCXBhZ2Vfc2l6ZRgFIAEoDVII" +
+  "cGFnZVNpemUSGwoJa2V5c19vbmx5GAYgASgIUghrZXlzT25seRIWCgZjdXJzb3IYByABKAxSBmN1cnNvciJcChRTY2FuU25h" +
+  "cHNob3RSZXNwb25zZRIsCgdlbnRyaWVzGAEgAygLMhIudGl0YW4udjEuS2V5VmFsdWVSB2VudHJpZXMSFgoGY3Vyc29yGAIg" +
+  "ASgMUgZjdXJzb3IywQMKD1NuYXBzaG90U2VydmljZRJSCgxPcGVuU25hcHNob3QSHS50aXRhbi52MS5PcGVuU25hcHNob3RS" +
+  "ZXF1ZXN0Gh4udGl0YW4udjEuT3BlblNuYXBzaG90UmVzcG9uc2UiA5ACAhJVCg1SZW5ld1NuYXBzaG90Eh4udGl0YW4udjEu" +
+  "UmVuZXdTbmFwc2hvdFJlcXVlc3QaHy50aXRhbi52MS5SZW5ld1NuYXBzaG90UmVzcG9uc2UiA5ACAhJbCg9SZWxlYXNlU25h" +
+  "cHNob3QSIC50aXRhbi52MS5SZWxlYXNlU25hcHNob3RSZXF1ZXN0GiEudGl0YW4udjEuUmVsZWFzZVNuYXBzaG90UmVzcG9u" +
+  "c2UiA5ACAhJSCgxSZWFkU25hcHNob3QSHS50aXRhbi52MS5SZWFkU25hcHNob3RSZXF1ZXN0Gh4udGl0YW4udjEuUmVhZFNu" +
+  "YXBzaG90UmVzcG9uc2UiA5ACARJSCgxTY2FuU25hcHNob3QSHS50aXRhbi52MS5TY2FuU25hcHNob3RSZXF1ZXN0Gh4udGl0" +
+  "YW4udjEuU2NhblNuYXBzaG90UmVzcG9uc2UiA5ACAWIGcHJvdG8zCu4GChR0aXRhbi92MS93YXRjaC5wcm90bxIIdGl0YW4u" +
+  "djEaEXRpdGFuL3YxL2t2LnByb3RvGhd0aXRhbi92MS9waXBlbGluZS5wcm90byKiAQoQV2F0Y2hNYW55UmVxdWVzdBIvCgdj" +
+  "YW5jZWxzGAEgAygLMhUudGl0YW4udjEuV2F0Y2hDYW5jZWxSB2NhbmNlbHMSLAoGc3RhcnRzGAIgAygLMhQudGl0YW4udjEu" +
+  "V2F0Y2hTdGFydFIGc3RhcnRzEi8KB2NyZWRpdHMYAyADKAsyFS50aXRhbi52MS5XYXRjaENyZWRpdFIHY3JlZGl0cyIdCgtX" +
+  "YXRjaENhbmNlbBIOCgJpZBgBIAEoBFICaWQiqAEKCldhdGNoU3RhcnQSDgoCaWQYASABKARSAmlkEjAKB3JlcXVlc3QYAiAB" +
+  "KAsyFi50aXRhbi52MS5XYXRjaFJlcXVlc3RSB3JlcXVlc3QSIQoMY3JlZGl0X2J5dGVzGAMgASgNUgtjcmVkaXRCeXRlcxIl" +
+  "Cgt0cmFjZXBhcmVudBgEIAEoCUgAUgt0cmFjZXBhcmVudIgBAUIOCgxfdHJhY2VwYXJlbnQiMwoLV2F0Y2hDcmVkaXQSDgoC" +
+  "aWQYASABKARSAmlkEhQKBWJ5dGVzGAIgASgNUgVieXRlcyKMAQoRV2F0Y2hNYW55UmVzcG9uc2USFgoGZnJhbWVzGAEgAygM" +
+  "UgZmcmFtZXMSNwoKZGVsaXZlcmllcxgCIAMoCzIXLnRpdGFuLnYxLldhdGNoRGVsaXZlcnlSCmRlbGl2ZXJpZXMSJgoEZW5k" +
+  "cxgDIAMoCzISLnRpdGFuLnYxLldhdGNoRW5kUgRlbmRzIjUKDVdhdGNoRGVsaXZlcnkSDgoCaWQYASABKARSAmlkEhQKBWZy" +
+  "YW1lGAIgASgNUgVmcmFtZSJPCghXYXRjaEVuZBIOCgJpZBgBIAEoBFICaWQSMwoHZmFpbHVyZRgCIAEoCzIZLnRpdGFuLnYx" +
+  "LlBpcGVsaW5lRmFpbHVyZVIHZmFpbHVyZTJdCgxXYXRjaFNlcnZpY2USTQoJV2F0Y2hNYW55EhoudGl0YW4udjEuV2F0Y2hN" +
+  "YW55UmVxdWVzdBobLnRpdGFuLnYxLldhdGNoTWFueVJlc3BvbnNlIgOQAgEoATABYgZwcm90bzMK+wEKHmdvb2dsZS9wcm90" +
+  "b2J1Zi9kdXJhdGlvbi5wcm90bxIPZ29vZ2xlLnByb3RvYnVmIjoKCER1cmF0aW9uEhgKB3NlY29uZHMYASABKANSB3NlY29u" +
+  "ZHMSFAoFbmFub3MYAiABKAVSBW5hbm9zQoMBChNjb20uZ29vZ2xlLnByb3RvYnVmQg1EdXJhdGlvblByb3RvUAFaMWdvb2ds" +
+  "ZS5nb2xhbmcub3JnL3Byb3RvYnVmL3R5cGVzL2tub3duL2R1cmF0aW9ucGL4AQGiAgNHUEKqAh5Hb29nbGUuUHJvdG9idWYu" +
+  "V2VsbEtub3duVHlwZXNiBnByb3RvMwrZAgoeZ29vZ2xlL3JwYy9lcnJvcl9kZXRhaWxzLnByb3RvEgpnb29nbGUucnBjGh5n" +
+  "b29nbGUvcHJvdG9idWYvZHVyYXRpb24ucHJvdG8iuQEKCUVycm9ySW5mbxIWCgZyZWFzb24YASABKAlSBnJlYXNvbhIWCgZk" +
+  "b21haW4YAiABKAlSBmRvbWFpbhI/CghtZXRhZGF0YRgDIAMoCzIjLmdvb2dsZS5ycGMuRXJyb3JJbmZvLk1ldGFkYXRhRW50" +
+  "cnlSCG1ldGFkYXRhGjsKDU1ldGFkYXRhRW50cnkSEAoDa2V5GAEgASgJUgNrZXkSFAoFdmFsdWUYAiABKAlSBXZhbHVlOgI4" +
+  "ASJHCglSZXRyeUluZm8SOgoLcmV0cnlfZGVsYXkYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25SCnJldHJ5RGVs" +
+  "YXliBnByb3RvMwrKAwobZ3JwYy9oZWFsdGgvdjEvaGVhbHRoLnByb3RvEg5ncnBjLmhlYWx0aC52MSIuChJIZWFsdGhDaGVj" +
+  "a1JlcXVlc3QSGAoHc2VydmljZRgBIAEoCVIHc2VydmljZSKxAQoTSGVhbHRoQ2hlY2tSZXNwb25zZRJJCgZzdGF0dXMYASAB" +
+  "KA4yMS5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlLlNlcnZpbmdTdGF0dXNSBnN0YXR1cyJPCg1TZXJ2aW5n" +
+  "U3RhdHVzEgsKB1VOS05PV04QABILCgdTRVJWSU5HEAESDwoLTk9UX1NFUlZJTkcQAhITCg9TRVJWSUNFX1VOS05PV04QAzKu" +
+  "AQoGSGVhbHRoElAKBUNoZWNrEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEu" +
+  "SGVhbHRoQ2hlY2tSZXNwb25zZRJSCgVXYXRjaBIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMu" +
+  "aGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UwAWIGcHJvdG8zCr0MCiNncnBjL3JlZmxlY3Rpb24vdjEvcmVmbGVjdGlv" +
+  "bi5wcm90bxISZ3JwYy5yZWZsZWN0aW9uLnYxIvMCChdTZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdBISCgRob3N0GAEgASgJUgRo" +
+  "b3N0EioKEGZpbGVfYnlfZmlsZW5hbWUYAyABKAlIAFIOZmlsZUJ5RmlsZW5hbWUSNgoWZmlsZV9jb250YWluaW5nX3N5bWJv" +
+  "bBgEIAEoCUgAUhRmaWxlQ29udGFpbmluZ1N5bWJvbBJiChlmaWxlX2NvbnRhaW5pbmdfZXh0ZW5zaW9uGAUgASgLMiQuZ3Jw" +
+  "Yy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvblJlcXVlc3RIAFIXZmlsZUNvbnRhaW5pbmdFeHRlbnNpb24SQgodYWxsX2V4dGVu" +
+  "c2lvbl9udW1iZXJzX29mX3R5cGUYBiABKAlIAFIZYWxsRXh0ZW5zaW9uTnVtYmVyc09mVHlwZRIlCg1saXN0X3NlcnZpY2Vz" +
+  "GAcgASgJSABSDGxpc3RTZXJ2aWNlc0IRCg9tZXNzYWdlX3JlcXVlc3QiZgoQRXh0ZW5zaW9uUmVxdWVzdBInCg9jb250YWlu" +
+  "aW5nX3R5cGUYASABKAlSDmNvbnRhaW5pbmdUeXBlEikKEGV4dGVuc2lvbl9udW1iZXIYAiABKAVSD2V4dGVuc2lvbk51bWJl" +
+  "ciKuBAoYU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlEh0KCnZhbGlkX2hvc3QYASABKAlSCXZhbGlkSG9zdBJWChBvcmlnaW5h" +
+  "bF9yZXF1ZXN0GAIgASgLMisuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0Ug9vcmlnaW5hbFJl" +
+  "cXVlc3QSZgoYZmlsZV9kZXNjcmlwdG9yX3Jlc3BvbnNlGAQgASgLMiouZ3JwYy5yZWZsZWN0aW9uLnYxLkZpbGVEZXNjcmlw" +
+  "dG9yUmVzcG9uc2VIAFIWZmlsZURlc2NyaXB0b3JSZXNwb25zZRJyCh5hbGxfZXh0ZW5zaW9uX251bWJlcnNfcmVzcG9uc2UY" +
+  "BSABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uTnVtYmVyUmVzcG9uc2VIAFIbYWxsRXh0ZW5zaW9uTnVtYmVy" +
+  "c1Jlc3BvbnNlEl8KFmxpc3Rfc2VydmljZXNfcmVzcG9uc2UYBiABKAsyJy5ncnBjLnJlZmxlY3Rpb24udjEuTGlzdFNlcnZp" +
+  "Y2VSZXNwb25zZUgAUhRsaXN0U2VydmljZXNSZXNwb25zZRJKCg5lcnJvcl9yZXNwb25zZRgHIAEoCzIhLmdycGMucmVmbGVj" +
+  "dGlvbi52MS5FcnJvclJlc3BvbnNlSABSDWVycm9yUmVzcG9uc2VCEgoQbWVzc2FnZV9yZXNwb25zZSJMChZGaWxlRGVzY3Jp" +
+  "cHRvclJlc3BvbnNlEjIKFWZpbGVfZGVzY3JpcHRvcl9wcm90bxgBIAMoDFITZmlsZURlc2NyaXB0b3JQcm90byI/ChdFeHRl" +
+  "bnNpb25OdW1iZXJSZXNwb25zZRIkCg5iYXNlX3R5cGVfbmFtZRgBIAEoCVIMYmFzZVR5cGVOYW1lIlQKE0xpc3RTZXJ2aWNl" +
+  "UmVzcG9uc2USPQoHc2VydmljZRgBIAMoCzIjLmdycGMucmVmbGVjdGlvbi52MS5TZXJ2aWNlUmVzcG9uc2VSB3NlcnZpY2Ui" +
+  "JQoPU2VydmljZVJlc3BvbnNlEhIKBG5hbWUYASABKAlSBG5hbWUiUwoNRXJyb3JSZXNwb25zZRIdCgplcnJvcl9jb2RlGAEg" +
+  "ASgFUgllcnJvckNvZGUSIwoNZXJyb3JfbWVzc2FnZRgCIAEoCVIMZXJyb3JNZXNzYWdlMokBChBTZXJ2ZXJSZWZsZWN0aW9u" +
+  "EnUKFFNlcnZlclJlZmxlY3Rpb25JbmZvEisuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0Giwu" +
+  "Z3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXNwb25zZSgBMAFiBnByb3RvMw==";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
@@ -524,11 +545,12 @@ export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE_
   ["titan/v1/quorum.proto", [31065, 31361]],
   ["titan/v1/quota.proto", [31364, 32118]],
   ["titan/v1/restore.proto", [32121, 32932]],
-  ["titan/v1/watch.proto", [32935, 33813]],
-  ["google/protobuf/duration.proto", [33816, 34067]],
-  ["google/rpc/error_details.proto", [34070, 34415]],
-  ["grpc/health/v1/health.proto", [34418, 34876]],
-  ["grpc/reflection/v1/reflection.proto", [34879, 36476]],
+  ["titan/v1/snapshot.proto", [32935, 34455]],
+  ["titan/v1/watch.proto", [34458, 35336]],
+  ["google/protobuf/duration.proto", [35339, 35590]],
+  ["google/rpc/error_details.proto", [35593, 35938]],
+  ["grpc/health/v1/health.proto", [35941, 36399]],
+  ["grpc/reflection/v1/reflection.proto", [36402, 37999]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -790,6 +812,22 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.RestoreService", "titan/v1/restore.proto"],
   ["titan.v1.RestoreService.WriteStep", "titan/v1/restore.proto"],
   ["titan.v1.RestoreService.FenceSteps", "titan/v1/restore.proto"],
+  ["titan.v1.OpenSnapshotRequest", "titan/v1/snapshot.proto"],
+  ["titan.v1.OpenSnapshotResponse", "titan/v1/snapshot.proto"],
+  ["titan.v1.RenewSnapshotRequest", "titan/v1/snapshot.proto"],
+  ["titan.v1.RenewSnapshotResponse", "titan/v1/snapshot.proto"],
+  ["titan.v1.ReleaseSnapshotRequest", "titan/v1/snapshot.proto"],
+  ["titan.v1.ReleaseSnapshotResponse", "titan/v1/snapshot.proto"],
+  ["titan.v1.ReadSnapshotRequest", "titan/v1/snapshot.proto"],
+  ["titan.v1.ReadSnapshotResponse", "titan/v1/snapshot.proto"],
+  ["titan.v1.ScanSnapshotRequest", "titan/v1/snapshot.proto"],
+  ["titan.v1.ScanSnapshotResponse", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService.OpenSnapshot", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService.RenewSnapshot", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService.ReleaseSnapshot", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService.ReadSnapshot", "titan/v1/snapshot.proto"],
+  ["titan.v1.SnapshotService.ScanSnapshot", "titan/v1/snapshot.proto"],
   ["titan.v1.WatchManyRequest", "titan/v1/watch.proto"],
   ["titan.v1.WatchCancel", "titan/v1/watch.proto"],
   ["titan.v1.WatchStart", "titan/v1/watch.proto"],

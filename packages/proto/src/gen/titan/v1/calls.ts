@@ -17,6 +17,7 @@ export const SERVICES = {
   quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
   restore: codec.RestoreServiceDefinition,
+  snapshot: codec.SnapshotServiceDefinition,
   watch: codec.WatchServiceDefinition,
 } as const;
 
@@ -77,6 +78,11 @@ export type Methods = {
   readonly listQuotas: codec.QuotaServiceDefinition["methods"]["listQuotas"];
   readonly writeStep: codec.RestoreServiceDefinition["methods"]["writeStep"];
   readonly fenceSteps: codec.RestoreServiceDefinition["methods"]["fenceSteps"];
+  readonly openSnapshot: codec.SnapshotServiceDefinition["methods"]["openSnapshot"];
+  readonly renewSnapshot: codec.SnapshotServiceDefinition["methods"]["renewSnapshot"];
+  readonly releaseSnapshot: codec.SnapshotServiceDefinition["methods"]["releaseSnapshot"];
+  readonly readSnapshot: codec.SnapshotServiceDefinition["methods"]["readSnapshot"];
+  readonly scanSnapshot: codec.SnapshotServiceDefinition["methods"]["scanSnapshot"];
   readonly watchMany: codec.WatchServiceDefinition["methods"]["watchMany"];
 };
 
@@ -95,6 +101,7 @@ export const METHODS: Methods = {
   ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
   ...codec.RestoreServiceDefinition.methods,
+  ...codec.SnapshotServiceDefinition.methods,
   ...codec.WatchServiceDefinition.methods,
 };
 
@@ -659,6 +666,56 @@ export const CALLS = {
     isPipelined: false,
     keyOf: undefined,
     rangeOf: undefined,
+  },
+  openSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  renewSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  releaseSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  readSnapshot: {
+    service: "snapshot",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  scanSnapshot: {
+    service: "snapshot",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: (request: codec.ScanSnapshotRequest) => request.range,
   },
   watchMany: {
     service: "watch",

@@ -14,6 +14,7 @@ import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
 import type * as restore from "./restore.js";
+import type * as snapshot from "./snapshot.js";
 import type * as watch from "./watch.js";
 
 function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
@@ -8879,6 +8880,426 @@ export const FenceStepsResponse = /* @__PURE__ */ messageType<restore.FenceSteps
   readFenceStepsResponse,
 );
 
+function writeOpenSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): void {
+  if ($m.forBackup != null && !($m.forBackup === false)) $w.bool(8, $m.forBackup);
+  if ($m.keyspace != null) { $w.string(18, $m.keyspace); }
+}
+
+function readOpenSnapshotRequest($r: WireReader, $end: number): snapshot.OpenSnapshotRequest {
+  let forBackup: snapshot.OpenSnapshotRequest["forBackup"] = false;
+  let keyspace: snapshot.OpenSnapshotRequest["keyspace"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        forBackup = $r.bool();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { forBackup, keyspace };
+}
+
+function completeOpenSnapshotRequest($m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): snapshot.OpenSnapshotRequest {
+  return {
+    forBackup: $m.forBackup ?? false,
+    keyspace: $m.keyspace ?? undefined,
+  };
+}
+
+export type OpenSnapshotRequest = snapshot.OpenSnapshotRequest;
+export const OpenSnapshotRequest = /* @__PURE__ */ messageType<snapshot.OpenSnapshotRequest, snapshot.DeepPartial<snapshot.OpenSnapshotRequest>>(
+  completeOpenSnapshotRequest,
+  writeOpenSnapshotRequest,
+  readOpenSnapshotRequest,
+);
+
+function writeOpenSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.leaseMs != null && !($m.leaseMs === 0)) $w.uint64(16, $m.leaseMs);
+  if ($m.maxAgeMs != null && !($m.maxAgeMs === 0)) $w.uint64(24, $m.maxAgeMs);
+  if ($m.takenAtMs != null && !($m.takenAtMs === 0)) $w.uint64(32, $m.takenAtMs);
+  if ($m.revisions != null) {
+    checkCount($m.revisions);
+    for (const $element of $m.revisions) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
+  }
+}
+
+function readOpenSnapshotResponse($r: WireReader, $end: number): snapshot.OpenSnapshotResponse {
+  let snapshotId: snapshot.OpenSnapshotResponse["snapshotId"] = EMPTY_BYTES;
+  let leaseMs: snapshot.OpenSnapshotResponse["leaseMs"] = 0;
+  let maxAgeMs: snapshot.OpenSnapshotResponse["maxAgeMs"] = 0;
+  let takenAtMs: snapshot.OpenSnapshotResponse["takenAtMs"] = 0;
+  let revisions: snapshot.OpenSnapshotResponse["revisions"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 16:
+        leaseMs = $r.safeUint64();
+        break;
+      case 24:
+        maxAgeMs = $r.safeUint64();
+        break;
+      case 32:
+        takenAtMs = $r.safeUint64();
+        break;
+      case 42:
+        append(revisions, readShardRevision($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, leaseMs, maxAgeMs, takenAtMs, revisions };
+}
+
+function completeOpenSnapshotResponse($m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): snapshot.OpenSnapshotResponse {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    leaseMs: $m.leaseMs ?? 0,
+    maxAgeMs: $m.maxAgeMs ?? 0,
+    takenAtMs: $m.takenAtMs ?? 0,
+    revisions: $m.revisions?.map(completeShardRevision) ?? [],
+  };
+}
+
+export type OpenSnapshotResponse = snapshot.OpenSnapshotResponse;
+export const OpenSnapshotResponse = /* @__PURE__ */ messageType<snapshot.OpenSnapshotResponse, snapshot.DeepPartial<snapshot.OpenSnapshotResponse>>(
+  completeOpenSnapshotResponse,
+  writeOpenSnapshotResponse,
+  readOpenSnapshotResponse,
+);
+
+function writeRenewSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+}
+
+function readRenewSnapshotRequest($r: WireReader, $end: number): snapshot.RenewSnapshotRequest {
+  let snapshotId: snapshot.RenewSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId };
+}
+
+function completeRenewSnapshotRequest($m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): snapshot.RenewSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+  };
+}
+
+export type RenewSnapshotRequest = snapshot.RenewSnapshotRequest;
+export const RenewSnapshotRequest = /* @__PURE__ */ messageType<snapshot.RenewSnapshotRequest, snapshot.DeepPartial<snapshot.RenewSnapshotRequest>>(
+  completeRenewSnapshotRequest,
+  writeRenewSnapshotRequest,
+  readRenewSnapshotRequest,
+);
+
+function writeRenewSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): void {
+}
+
+function readRenewSnapshotResponse($r: WireReader, $end: number): snapshot.RenewSnapshotResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeRenewSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): snapshot.RenewSnapshotResponse {
+  return {
+  };
+}
+
+export type RenewSnapshotResponse = snapshot.RenewSnapshotResponse;
+export const RenewSnapshotResponse = /* @__PURE__ */ messageType<snapshot.RenewSnapshotResponse, snapshot.DeepPartial<snapshot.RenewSnapshotResponse>>(
+  completeRenewSnapshotResponse,
+  writeRenewSnapshotResponse,
+  readRenewSnapshotResponse,
+);
+
+function writeReleaseSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+}
+
+function readReleaseSnapshotRequest($r: WireReader, $end: number): snapshot.ReleaseSnapshotRequest {
+  let snapshotId: snapshot.ReleaseSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId };
+}
+
+function completeReleaseSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): snapshot.ReleaseSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+  };
+}
+
+export type ReleaseSnapshotRequest = snapshot.ReleaseSnapshotRequest;
+export const ReleaseSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotRequest, snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>>(
+  completeReleaseSnapshotRequest,
+  writeReleaseSnapshotRequest,
+  readReleaseSnapshotRequest,
+);
+
+function writeReleaseSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): void {
+}
+
+function readReleaseSnapshotResponse($r: WireReader, $end: number): snapshot.ReleaseSnapshotResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeReleaseSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): snapshot.ReleaseSnapshotResponse {
+  return {
+  };
+}
+
+export type ReleaseSnapshotResponse = snapshot.ReleaseSnapshotResponse;
+export const ReleaseSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotResponse, snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>>(
+  completeReleaseSnapshotResponse,
+  writeReleaseSnapshotResponse,
+  readReleaseSnapshotResponse,
+);
+
+function writeReadSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.bytes(26, $element); }
+  }
+  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(32, $m.keysOnly);
+}
+
+function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSnapshotRequest {
+  let snapshotId: snapshot.ReadSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  let keyspace: snapshot.ReadSnapshotRequest["keyspace"] = "";
+  let keys: snapshot.ReadSnapshotRequest["keys"] = [];
+  let keysOnly: snapshot.ReadSnapshotRequest["keysOnly"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        append(keys, $r.bytes());
+        break;
+      case 32:
+        keysOnly = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, keyspace, keys, keysOnly };
+}
+
+function completeReadSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): snapshot.ReadSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    keyspace: $m.keyspace ?? "",
+    keys: $m.keys?.slice() ?? [],
+    keysOnly: $m.keysOnly ?? false,
+  };
+}
+
+export type ReadSnapshotRequest = snapshot.ReadSnapshotRequest;
+export const ReadSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReadSnapshotRequest, snapshot.DeepPartial<snapshot.ReadSnapshotRequest>>(
+  completeReadSnapshotRequest,
+  writeReadSnapshotRequest,
+  readReadSnapshotRequest,
+);
+
+function writeReadSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): void {
+  if ($m.results != null) {
+    checkCount($m.results);
+    for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
+  }
+}
+
+function readReadSnapshotResponse($r: WireReader, $end: number): snapshot.ReadSnapshotResponse {
+  let results: snapshot.ReadSnapshotResponse["results"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(results, readGetResponse($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { results };
+}
+
+function completeReadSnapshotResponse($m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): snapshot.ReadSnapshotResponse {
+  return {
+    results: $m.results?.map(completeGetResponse) ?? [],
+  };
+}
+
+export type ReadSnapshotResponse = snapshot.ReadSnapshotResponse;
+export const ReadSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReadSnapshotResponse, snapshot.DeepPartial<snapshot.ReadSnapshotResponse>>(
+  completeReadSnapshotResponse,
+  writeReadSnapshotResponse,
+  readReadSnapshotResponse,
+);
+
+function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.range != null) { $w.open(26); writeKeyRange($w, $m.range); $w.close(); }
+  if ($m.reverse != null && !($m.reverse === false)) $w.bool(32, $m.reverse);
+  if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(40, $m.pageSize);
+  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(48, $m.keysOnly);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
+}
+
+function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
+  let snapshotId: snapshot.ScanSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  let keyspace: snapshot.ScanSnapshotRequest["keyspace"] = "";
+  let range: snapshot.ScanSnapshotRequest["range"] = undefined;
+  let reverse: snapshot.ScanSnapshotRequest["reverse"] = false;
+  let pageSize: snapshot.ScanSnapshotRequest["pageSize"] = 0;
+  let keysOnly: snapshot.ScanSnapshotRequest["keysOnly"] = false;
+  let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 32:
+        reverse = $r.bool();
+        break;
+      case 40:
+        pageSize = $r.uint32();
+        break;
+      case 48:
+        keysOnly = $r.bool();
+        break;
+      case 58:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor };
+}
+
+function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    keyspace: $m.keyspace ?? "",
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    reverse: $m.reverse ?? false,
+    pageSize: $m.pageSize ?? 0,
+    keysOnly: $m.keysOnly ?? false,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type ScanSnapshotRequest = snapshot.ScanSnapshotRequest;
+export const ScanSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ScanSnapshotRequest, snapshot.DeepPartial<snapshot.ScanSnapshotRequest>>(
+  completeScanSnapshotRequest,
+  writeScanSnapshotRequest,
+  readScanSnapshotRequest,
+);
+
+function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
+  }
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
+  let entries: snapshot.ScanSnapshotResponse["entries"] = [];
+  let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { entries, cursor };
+}
+
+function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): snapshot.ScanSnapshotResponse {
+  return {
+    entries: $m.entries?.map(completeKeyValue) ?? [],
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type ScanSnapshotResponse = snapshot.ScanSnapshotResponse;
+export const ScanSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ScanSnapshotResponse, snapshot.DeepPartial<snapshot.ScanSnapshotResponse>>(
+  completeScanSnapshotResponse,
+  writeScanSnapshotResponse,
+  readScanSnapshotResponse,
+);
+
 function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
   if ($m.cancels != null) {
     checkCount($m.cancels);
@@ -9731,6 +10152,54 @@ export const RestoreServiceDefinition = {
   },
 } as const;
 export type RestoreServiceDefinition = typeof RestoreServiceDefinition;
+
+export const SnapshotServiceDefinition = {
+  name: "SnapshotService",
+  fullName: "titan.v1.SnapshotService",
+  methods: {
+    openSnapshot: {
+      name: "OpenSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(OpenSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(OpenSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    renewSnapshot: {
+      name: "RenewSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(RenewSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(RenewSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    releaseSnapshot: {
+      name: "ReleaseSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ReleaseSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReleaseSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    readSnapshot: {
+      name: "ReadSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ReadSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReadSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    scanSnapshot: {
+      name: "ScanSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ScanSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ScanSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type SnapshotServiceDefinition = typeof SnapshotServiceDefinition;
 
 export const WatchServiceDefinition = {
   name: "WatchService",

@@ -21,4 +21,5 @@ export type { PipelineServiceClient, PipelineServiceImplementation } from "./pip
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";
 export type { RestoreServiceClient, RestoreServiceImplementation } from "./restore.js";
+export type { SnapshotServiceClient, SnapshotServiceImplementation } from "./snapshot.js";
 export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";
