@@ -44,6 +44,7 @@ import type {
   WithQuorum,
   WriteResult,
 } from "./requests.js";
+import type { Snapshot } from "./snapshot/api.js";
 import type { Mirror, MirrorOptions } from "./watch/mirror.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/watch.js";
 
@@ -125,7 +126,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * `await client.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""))`
    *
    * The callback runs again if something that it read has changed, so it should have no side
-   * effects. Its writes are applied at most once, even if a response is lost.
+   * effects. Its writes are applied at most once, even if a response is lost. With `readOnly` it
+   * runs once, on a snapshot.
    * @returns what the callback returned in the run that committed
    * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`, the reasons
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put
@@ -134,6 +136,15 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
     callback: ActiveTransactionCallback<T, V, K, W, Fake>,
     options?: TransactionOptions,
   ): Promise<T>;
+
+  /**
+   * Takes a snapshot, which has every write that was answered before the call. It reads any keys
+   * and ranges at that instant, and blocks no writer. The options bound only this call.
+   * `await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);`
+   * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, `CLIENT_UNIMPLEMENTED`
+   *   below feature level 7, and the reason `NEEDS_CONSENSUS` in a quorum keyspace
+   */
+  snapshot(options?: CallOptions): Promise<Snapshot<V, K>>;
 
   /**
    * Adds `delta`, a safe integer, to a counter, which is a decimal number as text. A missing key

@@ -75,6 +75,7 @@ export type { RetryOptions } from "./options.js";
 export type { Clock, LogEntry, Logger, Random } from "./ports.js";
 export type * from "./quorum/api.js";
 export type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
+export type * from "./snapshot/api.js";
 export type { WatchPosition } from "./watch/history-places.js";
 export type { Mirror, MirrorOptions } from "./watch/mirror.js";
 export type { MirrorChange } from "./watch/mirror-contents.js";

@@ -5,7 +5,6 @@ import {
   type Change,
   listEntries,
   type RawEntry,
-  type ResolvedCodec,
   resolveValues,
   SKIPPED,
   skippingErrors,
@@ -24,7 +23,7 @@ import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
 import { READ, REPEATABLE_WRITE } from "./call/natures.js";
 import { cas, txn } from "./conditional-writes.js";
-import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
+import { checkKeysOption, type Key, keyToBytes } from "./keys.js";
 import { createElection, type Election } from "./locks/election.js";
 import { leaseTtlOf } from "./locks/hold-timer.js";
 import { type Lease, type LeaseCalls, type LeaseOptions, RenewedLease } from "./locks/lease.js";
@@ -56,9 +55,12 @@ import {
 } from "./range-calls.js";
 import type { CallScope } from "./retry/call-scope.js";
 import { parseEndpoint } from "./routing/endpoint-address.js";
+import type { Snapshot } from "./snapshot/api.js";
+import { ClientSnapshot } from "./snapshot/client-snapshot.js";
+import { openSnapshot } from "./snapshot/snapshot-lease.js";
 import { readConsistently } from "./transaction/consistent-read.js";
 import { increment, update } from "./value-changes.js";
-import type { Shared, View } from "./view.js";
+import { type Coding, checkKeyspaceName, type Shared, VIEW_OPTIONS, type View } from "./view.js";
 import { LiveMirror, type Mirror, type MirrorOptions } from "./watch/mirror.js";
 import {
   EventWatch,
@@ -70,11 +72,7 @@ import {
 } from "./watch/watch.js";
 
 /** What each view has for itself. */
-interface ViewSettings<V> {
-  readonly values: ResolvedCodec<V>;
-  readonly keys: KeysOption;
-  /** "" is the default keyspace. */
-  readonly keyspace: string;
+interface ViewSettings<V> extends Coding<V> {
   readonly closesConnections: boolean;
 }
 
@@ -106,7 +104,6 @@ const INCREMENT_OPTIONS: OptionNames<api.IncrementOptions> = {
   initialTtlMs: true,
 };
 const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true };
-const VIEW_OPTIONS = { values: true, keys: true, keyspace: true } as const;
 
 /** A call on keys that the contract gains does not compile until api.ts has a method for it. */
 type ContractCalls<V, K extends Key> = Pick<
@@ -263,6 +260,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return this.shared.transactions.run(this.shared, callback, options);
   }
 
+  async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
+    checkOptions(options, CALL_OPTIONS, "snapshot()");
+    const { caller, keyspace } = this.shared;
+    return new ClientSnapshot(await openSnapshot(caller, keyspace, options), this.settings);
+  }
+
   async increment(
     key: Key,
     delta = 1,
@@ -391,7 +394,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return new KvClient(this.shared, {
       values: values === undefined ? this.settings.values : resolveValues(values),
       keys: checkKeysOption(keys),
-      keyspace: keyspace === undefined ? this.shared.keyspace : checkName(keyspace),
+      keyspace: keyspace === undefined ? this.shared.keyspace : checkKeyspaceName(keyspace),
       closesConnections: false,
     }) as never;
   }
@@ -401,11 +404,14 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   keyspace(name: string): api.TitanClient<V, K> {
-    return new KvClient<V, K>(this.shared, { ...this.settings, keyspace: checkName(name) });
+    return new KvClient<V, K>(this.shared, { ...this.settings, keyspace: checkKeyspaceName(name) });
   }
 
   quorum(name: string, options: { readonly values?: ValuesOption | undefined } = {}): never {
-    const view: KvClient<V, K> = this.view({ keyspace: checkName(name), values: options.values });
+    const view: KvClient<V, K> = this.view({
+      keyspace: checkKeyspaceName(name),
+      values: options.values,
+    });
     return new QuorumClient(view.shared, options as QuorumKeyspaceOptions<V>) as never;
   }
 
@@ -458,10 +464,4 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     if (endpoints.some((each) => each.address === address)) return address;
     throw new RangeError(`${address} is not one of the client's endpoints`);
   }
-}
-
-/** "" would mean the default keyspace, and hide a mistake. */
-function checkName(name: string): string {
-  if (typeof name !== "string" || name === "") throw new TypeError("a keyspace name is required");
-  return name;
 }

@@ -103,8 +103,15 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
 /** The contract's limit on the keys of one take (kv.proto). */
 const MAX_TAKEN = 1_000;
 
+/** A view of the client, or a snapshot. */
+export interface RangeSource {
+  readonly keyspace: string;
+  readonly caller: Pick<View["caller"], "checkCallable">;
+  readonly scanner: Pick<View["scanner"], "pages">;
+}
+
 export function scanRange<Row>(
-  view: View,
+  view: RangeSource,
   options: WithQuorum<ScanOptions>,
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
@@ -113,7 +120,7 @@ export function scanRange<Row>(
 }
 
 async function* pagesOf<Row>(
-  view: View,
+  view: RangeSource,
   options: WithQuorum<ScanOptions>,
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
@@ -137,7 +144,7 @@ async function* pagesOf<Row>(
 
 /** Scans with the limits that the embedded store takes, which include 0 and `Infinity`. */
 export function readRange<Row>(
-  view: View,
+  view: RangeSource,
   call: "entries" | "keys" | "values",
   options: WithQuorum<RangeOptions> | undefined,
   toRow: (found: KeyValue) => Row,

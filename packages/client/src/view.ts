@@ -1,9 +1,10 @@
+import type { ResolvedCodec } from "@titan/kv-common";
 import type { AlterAdmin } from "./admin/alter-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type { Caller } from "./call/caller.js";
-import type { Key } from "./keys.js";
+import type { Key, KeysOption } from "./keys.js";
 import type { MessageCodec } from "./messages.js";
 import type { Scanner } from "./scanner.js";
 import type { Transactions } from "./transaction/transactions.js";
@@ -21,6 +22,22 @@ export interface Shared {
   readonly transactions: Transactions;
   readonly updater: Updater;
   readonly watcher: Watcher;
+}
+
+/** What a view reads, and how. */
+export interface Coding<V> {
+  readonly values: ResolvedCodec<V>;
+  readonly keys: KeysOption;
+  /** "" is the default keyspace. */
+  readonly keyspace: string;
+}
+
+export const VIEW_OPTIONS = { values: true, keys: true, keyspace: true } as const;
+
+/** "" would mean the default keyspace, and hide a mistake. */
+export function checkKeyspaceName(name: string): string {
+  if (typeof name !== "string" || name === "") throw new TypeError("a keyspace name is required");
+  return name;
 }
 
 /** The context of a call on one view. */

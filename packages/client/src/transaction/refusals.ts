@@ -15,7 +15,7 @@ export function transactionError(
 }
 
 /** @param feature the call as the user wrote it */
-export function explainUnsupported(error: unknown, feature: string): unknown {
+export function explainUnsupported(error: unknown, feature: string, level = 6): unknown {
   if (!isClientError(error)) return error;
   if (error.reason === "NEEDS_CONSENSUS") {
     const keyspace = error.metadata["keyspace"] ?? "this";
@@ -23,7 +23,7 @@ export function explainUnsupported(error: unknown, feature: string): unknown {
     return reworded(error, message);
   }
   if (error.code !== "CLIENT_UNIMPLEMENTED") return error;
-  const message = `${feature} needs feature level 6: upgrade all nodes (${error.message})`;
+  const message = `${feature} needs feature level ${level}: upgrade all nodes (${error.message})`;
   return reworded(error, message);
 }
 

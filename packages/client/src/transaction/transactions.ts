@@ -16,6 +16,7 @@ import type { MessageCodec } from "../messages.js";
 import type { Scanner } from "../scanner.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
 import { transactionError } from "./refusals.js";
+import { ClusterSnapshotBackend } from "./snapshot-backend.js";
 
 /** Transactions queue for this share of `maxConcurrentScans`, and leave the rest to plain scans. */
 const SCAN_SHARE = 0.25;
@@ -52,9 +53,23 @@ export class Transactions {
       const message = `${this.#runner.size} transactions are already running (maxQueuedCalls)`;
       return Promise.reject(notApplied("CLIENT_OVERLOADED", message));
     }
-    const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
-    const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
-    const run = (): Promise<T> => this.#runner.run(backend, codingOf(codec), callback, options);
+    const coding = codingOf(codec);
+    const validated = (given: TransactionOptions | undefined): Promise<T> => {
+      const timeoutMs = given?.timeoutMs ?? caller.options.timeoutMs;
+      const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);
+      return this.#runner.run(backend, coding, callback, given);
+    };
+    const run = (): Promise<T> => {
+      if (options?.readOnly !== true) return validated(options);
+      const backend = new ClusterSnapshotBackend(caller, keyspace);
+      return this.#runner
+        .runReadOnly(backend, coding, callback, options)
+        .catch((error: unknown) => {
+          const timeoutMs = backend.fallbackMs;
+          if (timeoutMs === undefined || caller.isClosed) throw error;
+          return validated({ ...options, timeoutMs });
+        });
+    };
     return tracerOf(interceptors)?.traceTransaction?.(keyspace || undefined, run) ?? run();
   }
 }

@@ -49,6 +49,8 @@ export interface AttemptOwner<V, K extends Key, W, Read extends KeyRead> extends
   readonly backend: Pick<TransactionBackend<Read>, "read" | "scan">;
   /** A read-only transaction has none, since it keeps no reads and makes no writes. */
   readonly limits: TransactionLimits | undefined;
+  /** A validated transaction is read-only, too, if it stands in for a snapshot. */
+  readonly isReadOnly: boolean;
   readonly coding: TransactionCoding<V, K, W>;
   readonly error: TransactionErrorFactory;
   /** @throws if the call has ended */
@@ -244,7 +246,7 @@ export class Attempt<V, K extends Key, W, Read extends KeyRead> {
   }
 
   #write(key: Key, value: Uint8Array | undefined, given: Expiry): void {
-    if (this.#owner.limits === undefined) {
+    if (this.#owner.isReadOnly || this.#owner.limits === undefined) {
       const message = "a read-only transaction cannot write; remove the option readOnly";
       throw this.#fail(this.#owner.error("TRANSACTION_MISUSED", message));
     }

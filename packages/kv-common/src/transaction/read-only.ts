@@ -21,6 +21,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly signal: AbortSignal | undefined;
   readonly attempt = 1;
   readonly limits = undefined;
+  readonly isReadOnly = true;
   onEndInCommit: undefined;
   #current: Attempt<V, K, W, Read> | undefined;
   #ended: Error | undefined;

@@ -145,6 +145,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
   readonly coding: TransactionCoding<V, K, W>;
   readonly error: TransactionErrorFactory;
   readonly signal: AbortSignal | undefined;
+  readonly isReadOnly: boolean;
   attempt = 0;
   onEndInCommit: ((error: Error) => void) | undefined;
   readonly #shared: Shared;
@@ -176,6 +177,7 @@ class Call<V, K extends Key, W, Read extends KeyRead>
     this.coding = coding;
     this.error = shared.error;
     this.signal = signal;
+    this.isReadOnly = options.readOnly === true;
     this.#shared = shared;
     this.#reject = reject;
     this.#maxAttempts = maxAttempts ?? Number.POSITIVE_INFINITY;

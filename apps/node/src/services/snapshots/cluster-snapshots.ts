@@ -1,0 +1,283 @@
+/** Opens, renews, releases and reads snapshots, on whichever nodes keep their shards. */
+
+import type { Random } from "@titan/platform";
+import { addTo } from "../../model/collections.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { decode, encode } from "../../model/layout.js";
+import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
+import { takeMemory } from "../../model/memory-budget.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { type Timers, waitFor } from "../../model/waiting.js";
+import type { FetchPage, MergedPage } from "../../routing/merged-scan.js";
+import { decodePage, decodeReadEntries } from "../../routing/peer-bodies.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import { shardsOfRange } from "../../routing/shard-table.js";
+import type { PageSize, ReadEntry, ShardRange } from "../../shard/shard-replica.js";
+import type { Cuts } from "../cuts/cuts.js";
+import { holdersIn, type OnNode, withFailover } from "./failover.js";
+import { fetcherOf, localFetchers, mergePage, readKeys, shareOf } from "./local-reads.js";
+import {
+  HOLD_ANSWER,
+  HOLD_CALL,
+  type HoldAnswer,
+  type HoldCall,
+  KEYS_CALL,
+  type KeysCall,
+  PAGE_CALL,
+  type PageCall,
+} from "./snapshot-bodies.js";
+import {
+  isSnapshotLost,
+  newSnapshotId,
+  type SnapshotScope,
+  scopeOf,
+  snapshotLost,
+} from "./snapshot-id.js";
+import type { SnapshotLeases } from "./snapshot-leases.js";
+
+interface ClusterSnapshotsDeps {
+  readonly view: ClusterView;
+  readonly clock: Timers;
+  readonly random: Random;
+  readonly cuts: Pick<Cuts, "take">;
+  readonly leases: SnapshotLeases;
+}
+
+export interface OpenRequest extends Pick<HoldCall, "owner" | "forBackup"> {
+  /** An open snapshot whose cut the new one shares. */
+  readonly from?: Uint8Array | undefined;
+}
+
+export interface OpenedSnapshot extends SnapshotScope {
+  readonly id: Uint8Array;
+  /** By shard number. */
+  readonly revisions: readonly number[];
+}
+
+/** How long a node has to renew or release a snapshot. */
+const LEASE_CALL_MS = 5_000;
+/** How long a release waits for the slower nodes. */
+const RELEASE_WAIT_MS = 250;
+const NOTHING = new Uint8Array(0);
+
+export class ClusterSnapshots {
+  readonly #deps: ClusterSnapshotsDeps;
+
+  constructor(deps: ClusterSnapshotsDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Resolves once each shard is held by one replica. The others follow.
+   * @throws KvError those of a cut; `QUOTA_EXCEEDED`
+   */
+  async open(request: OpenRequest, limits: RequestScope): Promise<OpenedSnapshot> {
+    const { view, clock, random, cuts } = this.#deps;
+    const { owner, forBackup, from } = request;
+    const deadline = new Deadline(clock, limits);
+    let scope: SnapshotScope;
+    let sourceFor: (shards: readonly number[]) => HoldCall["source"];
+    if (from === undefined) {
+      const cut = await cuts.take(deadline.limits());
+      // The map must list every keyspace that the cut has keys of.
+      await view.syncMap?.(deadline.limits());
+      const nextKeyspace = view.map.nextKeyspaceNumber;
+      scope = { shardCount: cut.layout.count, nextKeyspace, takenAtMs: Math.floor(cut.atMs) };
+      sourceFor = (shards) => ({
+        type: "cut",
+        id: cut.id,
+        shards: shards.flatMap((shard) => cut.shards[shard] ?? []),
+      });
+    } else {
+      await this.#layoutOf(from, deadline.limits());
+      scope = scopeOf(from);
+      sourceFor = () => ({ type: "snapshot", id: from });
+    }
+    const id = newSnapshotId(scope, random);
+    const calls = [...this.#holders(scope.shardCount)].map(
+      ([node, shards]) => [node, { id, owner, forBackup, source: sourceFor(shards) }] as const,
+    );
+    try {
+      return { ...scope, id, revisions: await this.#holdAll(calls, scope.shardCount, deadline) };
+    } catch (error) {
+      void this.release(id);
+      throw error;
+    }
+  }
+
+  /** Resolves once one node has renewed it. @throws KvError that it is lost, if all say so */
+  async renew(id: Uint8Array): Promise<void> {
+    const renewals = this.#tellHolders(id, "renewSnapshot", () => this.#deps.leases.renew(id));
+    await Promise.any(renewals).catch(({ errors }: AggregateError) => {
+      throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
+    });
+  }
+
+  /** A node that misses it releases the snapshot when the lease ends. */
+  async release(id: Uint8Array): Promise<void> {
+    const releases = this.#tellHolders(id, "releaseSnapshot", () => this.#deps.leases.release(id));
+    await waitFor(this.#deps.clock, RELEASE_WAIT_MS, undefined, (wake) => {
+      void Promise.allSettled(releases).then(wake);
+    });
+  }
+
+  /** @returns the entries of the first keys: at least one, and about `maxBytes` at most */
+  async read(
+    call: Omit<KeysCall, "keys"> & { readonly keys: readonly Uint8Array[] },
+    limits: RequestScope,
+  ): Promise<(ReadEntry & { readonly shard: number })[]> {
+    const layout = await this.#layoutOf(call.id, limits);
+    const keys = call.keys.map((key) => ({ key, shard: layout.shardOf(key) }));
+    const shards = [...new Set(keys.map(({ shard }) => shard))];
+    const byShard = await withFailover(this.#deps, shards, limits, async (plan, onNode) => {
+      limits.memory?.reuse?.();
+      const found = new Map<number, Iterator<ReadEntry, undefined>>();
+      const readOn = async ([node, held]: readonly [number, readonly number[]]): Promise<void> => {
+        const own = keys.filter(({ shard }) => held.includes(shard));
+        const maxBytes = Math.ceil((call.maxBytes * own.length) / keys.length);
+        const part = { ...call, keys: own, maxBytes };
+        const reads = (await onNode(node, (left) => this.#readOn(node, part, left))).values();
+        for (const shard of held) found.set(shard, reads);
+      };
+      await Promise.all([...plan].map(readOn));
+      return found;
+    });
+    const results = [];
+    for (const { shard } of keys) {
+      const read = byShard.get(shard)?.next().value;
+      if (read === undefined) break;
+      results.push({ ...read, shard });
+    }
+    return results;
+  }
+
+  /** One page of a range, in key order. Large values are reserved as parts of `limits.stream`. */
+  async scan(
+    id: Uint8Array,
+    range: ShardRange,
+    page: PageSize,
+    limits: RequestScope,
+  ): Promise<MergedPage> {
+    const { view, leases } = this.#deps;
+    const layout = await this.#layoutOf(id, limits);
+    const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });
+    return withFailover(this.#deps, shards, limits, async (plan, onNode) => {
+      const fetchersOf = async ([node, held]: readonly [number, readonly number[]]) => {
+        const call = { id, shards: held, page: shareOf(page, held.length / shards.length) };
+        if (node !== view.nodeNumber) return this.#peerFetcher(node, call, onNode);
+        const local = await onNode(node, (left) => localFetchers(leases, call, left));
+        return local.map((fetch): FetchPage => {
+          return (rest, options) => onNode(node, () => fetch(rest, options));
+        });
+      };
+      const fetchers = await Promise.all([...plan].map(fetchersOf));
+      return mergePage(range, fetchers.flat(), page, limits);
+    });
+  }
+
+  /** Runs `work` for a node that holds a shard of the snapshot, and for others if that fails. */
+  async atHolder<Result>(
+    id: Uint8Array,
+    shard: number,
+    limits: RequestScope,
+    work: (node: number, limits: RequestScope) => Promise<Result>,
+  ): Promise<Result> {
+    await this.#layoutOf(id, limits);
+    return withFailover(this.#deps, [shard], limits, (plan, onNode) => {
+      const node = plan.keys().next().value as number;
+      return onNode(node, (left) => work(node, left));
+    });
+  }
+
+  async #readOn(node: number, call: KeysCall, limits: RequestScope) {
+    const { view, leases } = this.#deps;
+    if (node === view.nodeNumber) return readKeys(leases, call, limits);
+    const answer = await view.peers.call(node, "readSnapshot", encode(KEYS_CALL, call), limits);
+    takeMemory(limits.memory, answer.length);
+    return decodeReadEntries(answer);
+  }
+
+  #peerFetcher(node: number, call: Omit<PageCall, "range">, onNode: OnNode): FetchPage {
+    const { peers } = this.#deps.view;
+    return fetcherOf(call.page, async (range, page, memory) => {
+      const body = encode(PAGE_CALL, { ...call, range, page });
+      const answer = await onNode(node, (left) => peers.call(node, "scanSnapshot", body, left));
+      const fetched = decodePage(answer);
+      const lastBytes = fetched.entries.at(-1)?.value.length ?? 0;
+      if (lastBytes > page.maxBytes) takeMemory(memory, lastBytes);
+      return fetched;
+    });
+  }
+
+  /** @returns the revisions by shard */
+  #holdAll(
+    calls: readonly (readonly [number, HoldCall])[],
+    shardCount: number,
+    deadline: Deadline,
+  ): Promise<number[]> {
+    const revisions: number[] = [];
+    let missing = shardCount;
+    return new Promise((resolve, reject) => {
+      const holdOn = async ([node, call]: readonly [number, HoldCall]): Promise<void> => {
+        for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
+          const answer = await this.#hold(node, call, { timeoutMs: deadline.leftMs });
+          for (const { shard, revision } of answer.held) {
+            if (revisions[shard] === undefined) missing -= 1;
+            revisions[shard] = revision;
+          }
+          if (missing === 0) resolve(revisions);
+          isPending = answer.isPending;
+        }
+      };
+      void Promise.allSettled(calls.map(holdOn)).then((results) => {
+        if (missing > 0) reject(holdFailure(results));
+      });
+    });
+  }
+
+  async #hold(node: number, call: HoldCall, limits: RequestScope): Promise<HoldAnswer> {
+    const { view, leases } = this.#deps;
+    if (node === view.nodeNumber) return leases.hold(call);
+    const answer = await view.peers.call(node, "holdSnapshot", encode(HOLD_CALL, call), limits);
+    return decode(HOLD_ANSWER, answer);
+  }
+
+  #tellHolders(id: Uint8Array, method: "renewSnapshot" | "releaseSnapshot", here: () => void) {
+    const { nodeNumber, peers } = this.#deps.view;
+    return [...this.#holders(scopeOf(id).shardCount).keys()].map(async (node) => {
+      if (node === nodeNumber) here();
+      else await peers.call(node, method, id, { timeoutMs: LEASE_CALL_MS });
+    });
+  }
+
+  /** The first `shardCount` shards, by the nodes that keep them now. */
+  #holders(shardCount: number): Map<number, number[]> {
+    const { view } = this.#deps;
+    const byNode = new Map<number, number[]>();
+    for (const { shard } of view.map.shards.slice(0, shardCount)) {
+      for (const node of holdersIn(view, shard)) addTo(byNode, node, shard);
+    }
+    return byNode;
+  }
+
+  /** A snapshot keeps the layout that it was taken with. */
+  async #layoutOf(id: Uint8Array, limits: RequestScope): Promise<ShardLayout> {
+    const { view } = this.#deps;
+    const { shardCount } = scopeOf(id);
+    if (shardCount > view.map.shards.length) await view.syncMap?.(limits);
+    const { count, foundingCount } = layoutOf(view.map);
+    if (shardCount >= foundingCount && shardCount <= count) return layoutAt(view.map, shardCount);
+    throw snapshotLost("it belongs to another cluster");
+  }
+}
+
+function holdFailure(results: readonly PromiseSettledResult<void>[]): unknown {
+  const errors = results.flatMap((one): unknown[] =>
+    one.status === "rejected" ? [one.reason] : [],
+  );
+  const message = "a shard has no replica that can hold the snapshot; try again";
+  return (
+    errors.find((error) => !(error instanceof KvError) || "snapshot" in error.metadata) ??
+    new KvError({ code: "PEER_UNREACHABLE", message }, { cause: errors[0] })
+  );
+}

@@ -1,0 +1,111 @@
+/** Chooses the nodes that serve a read of a snapshot, and turns to other replicas when one fails. */
+
+import { addTo } from "../../model/collections.js";
+import { toKvError } from "../../model/kv/engine-failure.js";
+import type { KvError, KvErrorCode } from "../../model/kv/kv-error.js";
+import { holdersOf } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import type { Timers } from "../../model/waiting.js";
+import { FIRST_READ_MS } from "../../routing/attempts.js";
+import type { ClusterView } from "../../routing/shard-routes.js";
+import { affects, isSnapshotLost, snapshotLost } from "./snapshot-id.js";
+
+/** The shards that each node is asked for. */
+export type Plan = ReadonlyMap<number, readonly number[]>;
+
+/** Runs one node's part of an attempt, so that its failure is held against that node. */
+export type OnNode = <Result>(
+  node: number,
+  work: (limits: RequestScope) => Result | Promise<Result>,
+) => Promise<Result>;
+
+/** After these, the same replica may answer a moment later. */
+const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
+  "PEER_UNREACHABLE",
+  "TIMED_OUT",
+  "NOT_LEADER",
+  "NOT_SERVING",
+]);
+const BROKEN: ReadonlySet<KvErrorCode> = new Set(["STORE_FAILED", "READ_FAILED", "CORRUPT"]);
+const PAUSE_MS = 50;
+
+/** Repeats `attempt` with other replicas until it succeeds, or a shard has none left. */
+export async function withFailover<Result>(
+  { view, clock }: { readonly view: ClusterView; readonly clock: Timers },
+  shards: readonly number[],
+  limits: RequestScope,
+  attempt: (plan: Plan, onNode: OnNode) => Promise<Result>,
+): Promise<Result> {
+  const deadline = new Deadline(clock, limits);
+  const failures = new Map<number, KvError[]>();
+  const failureOf = (node: number, shard: number): KvError | undefined =>
+    failures.get(node)?.find((error) => affects(error, shard));
+  const blamed = new Set<unknown>();
+  // A silent peer is left soon, unless all have been tried.
+  let patienceMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
+  const onNode: OnNode = async (node, work) => {
+    try {
+      return await work(deadline.limits(node === view.nodeNumber ? Infinity : patienceMs));
+    } catch (error) {
+      const known = toKvError(error);
+      if (known && (isSnapshotLost(known) || TRANSIENT.has(known.code) || BROKEN.has(known.code))) {
+        addTo(failures, node, known);
+        blamed.add(error);
+      }
+      throw error;
+    }
+  };
+  for (;;) {
+    const plan = planReads(view, shards, (node, shard) => failureOf(node, shard) === undefined);
+    if (typeof plan !== "number") {
+      try {
+        return await attempt(plan, onNode);
+      } catch (error) {
+        if (!blamed.has(error)) throw error;
+        if (deadline.leftMs <= 0) throw deadline.timedOut("no replica served the snapshot");
+        continue;
+      }
+    }
+    const errors = holdersIn(view, plan).flatMap((node) => failureOf(node, plan) ?? []);
+    const transient = errors.find(({ code }) => TRANSIENT.has(code));
+    if (transient === undefined) {
+      const error = errors.find(({ code }) => BROKEN.has(code)) ?? errors[0];
+      throw error ?? snapshotLost(`the cluster has no shard ${plan}`);
+    }
+    if (!(await deadline.pause(PAUSE_MS))) throw transient;
+    patienceMs *= 2;
+    for (const [node, all] of failures) {
+      const lasting = all.filter(({ code }) => !TRANSIENT.has(code));
+      failures.set(node, lasting);
+    }
+  }
+}
+
+export function holdersIn({ map }: ClusterView, shard: number): readonly number[] {
+  const place = map.shards[shard];
+  return place === undefined ? [] : holdersOf(place);
+}
+
+/**
+ * Prefers this node, then reachable ones, then those that are asked anyway.
+ * @returns the number of a shard that no node can serve, if there is one
+ */
+function planReads(
+  view: ClusterView,
+  shards: readonly number[],
+  canServe: (node: number, shard: number) => boolean,
+): Plan | number {
+  const plan = new Map<number, number[]>();
+  const rankOf = (node: number): number => {
+    if (node === view.nodeNumber) return 0;
+    if (!view.peers.isReachable(node)) return 3;
+    return plan.has(node) ? 1 : 2;
+  };
+  for (const shard of shards) {
+    const nodes = holdersIn(view, shard).filter((node) => canServe(node, shard));
+    const [best] = nodes.sort((a, b) => rankOf(a) - rankOf(b));
+    if (best === undefined) return shard;
+    addTo(plan, best, shard);
+  }
+  return plan;
+}

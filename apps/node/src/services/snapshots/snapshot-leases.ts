@@ -1,0 +1,283 @@
+/**
+ * The snapshots that this node holds. Snapshots of one cut share its views. Views are what retains
+ * memory and disk, so the limits count cuts, and allow many more snapshots.
+ */
+
+import type { Clock } from "@titan/platform";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { waitFor } from "../../model/waiting.js";
+import type { ShardCut } from "../../shard/cut/cut-types.js";
+import type { CutView } from "../../shard/cut/cut-view.js";
+import type { HoldAnswer, HoldCall } from "./snapshot-bodies.js";
+import { snapshotLost } from "./snapshot-id.js";
+
+export interface LeaseLimits {
+  readonly cuts: number;
+  readonly clientCuts: number;
+  readonly maxAgeMs: number;
+}
+
+interface SnapshotLeasesDeps {
+  readonly clock: Clock;
+  readonly limits: LeaseLimits;
+  readonly claim: (shard: ShardCut, limits: RequestScope) => Promise<CutView>;
+  /** Never rejects. */
+  readonly isDiskLow: () => Promise<boolean>;
+}
+
+interface HeldCut {
+  readonly id: string;
+  readonly views: Map<number, CutView>;
+  /** By shard, until the replica has applied the mark. They never reject. */
+  readonly claims: Map<number, Promise<void>>;
+  leases: number;
+}
+
+interface Lease {
+  readonly cut: HeldCut;
+  readonly forBackup: boolean;
+  /** The names of the allowances that it counts against. */
+  readonly pools: readonly string[];
+  readonly openedMs: number;
+  renewedMs: number;
+}
+
+export const LEASE_MS = 30_000;
+const SNAPSHOTS_PER_CUT = 64;
+const BACKUP_CUTS = 64;
+const CLAIM_MS = 5_000;
+/** A replica that lags does not delay the answer about the others for longer. */
+const ANSWER_MS = 200;
+const SWEEP_MS = 1_000;
+const REMEMBERED_ENDS = 4_096;
+
+const END_REASONS = {
+  released: "it was released",
+  expired: `it was not renewed for ${LEASE_MS / 1_000} s`,
+  age: "it is older than --max-snapshot-age",
+  disk: "it was ended to free disk space (less than twice --min-free-bytes is left)",
+} as const;
+
+export type EndReason = keyof typeof END_REASONS;
+
+export class SnapshotLeases {
+  /** How many snapshots have ended on this node, for metrics. */
+  readonly ends: Record<EndReason, number> = { released: 0, expired: 0, age: 0, disk: 0 };
+  readonly #deps: SnapshotLeasesDeps;
+  /** Oldest first. */
+  readonly #leases = new Map<string, Lease>();
+  readonly #cuts = new Map<string, HeldCut>();
+  readonly #pools = new Map<string, Pool>();
+  /** Explains a loss, and refuses a hold that its release has overtaken. */
+  readonly #ended = new Map<string, EndReason>();
+  #cancelSweep: (() => void) | undefined;
+  #isCheckingDisk = false;
+  #isStopped = false;
+
+  constructor(deps: SnapshotLeasesDeps) {
+    this.#deps = deps;
+  }
+
+  get size(): number {
+    return this.#leases.size;
+  }
+
+  get oldestAgeMs(): number {
+    const [oldest] = this.#leases.values();
+    return oldest === undefined ? 0 : this.#deps.clock.monotonicMs() - oldest.openedMs;
+  }
+
+  /**
+   * Starts a lease, and claims its views. It may be repeated.
+   * @throws KvError `QUOTA_EXCEEDED`, `NOT_SERVING`, or that the snapshot is lost
+   */
+  async hold(call: HoldCall): Promise<HoldAnswer> {
+    const { views, claims } = (this.#leases.get(nameOf(call.id)) ?? this.#start(call)).cut;
+    if (claims.size > 0) {
+      await waitFor(this.#deps.clock, ANSWER_MS, undefined, (wake) => {
+        void Promise.all(claims.values()).then(wake);
+      });
+    }
+    const open = [...views.values()].filter(({ isOpen }) => isOpen);
+    const held = open.map(({ shard, revision }) => ({ shard, revision }));
+    return { held, isPending: claims.size > 0 };
+  }
+
+  /** @throws KvError that the snapshot is lost */
+  renew(id: Uint8Array): void {
+    this.#find(id).renewedMs = this.#deps.clock.monotonicMs();
+  }
+
+  release(id: Uint8Array): void {
+    this.#end(nameOf(id), "released");
+  }
+
+  /** @throws KvError as {@link SnapshotLeases.views} */
+  view(id: Uint8Array, shard: number): CutView {
+    return this.views(id, [shard])[0] as CutView;
+  }
+
+  /** @throws KvError that the snapshot is lost here; `NOT_LEADER` while a replica catches up */
+  views(id: Uint8Array, shards: readonly number[]): CutView[] {
+    const { views, claims } = this.#find(id).cut;
+    const missing = shards.filter((shard) => views.get(shard)?.isOpen !== true);
+    if (missing.length === 0) return shards.map((shard) => views.get(shard) as CutView);
+    const lost = missing.filter((shard) => !claims.has(shard));
+    if (lost.length > 0) {
+      const why = `the replicas of shard ${lost[0]} were moved or restarted, or had too many changes`;
+      throw snapshotLost(why, lost);
+    }
+    throw new KvError({
+      code: "NOT_LEADER",
+      message: `the replica of shard ${missing[0]} has not reached the snapshot yet`,
+      metadata: { leader: "", shards: missing.join() },
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const name of this.#leases.keys()) this.#end(name, "released");
+  }
+
+  #find(id: Uint8Array): Lease {
+    const name = nameOf(id);
+    const lease = this.#leases.get(name);
+    if (lease !== undefined) return lease;
+    const reason = this.#isStopped ? undefined : this.#ended.get(name);
+    throw snapshotLost(
+      reason ? END_REASONS[reason] : "it has expired, or its nodes were restarted or replaced",
+    );
+  }
+
+  #start({ id, owner, forBackup, source }: HoldCall): Lease {
+    const { clock, limits } = this.#deps;
+    if (this.#isStopped)
+      throw new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
+    const name = nameOf(id);
+    const reason = this.#ended.get(name);
+    if (reason !== undefined) throw snapshotLost(END_REASONS[reason]);
+    const cut: HeldCut =
+      source.type === "snapshot"
+        ? this.#find(source.id).cut
+        : (this.#cuts.get(source.id) ?? {
+            id: source.id,
+            views: new Map(),
+            claims: new Map(),
+            leases: 0,
+          });
+    const allowances: readonly Allowance[] = forBackup
+      ? [["backups", BACKUP_CUTS, "for backups"]]
+      : [
+          [`client ${owner}`, limits.clientCuts, "for this client (--max-client-snapshots)"],
+          ["clients", limits.cuts, "on a node (--max-snapshots)"],
+        ];
+    for (const allowance of allowances) this.#pools.get(allowance[0])?.check(cut, allowance);
+    const pools = allowances.map(([pool]) => pool);
+    for (const pool of pools) this.#pools.set(pool, (this.#pools.get(pool) ?? new Pool()).add(cut));
+    const nowMs = clock.monotonicMs();
+    const lease = { cut, forBackup, pools, openedMs: nowMs, renewedMs: nowMs };
+    this.#leases.set(name, lease);
+    this.#cuts.set(cut.id, cut);
+    cut.leases += 1;
+    if (source.type === "cut") for (const shard of source.shards) this.#claim(cut, shard);
+    this.#cancelSweep ??= clock.schedule(SWEEP_MS, () => this.#sweep());
+    return lease;
+  }
+
+  #claim(cut: HeldCut, wanted: ShardCut): void {
+    const { shard } = wanted;
+    if (cut.views.has(shard) || cut.claims.has(shard)) return;
+    const keep = (view: CutView): void => {
+      cut.claims.delete(shard);
+      if (cut.leases > 0) cut.views.set(shard, view);
+      else view.release();
+    };
+    // The shard's other replicas serve it then.
+    const skip = (): void => void cut.claims.delete(shard);
+    cut.claims.set(shard, this.#deps.claim(wanted, { timeoutMs: CLAIM_MS }).then(keep, skip));
+  }
+
+  #sweep(): void {
+    const { clock, limits } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    this.#cancelSweep = clock.schedule(SWEEP_MS, () => this.#sweep());
+    for (const [name, { renewedMs, openedMs, forBackup }] of this.#leases) {
+      if (nowMs - renewedMs >= LEASE_MS) this.#end(name, "expired");
+      else if (!forBackup && nowMs - openedMs >= limits.maxAgeMs) this.#end(name, "age");
+    }
+    if (this.oldestAgeMs >= LEASE_MS && !this.#isCheckingDisk) void this.#freeDisk(nowMs);
+  }
+
+  /** A view keeps the files that merges replace, which must not cost the writers their disk. */
+  async #freeDisk(nowMs: number): Promise<void> {
+    this.#isCheckingDisk = true;
+    const isLow = await this.#deps.isDiskLow();
+    this.#isCheckingDisk = false;
+    if (!isLow) return;
+    for (const [name, { openedMs }] of this.#leases) {
+      if (nowMs - openedMs >= LEASE_MS) this.#end(name, "disk");
+    }
+  }
+
+  #end(name: string, reason: EndReason): void {
+    if (!this.#ended.has(name)) this.#ended.set(name, reason);
+    const [oldest] = this.#ended.keys();
+    if (this.#ended.size > REMEMBERED_ENDS) this.#ended.delete(oldest as string);
+    const lease = this.#leases.get(name);
+    if (lease === undefined) return;
+    const { cut } = lease;
+    this.#leases.delete(name);
+    this.ends[reason] += 1;
+    for (const pool of lease.pools) {
+      if (this.#pools.get(pool)?.remove(cut) === 0) this.#pools.delete(pool);
+    }
+    cut.leases -= 1;
+    if (cut.leases > 0) return;
+    this.#cuts.delete(cut.id);
+    for (const view of cut.views.values()) view.release();
+    if (this.#leases.size > 0) return;
+    this.#cancelSweep?.();
+    this.#cancelSweep = undefined;
+  }
+}
+
+type Allowance = readonly [pool: string, cuts: number, where: string];
+
+/** The snapshots that count against one allowance. */
+class Pool {
+  readonly #leasesByCut = new Map<HeldCut, number>();
+  #leases = 0;
+
+  /** @throws KvError `QUOTA_EXCEEDED` if there is no room for another snapshot of `cut` */
+  check(cut: HeldCut, [, limit, where]: Allowance): void {
+    const hasCut = this.#leasesByCut.has(cut) || this.#leasesByCut.size < limit;
+    if (hasCut && this.#leases < limit * SNAPSHOTS_PER_CUT) return;
+    throw new KvError({
+      code: "QUOTA_EXCEEDED",
+      message:
+        `too many snapshots are open ${where}: release those that are no longer read; ` +
+        `abandoned ones end within ${LEASE_MS / 1_000} s`,
+      metadata: { snapshot: "limit", limit: String(limit) },
+    });
+  }
+
+  add(cut: HeldCut): this {
+    this.#leasesByCut.set(cut, (this.#leasesByCut.get(cut) ?? 0) + 1);
+    this.#leases += 1;
+    return this;
+  }
+
+  /** @returns how many snapshots are left */
+  remove(cut: HeldCut): number {
+    const left = (this.#leasesByCut.get(cut) ?? 0) - 1;
+    if (left > 0) this.#leasesByCut.set(cut, left);
+    else this.#leasesByCut.delete(cut);
+    this.#leases -= 1;
+    return this.#leases;
+  }
+}
+
+function nameOf(id: Uint8Array): string {
+  return Buffer.from(id).toString("latin1");
+}

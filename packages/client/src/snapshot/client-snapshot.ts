@@ -1,0 +1,144 @@
+/** Turns the arguments of a snapshot's methods into reads, and their answers into results. */
+
+import {
+  type RawEntry,
+  resolveValues,
+  SKIPPED,
+  skippingErrors,
+  type ValuesOption,
+} from "@titan/kv-common";
+import { checkOptions, type OptionNames } from "@titan/platform";
+import type { GetResponse, KeyValue } from "@titan/proto";
+import type { DecodeOptions } from "../errors.js";
+import { BOUNDS, checkKeysOption, type Key, keyToBytes } from "../keys.js";
+import { MessageCodec } from "../messages.js";
+import { CALL_OPTIONS } from "../options.js";
+import { type RangeSource, readRange } from "../range-calls.js";
+import type { CallOptions, Entry } from "../requests.js";
+import { type Coding, checkKeyspaceName, VIEW_OPTIONS } from "../view.js";
+import type { Snapshot, SnapshotRangeOptions, SnapshotViewOptions } from "./api.js";
+import type { SnapshotHandle } from "./snapshot-lease.js";
+import { readKeys, readPages } from "./snapshot-reads.js";
+
+const GET_MANY_OPTIONS = { ...CALL_OPTIONS, onError: true } as const;
+const RANGE_OPTIONS: OptionNames<SnapshotRangeOptions> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  pageSize: true,
+  ...GET_MANY_OPTIONS,
+};
+
+export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
+  readonly #handle: SnapshotHandle;
+  readonly #coding: Coding<V>;
+  readonly #codec: MessageCodec<V, K>;
+
+  constructor(handle: SnapshotHandle, coding: Coding<V>) {
+    const { values, keys, keyspace } = coding;
+    const { maxMessageBytes } = handle.lease.caller.options;
+    this.#handle = handle;
+    this.#coding = coding;
+    this.#codec = new MessageCodec(values, keys, maxMessageBytes, keyspace);
+  }
+
+  get takenAt(): Date {
+    return new Date(this.#handle.lease.takenAtMs);
+  }
+
+  get isOpen(): boolean {
+    return this.#handle.lease.isOpen;
+  }
+
+  async get(key: Key, options?: CallOptions): Promise<V | undefined> {
+    const found = await this.#readOne(key, options, "get()");
+    return found.found ? this.#codec.decode(found.value, found.key) : undefined;
+  }
+
+  async has(key: Key, options?: CallOptions): Promise<boolean> {
+    return (await this.#readOne(key, options, "has()", true)).found;
+  }
+
+  async getEntry(key: Key, options?: CallOptions): Promise<Entry<V, K> | undefined> {
+    const found = await this.#readOne(key, options, "getEntry()");
+    return found.found ? this.#codec.entry(found) : undefined;
+  }
+
+  async getMany(
+    given: readonly Key[],
+    options: CallOptions & DecodeOptions = {},
+  ): Promise<(V | undefined)[]> {
+    checkOptions(options, GET_MANY_OPTIONS, "snapshot.getMany()");
+    if (!Array.isArray(given)) throw new TypeError("expected an array");
+    const decode = skippingErrors(
+      ({ key, value }: RawEntry) => this.#codec.decode(value, key),
+      options.onError,
+    );
+    const keys = Array.from(given, keyToBytes);
+    const request = { keyspace: this.#coding.keyspace, keys, keysOnly: false };
+    const results = await readKeys(this.#handle, request, options);
+    return results.map(({ found, value }, at) => {
+      const decoded = found ? decode({ key: keys[at] as Uint8Array, value }) : undefined;
+      return decoded === SKIPPED ? undefined : decoded;
+    });
+  }
+
+  entries(options?: SnapshotRangeOptions): AsyncIterableIterator<Entry<V, K>> {
+    return this.#range("entries", options, (found) => this.#codec.entry(found));
+  }
+
+  keys(options?: SnapshotRangeOptions): AsyncIterableIterator<K> {
+    return this.#range("keys", options, ({ key }) => this.#codec.key(key));
+  }
+
+  values(options?: SnapshotRangeOptions): AsyncIterableIterator<V> {
+    return this.#range("values", options, ({ key, value }) => this.#codec.decode(value, key));
+  }
+
+  view(options: SnapshotViewOptions & { readonly values?: ValuesOption | undefined } = {}): never {
+    checkOptions(options, VIEW_OPTIONS, "snapshot.view()");
+    const own = this.#coding;
+    const { values, keys = own.keys, keyspace } = options;
+    // The overloads in api.ts work out the types.
+    return new ClientSnapshot(this.#handle, {
+      values: values === undefined ? own.values : resolveValues(values),
+      keys: checkKeysOption(keys),
+      keyspace: keyspace === undefined ? own.keyspace : checkKeyspaceName(keyspace),
+    }) as never;
+  }
+
+  release(): Promise<void> {
+    return this.#handle.lease.release();
+  }
+
+  [Symbol.dispose](): void {
+    void this.release();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  async #readOne(given: Key, options: CallOptions | undefined, call: string, keysOnly = false) {
+    checkOptions(options, CALL_OPTIONS, `snapshot.${call}`);
+    const key = keyToBytes(given);
+    const request = { keyspace: this.#coding.keyspace, keys: [key], keysOnly };
+    const [result] = await readKeys(this.#handle, request, options ?? {});
+    return { ...(result as GetResponse), key };
+  }
+
+  #range<Row>(
+    call: "entries" | "keys" | "values",
+    options: SnapshotRangeOptions | undefined,
+    toRow: (found: KeyValue) => Row,
+  ): AsyncIterableIterator<Row> {
+    checkOptions(options, RANGE_OPTIONS, `snapshot.${call}()`);
+    const handle = this.#handle;
+    const source: RangeSource = {
+      keyspace: this.#coding.keyspace,
+      caller: { checkCallable: (bounds) => handle.lease.check(bounds) },
+      scanner: { pages: (request, bounds) => readPages(handle, request, bounds) },
+    };
+    return readRange(source, call, options, toRow);
+  }
+}
