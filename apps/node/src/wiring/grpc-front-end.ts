@@ -55,10 +55,12 @@ import { kvHandlers } from "../services/rpc/kv-service.js";
 import { createQuotaService } from "../services/rpc/quota-service.js";
 import { RecentCalls } from "../services/rpc/recent-calls.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
+import { createSnapshotService } from "../services/snapshots/snapshot-service.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import type { CallPath, NodeExtension } from "./node-extension.js";
 import { type CallBudgets, createBudgets } from "./node-memory.js";
 import type { ClusterFoundation } from "./open-cluster.js";
+import { openSnapshots, type SnapshotParts } from "./open-snapshots.js";
 import type { StorePorts } from "./store-ports.js";
 
 interface GrpcFrontEndDeps {
@@ -72,6 +74,12 @@ interface GrpcFrontEndDeps {
   readonly tls: NodeTls | undefined;
   readonly raftPort: ReservedPort;
   readonly extension?: NodeExtension | undefined;
+}
+
+interface Routing extends SnapshotParts {
+  readonly router: Router;
+  readonly pins: ClusterPins;
+  readonly cuts: Cuts;
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
@@ -100,10 +108,8 @@ export class GrpcFrontEnd {
   readonly #startedMs: number;
   readonly #recent: Record<"read" | "write", RecentCalls>;
   #listening: { server: GrpcServer; self: Self; path: CallPath } | undefined;
-  #routing:
-    | { readonly router: Router; readonly pins: ClusterPins; readonly cuts: Cuts }
-    | undefined;
-  #open: (Cluster & Shards & { pins: ClusterPins; cuts: Cuts }) | undefined;
+  #routing: Routing | undefined;
+  #open: (Cluster & Shards & Routing) | undefined;
 
   constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
     this.#settings = settings;
@@ -130,6 +136,10 @@ export class GrpcFrontEnd {
 
   get router(): Router {
     return started(this.#routing).router;
+  }
+
+  get leases(): SnapshotParts["leases"] {
+    return started(this.#routing).leases;
   }
 
   get cuts(): Cuts {
@@ -237,7 +247,15 @@ export class GrpcFrontEnd {
     const pins = new ClusterPins({ view, local: localPins, read, cuts: backupCuts, clock });
     const cuts = new Cuts({ view, clock, random, ...routing, replica: view.replica });
     cuts.serve(parts.calls);
-    this.#routing = { router, pins, cuts };
+    const { stopping } = this.#admission;
+    const snapshots = openSnapshots(this.#settings, {
+      view,
+      cuts,
+      peers: parts.calls,
+      ports,
+      stopping,
+    });
+    this.#routing = { router, pins, cuts, ...snapshots };
   }
 
   open(cluster: Cluster): void {
@@ -352,6 +370,7 @@ export class GrpcFrontEnd {
       ...createPipelineService(shards, calls, requestTimeout),
       ...createWatchService(opened, watches, this.#settings.scanPageBytes),
       ...createBackupService(opened, calls, this.#settings),
+      ...createSnapshotService(opened, calls, this.#settings, toKvLimits(this.#settings)),
       ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
       ...createQuotaService(opened, adminCalls),
       ...createMonitoringService(opened, adminCalls),

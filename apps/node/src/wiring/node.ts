@@ -123,7 +123,8 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   front.open(cluster);
   const needsGate = settings.httpAddr !== undefined || settings.autoJoin;
   const gate = needsGate ? new RolloutGate(cluster) : undefined;
-  monitoring?.watch({ cluster, gate, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
+  const freeBytes = () => ports.fileSystem.freeBytes(dataDir);
+  monitoring?.watch({ cluster, gate, freeBytes, leases: front.leases });
   const closeLog = async (): Promise<void> => {
     gate?.stop();
     tls?.close();

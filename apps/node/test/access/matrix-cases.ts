@@ -52,6 +52,11 @@ function everywhere<const Request>(need: Need, make: (key: Uint8Array) => Reques
   }));
 }
 
+/** Allowed calls are then refused for their `snapshot_id`. */
+function withoutSnapshot<Request>(cases: readonly Case<Request>[]): Case<Request>[] {
+  return cases.map((one) => ({ ...one, succeeds: false }));
+}
+
 const value = Buffer.from("1");
 const put = (key: Uint8Array) => ({ operation: { $case: "put", value: { key, value } } }) as const;
 const step = <Kind extends string>($case: Kind, key: Uint8Array) => ({
@@ -101,6 +106,15 @@ export const CASES: {
   deleteRange: everywhere("both", range),
   openSession: [{ request: {}, allowed: GRANTED, succeeds: true }],
   closeSession: [{ request: { sessionId: value }, allowed: GRANTED, succeeds: true }],
+  openSnapshot: [
+    { request: {}, allowed: GRANTED, succeeds: true },
+    { request: { keyspace: "app" }, allowed: [...INSIDE, "reader", "read-only"], succeeds: true },
+    { request: { forBackup: true }, allowed: ADMINS, succeeds: true },
+  ],
+  renewSnapshot: [{ request: {}, allowed: GRANTED }],
+  releaseSnapshot: [{ request: {}, allowed: GRANTED }],
+  readSnapshot: withoutSnapshot(everywhere("read", (key) => ({ keys: list(key) }))),
+  scanSnapshot: withoutSnapshot(everywhere("read", range)),
 
   getStatus: ANY_USER,
   getClusterMap: ANY_USER,

@@ -30,7 +30,8 @@ export async function openSnapshot(
   options: CallOptions | undefined,
 ): Promise<SnapshotHandle> {
   try {
-    const request = { forBackup: false, keyspace };
+    // A user may have no rights in the default keyspace, and read others through views.
+    const request = { forBackup: false, keyspace: keyspace || undefined };
     const { answer } = await caller.call("openSnapshot", request, options, OPEN);
     return SnapshotLease.start(caller, answer);
   } catch (error) {

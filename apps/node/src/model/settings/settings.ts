@@ -13,6 +13,7 @@ import { API_SETTINGS } from "./api-settings.js";
 import { CONSOLE_SETTINGS } from "./console-settings.js";
 import { nextPort, overlap } from "./host-port.js";
 import { MEMORY_SETTINGS } from "./memory-settings.js";
+import { SNAPSHOT_SETTINGS } from "./snapshot-settings.js";
 import { TIMING_SETTINGS, timingConflict } from "./timing-settings.js";
 import { TLS_SETTINGS, tlsConflict } from "./tls-settings.js";
 import {
@@ -268,6 +269,7 @@ const LIMIT_SETTINGS = {
     "COUNT",
     "Maximum number of watches per client on this node. 0 means no limit.",
   ),
+  ...SNAPSHOT_SETTINGS,
   maxClientRate: setting(
     wholeNumber(0, 100_000_000).default(0),
     "COUNT",

@@ -75,7 +75,7 @@ const UPDATE_RANGE = onKeys<OfRange>(
   "read and write on the whole range",
   ({ read, write }, { range }) => covers(read, range) && covers(write, range),
 );
-/** A session's id has 128 random bits, and only the caller who opened it is told. */
+/** The id of a session or snapshot has 128 random bits, and only the caller who opened it is told. */
 const SESSION = users<unknown>("a permission on some keys", (rights) => rights.hasGrants);
 
 export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
@@ -121,6 +121,20 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   deleteRange: UPDATE_RANGE,
   openSession: SESSION,
   closeSession: SESSION,
+  openSnapshot: users<RequestOf<"openSnapshot">>(
+    "a permission on some keys, read in the keyspace that it names, and for a backup the role admin",
+    (rights, { forBackup, keyspace }) => {
+      if (forBackup) return rights.isAdmin;
+      return keyspace === undefined ? rights.hasGrants : !rights.in(keyspace).read.isEmpty;
+    },
+  ),
+  renewSnapshot: SESSION,
+  releaseSnapshot: SESSION,
+  readSnapshot: onKeys<RequestOf<"readSnapshot">>(
+    "read on every key",
+    ({ read }, { keys }) => !read.isEmpty && keys.every((key) => read.has(key)),
+  ),
+  scanSnapshot: READ_RANGE,
   // Each call in a pipeline, and each watch of a stream, is judged by its own rule.
   pipeline: { callers: "anybody" },
   watchMany: { callers: "anybody" },

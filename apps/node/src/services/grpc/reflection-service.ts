@@ -20,6 +20,7 @@ const UNLISTED = new Set([
   "titan.v1.AlterService",
   "titan.v1.FeedService",
   "titan.v1.RestoreService",
+  "titan.v1.SnapshotService",
   "titan.v1.WatchService",
 ]);
 

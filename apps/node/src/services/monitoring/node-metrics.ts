@@ -10,6 +10,7 @@ import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
 import { quorumMetrics } from "./quorum-metrics.js";
 import { Sampler } from "./sampler.js";
+import { snapshotMetrics } from "./snapshot-metrics.js";
 import { transactionMetrics } from "./transaction-metrics.js";
 
 type Watched = WatchedParts & { readonly calls: CallMonitor };
@@ -31,6 +32,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const sampleCluster = clusterMetrics(registry);
   const sampleQuorum = quorumMetrics(registry);
   const sampleTransactions = transactionMetrics(registry);
+  const snapshots = snapshotMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
@@ -39,6 +41,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
     sampleCluster(watched.cluster);
     sampleQuorum(watched.cluster);
     sampleTransactions(watched.cluster);
+    snapshots.sample(watched.leases);
     const text = await registry.metrics();
     const endMs = clock.monotonicMs();
     reuseUntilMs = endMs + Math.min(MAX_REUSE_MS, REUSE_FACTOR * (endMs - startMs));

@@ -129,10 +129,11 @@ export function checkForm(request: unknown): void {
   if (request instanceof KvError) throw request;
 }
 
-interface CallScope extends RequestScope {
+export interface CallScope extends RequestScope {
   /** A larger read does not wait for memory, but answers {@link TOO_LARGE}. */
   readonly largestReadBytes?: number;
   readonly client?: Pick<UnaryContext, "isGone">;
+  readonly caller?: Caller;
 }
 
 export const TOO_LARGE: object = {};
@@ -199,10 +200,11 @@ export class Calls {
   ): Unary<Request, Response> {
     return this.#unary(
       call,
-      (context, memory) => ({
+      (context, memory, caller) => ({
         timeoutMs: timeoutWithin(context.timeLeftMs, maxMs),
         memory,
         client: context,
+        caller,
       }),
       true,
     );
@@ -315,14 +317,15 @@ export class Calls {
 
   #unary<Request, Response, Given>(
     work: Work<Request, Response, Given>,
-    givenBy: (context: UnaryContext, memory: Reservation | undefined) => Given,
+    givenBy: (context: UnaryContext, memory: Reservation | undefined, caller: Caller) => Given,
     isOnKeys = false,
   ): Unary<Request, Response> {
     return async (request, context) => {
       const { method } = context;
       const caller = this.#callerOf(context);
       const memory = isOnKeys ? this.reserve(context.peer) : undefined;
-      const result = await this.run(method, caller, work, request, givenBy(context, memory));
+      const given = givenBy(context, memory, caller);
+      const result = await this.run(method, caller, work, request, given);
       if (result.type === "failure") {
         memory?.release();
         caller.audit(method, request, result.failure.reason, result.failure);

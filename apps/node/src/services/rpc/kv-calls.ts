@@ -58,6 +58,7 @@ type KeyServices = Omit<
   | "pipeline"
   | "quorum"
   | "quota"
+  | "snapshot"
   | "restore"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;

@@ -7,7 +7,8 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { type FetchPage, type MergedPage, mergeScan } from "../../routing/merged-scan.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import { encodePage, encodeReadEntries } from "../../routing/peer-bodies.js";
-import { type CutView, isViewLost } from "../../shard/cut/cut-view.js";
+import { isViewLost } from "../../shard/cut/cut-types.js";
+import type { CutView } from "../../shard/cut/cut-view.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "../../shard/shard-replica.js";
 import {
   HOLD_ANSWER,
