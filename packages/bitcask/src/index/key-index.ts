@@ -244,11 +244,13 @@ export interface ImagedIndex {
   restore(image: TableReader): boolean;
   /** The approximate size of an image made by `freeze`. */
   savedBytes(): number;
+  /** Frees the old versions that were kept for snapshots that have closed. */
+  freeVersions(): void;
   /** Shortens a following `shrink`, in steps. */
   sweep(): Generator<void>;
   /**
    * Releases the memory of deleted keys, in one step. `readRest` must have finished.
-   * @returns false if a snapshot, a walk or a frozen view prevents that
+   * @returns false if a cursor, a walk or a frozen view prevents that
    */
   shrink(): boolean;
   /** Puts the tables into an image while they stay in use. `readRest` must have finished. */

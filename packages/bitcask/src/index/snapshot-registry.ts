@@ -13,6 +13,7 @@ export interface Entry {
   isOfScan: boolean;
   isOpen: boolean;
   usedAt: number;
+  cursors: number;
   companion: Releasable | undefined;
   older: Entry | undefined;
   newer: Entry | undefined;
@@ -55,6 +56,7 @@ export class SnapshotRegistry {
       isOfScan: false,
       isOpen: true,
       usedAt: ++this.#ticks,
+      cursors: 0,
       companion: undefined,
       older: this.#last,
       newer: undefined,
@@ -74,6 +76,16 @@ export class SnapshotRegistry {
     if (!entry.isOpen) return;
     this.#close(entry);
     this.#leaked.unregister(entry);
+  }
+
+  /** The sequences of the open snapshots, in ascending order. */
+  sequences(): number[] {
+    return this.#entries().map(({ sequence }) => sequence);
+  }
+
+  /** Whether a cursor of an open snapshot has not been closed. */
+  get hasCursors(): boolean {
+    return this.#entries().some(({ cursors }) => cursors > 0);
   }
 
   touch(entry: Entry): void {
@@ -162,6 +174,10 @@ export class KeydirSnapshot implements IndexSnapshot {
 
   markAsScan(): void {
     this.#entry.isOfScan = true;
+  }
+
+  countCursors(change: 1 | -1): void {
+    this.#entry.cursors += change;
   }
 
   releaseWith(companion: Releasable): void {

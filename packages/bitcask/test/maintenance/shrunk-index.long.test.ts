@@ -36,15 +36,15 @@ function assertContents(db: Bitcask): void {
   assert.deepEqual(listed, kept.sort());
 }
 
-test("the index shrinks, but not under a snapshot, and keeps every key", async () => {
+test("the index shrinks, also under a snapshot, and keeps every key", async () => {
   await using db = await thinnedStore();
   const before = db.stats().keydirBytes;
   const snapshot = db.snapshot();
-  await db.merge({ all: true });
-  expect(db.stats().keydirBytes).toBeGreaterThan(0.9 * before);
-  expect(Array.from(snapshot.keysSync())).toHaveLength(0.4 * KEYS);
-  snapshot.release();
+  await db.delete(keyOf(1));
+  await db.put(keyOf(1), "1");
   await db.merge({ all: true });
   expect(db.stats().keydirBytes).toBeLessThan(0.8 * before);
+  expect(Array.from(snapshot.entriesSync())).toHaveLength(0.4 * KEYS);
+  snapshot.release();
   assertContents(db);
 }, 300_000);

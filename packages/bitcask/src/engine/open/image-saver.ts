@@ -156,12 +156,13 @@ export class ImageSaver {
   }
 
   /**
-   * Releases the memory of deleted keys, which also makes later images smaller. If a snapshot or a
+   * Releases the memory of deleted keys, which also makes later images smaller. If a scan or a
    * save prevents that, each following save tries again.
    * @returns undefined if too few keys were deleted
    */
   shrinkIndex(): Promise<void> | undefined {
     const { keydir } = this.#parts;
+    keydir.image?.freeVersions();
     const savedBytes = keydir.image?.savedBytes() ?? 0;
     const vacantBytes = savedBytes - keydir.usedBytes;
     this.#owesShrink = vacantBytes >= Math.max(SHRINK.bytes, SHRINK.share * savedBytes);

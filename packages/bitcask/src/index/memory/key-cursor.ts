@@ -1,7 +1,7 @@
 import type { CursorOptions, IndexCursor, IndexSnapshot } from "../key-index.js";
 import { type RangeEnd, toKeyRange } from "../key-range.js";
 import type { Location } from "../location.js";
-import { snapshotGone } from "../snapshot-registry.js";
+import { type KeydirSnapshot, snapshotGone } from "../snapshot-registry.js";
 import { BLOCK_RECORDS } from "./hidden-blocks.js";
 import type { KeyOrder } from "./key-order.js";
 import type { KeydirTables } from "./keydir-tables.js";
@@ -15,7 +15,7 @@ const ROWS_AHEAD = 32;
 export class KeyCursor implements IndexCursor {
   readonly #tables: KeydirTables;
   readonly #order: KeyOrder;
-  readonly #snapshot: IndexSnapshot;
+  readonly #snapshot: KeydirSnapshot;
   readonly #ownsSnapshot: boolean;
   readonly #first: RangeEnd | undefined;
   readonly #last: RangeEnd | undefined;
@@ -49,7 +49,7 @@ export class KeyCursor implements IndexCursor {
     this.#tables = tables;
     const range = toKeyRange(options, tables.probe);
     this.#order = order;
-    this.#snapshot = options.snapshot ?? openSnapshot();
+    this.#snapshot = (options.snapshot ?? openSnapshot()) as KeydirSnapshot;
     this.#ownsSnapshot = options.snapshot === undefined;
     this.#checkSnapshot();
     this.#step = reverse ? -1 : 1;
@@ -59,6 +59,7 @@ export class KeyCursor implements IndexCursor {
     this.#expected = options.expected ?? limit;
     this.#onPrefetch = options.onPrefetch;
     this.#time = options.time;
+    this.#snapshot.countCursors(1);
   }
 
   next(): boolean {
@@ -103,6 +104,7 @@ export class KeyCursor implements IndexCursor {
   }
 
   close(): void {
+    if (!this.#isDone) this.#snapshot.countCursors(-1);
     this.#isDone = true;
     this.#current = 0;
     this.#leaf = undefined;

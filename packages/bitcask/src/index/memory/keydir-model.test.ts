@@ -191,6 +191,10 @@ class Run {
     assert.deepEqual(seen, expected);
   }
 
+  shrink(): void {
+    if (this.random.nextInt(10) === 0) assert.equal(this.keydir.image.shrink(), true);
+  }
+
   write(): void {
     if (this.random.nextInt(3) === 0) this.delete();
     else this.set();
@@ -206,7 +210,8 @@ class Run {
     else if (dice < 93) this.openView();
     else if (dice < 96) this.closeView();
     else if (dice < 97) this.keydir.tables.history.trim(this.random.nextInt(20));
-    else if (this.random.nextInt(10) === 0) this.scan();
+    else if (dice < 98) this.shrink();
+    else if (this.random.nextInt(7) === 0) this.scan();
     assert.equal(this.keydir.size, this.model.size);
   }
 }

@@ -63,7 +63,7 @@ export class KeydirTables {
 
   get #isHeld(): boolean {
     const { snapshots, walks, budget, records } = this;
-    return snapshots.size > 0 || walks > 0 || budget.frozen !== undefined || records.isUnread;
+    return snapshots.hasCursors || walks > 0 || budget.frozen !== undefined || records.isUnread;
   }
 
   /** Does a part of the work of `shrink` in advance, in steps between which writes may happen. */
@@ -73,17 +73,18 @@ export class KeydirTables {
 
   /**
    * Releases the memory of free records, in one step, unless something holds record numbers.
-   * @param isThorough rebuilds the hash table even if it is not sparse
+   * @param isThorough goes ahead under snapshots, and rebuilds a hash table that is not sparse
    * @returns whether nothing did
    */
   shrink(isThorough = false): boolean {
     const { records, order } = this;
-    if (this.#isHeld) return false;
+    if ((!isThorough && this.snapshots.size > 0) || this.#isHeld) return false;
     this.history.trim(Infinity);
     order?.sweepAll();
     const numbers = records.shrink();
     this.hash.replaceFrom(records.end, numbers);
     order?.replaceFrom(records.end, numbers);
+    this.history.replaceFrom(records.end, numbers);
     this.hidden.clear();
     if (!isThorough && !this.hash.isSparse) return true;
     const steps = this.hash.compacted();

@@ -86,6 +86,7 @@ export class Keydir implements MemoryIndex {
     save: (writer) => this.save(writer),
     restore: (reader) => this.restore(reader),
     savedBytes: () => this.#records.savedBytes,
+    freeVersions: () => void this.#history.trim(Infinity),
     sweep: () => this.tables.sweep(),
     shrink: () => this.#shrink(true),
     freeze: (writer, maxCopiedBytes) => {
@@ -436,6 +437,7 @@ export class Keydir implements MemoryIndex {
   #trimSome(): void {
     if (this.#history.versionCount === 0) return;
     this.#history.trim(TRIM_PER_WRITE);
+    this.#history.prune();
     this.#history.makeRoom();
   }
 

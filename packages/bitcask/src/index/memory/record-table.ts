@@ -396,7 +396,7 @@ export class RecordTable {
 
   /**
    * Moves the highest records into the free ones, and releases the chunks that this empties. All
-   * records must be free or the head of a live key.
+   * records must be free, the head of a key or a kept version.
    * @returns the new number of each record from the new `end` on
    */
   shrink(): Int32Array {

@@ -11,7 +11,8 @@
  * oldest kept version of all keys ──▶ next ──▶ …               (link 2: the order of being replaced)
  * ```
  * Versions are given up from the front of that queue, a few per write, as soon as the oldest open
- * snapshot does not see them. At most `maxVersions` are kept: beyond that the oldest snapshots are
+ * snapshot does not see them. Behind an old snapshot, a pass over the queue frees those that only
+ * closed snapshots saw, whenever the queue has grown by a quarter. At most `maxVersions` are kept: beyond that the oldest snapshots are
  * given up, so that a forgotten one costs a bounded amount of memory. A single snapshot never gets
  * there, unless the bound was set by hand: it sees one version of a key.
  *
@@ -30,6 +31,15 @@ const NEXT = 2;
 const NEWER = 3;
 /** Versions freed in one step: about a millisecond. */
 const STEP_VERSIONS = 4096;
+/** When a pass begins, and how many versions it examines for each write. */
+const PRUNING = { growth: 1.25, minVersions: 32, perWrite: 8 };
+
+interface Pass {
+  /** The snapshots that were open at its start. Later ones see nothing older than the last. */
+  readonly sequences: readonly number[];
+  /** The last version that it has left in the queue; 0 at the front. */
+  previous: number;
+}
 
 export class VersionHistory {
   readonly #newestOf: SparseColumn;
@@ -40,6 +50,9 @@ export class VersionHistory {
   #front = 0;
   #back = 0;
   #kept = 0;
+  #pass: Pass | undefined;
+  /** The fewest versions that were kept since the last pass. */
+  #fewest = 0;
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */
   constructor(tables: KeydirTables, maxVersions: () => number, forget: (id: number) => void) {
@@ -146,30 +159,98 @@ export class VersionHistory {
     return this.#front !== 0;
   }
 
+  /** Frees a few versions between open snapshots. It may take tombstones out of the tables. */
+  prune(): void {
+    if (this.#pass === undefined) {
+      const isDue = this.#kept >= PRUNING.growth * this.#fewest + PRUNING.minVersions;
+      if (!isDue || this.#snapshots.size < 2) return;
+      this.#pass = { sequences: this.#snapshots.sequences(), previous: 0 };
+    }
+    for (let step = 0; step < PRUNING.perWrite; step++) {
+      if (this.#pruneNext(this.#pass)) continue;
+      this.#pass = undefined;
+      this.#fewest = this.#kept;
+      return;
+    }
+  }
+
+  /** Follows {@link RecordTable.shrink}, which gave the records from `end` on new `numbers`. */
+  replaceFrom(end: number, numbers: Int32Array): void {
+    const records = this.#records;
+    const moved = (id: number): number => (id < end ? id : (numbers[id - end] as number));
+    this.#pass = undefined;
+    this.#front = moved(this.#front);
+    this.#back = moved(this.#back);
+    this.#newestOf.clear();
+    // The versions of a key are queued in the order of their age, so its newest is set last.
+    for (let version = this.#front; version !== 0; version = records.link(version, NEXT)) {
+      for (const slot of [OLDER, OWNER, NEXT, NEWER] as const) {
+        records.setLink(version, slot, moved(records.link(version, slot)));
+      }
+      this.#newestOf.set(records.link(version, OWNER), version);
+    }
+  }
+
   /** Gives up all snapshots and what was kept for them, in steps. */
   *giveUpAll(): Generator<void> {
     while (this.#snapshots.giveUpOldest());
     while (this.trim(STEP_VERSIONS)) yield;
   }
 
+  /** @returns false at the end of the pass */
+  #pruneNext(pass: Pass): boolean {
+    const records = this.#records;
+    const { sequences, previous } = pass;
+    const version = previous === 0 ? this.#front : records.link(previous, NEXT);
+    if (version === 0) return false;
+    const replacedAt = records.sequenceOf(records.link(version, NEWER));
+    const next = firstFrom(sequences, records.sequenceOf(version));
+    if (next === undefined) return false;
+    if (next >= replacedAt) this.#drop(version, previous);
+    else pass.previous = version;
+    return true;
+  }
+
   #dropFront(oldestSnapshot: number): boolean {
     const records = this.#records;
-    const version = this.#front;
+    const replacedBy = records.link(this.#front, NEWER);
+    if (oldestSnapshot >= 0 && records.sequenceOf(replacedBy) > oldestSnapshot) return false;
+    if (this.#pass?.previous === this.#front) this.#pass.previous = 0;
+    this.#drop(this.#front, 0);
+    return true;
+  }
+
+  /** @param previous the version before it in the queue; 0 for none */
+  #drop(version: number, previous: number): void {
+    const records = this.#records;
     const owner = records.link(version, OWNER);
     const replacedBy = records.link(version, NEWER);
-    if (oldestSnapshot >= 0 && records.sequenceOf(replacedBy) > oldestSnapshot) return false;
-    this.#front = records.link(version, NEXT);
-    if (this.#front === 0) this.#back = 0;
+    const older = records.link(version, OLDER);
+    const next = records.link(version, NEXT);
+    if (previous === 0) this.#front = next;
+    else records.setLink(previous, NEXT, next);
+    if (next === 0) this.#back = previous;
     this.#kept--;
+    if (this.#kept < this.#fewest) this.#fewest = this.#kept;
     records.free(version, false);
-    if (replacedBy !== owner) {
-      records.setLink(replacedBy, OLDER, 0);
-    } else {
-      this.#newestOf.set(owner, 0);
+    if (older !== 0) records.setLink(older, NEWER, replacedBy);
+    if (replacedBy !== owner) records.setLink(replacedBy, OLDER, older);
+    else this.#newestOf.set(owner, older);
+    if (replacedBy === owner && older === 0) {
       records.clearState(owner, HAS_HISTORY);
       if (records.hasState(owner, TOMBSTONE)) this.#forget(owner);
     }
     if (this.#kept === 0) this.#newestOf.clear();
-    return true;
   }
+}
+
+/** The first of the ascending `sequences` that is at least `sequence`. */
+function firstFrom(sequences: readonly number[], sequence: number): number | undefined {
+  let low = 0;
+  for (let high = sequences.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((sequences[middle] as number) < sequence) low = middle + 1;
+    else high = middle;
+  }
+  return sequences[low];
 }
