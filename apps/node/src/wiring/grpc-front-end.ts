@@ -218,7 +218,12 @@ export class GrpcFrontEnd {
         await started(this.#open).meta.refresh(limits);
       },
     };
-    const localPins = new LocalPins({ self: parts.self, clock, replica: view.replica });
+    const localPins = new LocalPins({
+      self: parts.self,
+      clock,
+      replica: view.replica,
+      map: () => view.map,
+    });
     this.#admission.stopping.addEventListener("abort", () => localPins.releaseAll(), {
       once: true,
     });

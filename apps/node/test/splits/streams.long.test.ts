@@ -239,8 +239,8 @@ test("an interrupted backup resumes after a split, and an earlier release starts
   }
 });
 
-/** Answers the client's next request for the map as a node would that has missed all splits. */
-function outdateNextMap(client: TitanClient): void {
+/** Answers the client's next request for the map as a node would that knows `count` shards. */
+function outdateNextMap(client: TitanClient, count = 1): void {
   type Call = (method: string, ...rest: unknown[]) => Promise<{ answer: { shards: unknown[] } }>;
   const { caller } = (client as unknown as { shared: { caller: { call: Call } } }).shared;
   const call = caller.call.bind(caller);
@@ -248,7 +248,10 @@ function outdateNextMap(client: TitanClient): void {
     const result = await call(method, ...rest);
     if (method !== "getClusterMap") return result;
     spy.mockRestore();
-    return { ...result, answer: { ...result.answer, shards: result.answer.shards.slice(0, 1) } };
+    return {
+      ...result,
+      answer: { ...result.answer, shards: result.answer.shards.slice(0, count) },
+    };
   });
 }
 
@@ -268,6 +271,48 @@ test("a backup omits no shard when it resumes with an outdated map", async () =>
   }
 });
 
+test("an earlier release streams a whole backup when shards have split since it read the map", async () => {
+  await using cluster = await start();
+  const client = connect(cluster);
+  await client.admin.createKeyspace("loose", { quorum: true });
+  await cluster.settled();
+  await putAll(client, "old");
+  await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
+  const base = at("before-merged");
+  await third.backup(connect(cluster, third), base);
+  await grow(cluster, 5);
+  await putAll(client, "v");
+  await cluster.caughtUp();
+  const all = linesOf(["default", "loose"], "v");
+  for (const [count, stale, isIncremental] of [
+    [1, false, false],
+    [1, true, false],
+    [2, false, true],
+    [4, true, true],
+  ] as const) {
+    const [old, stream] = [connect(cluster, third), new PassThrough()];
+    const streamed = buffer(stream);
+    outdateNextMap(old, count);
+    const manifest = await third.backup(old, stream, { stale, ...(isIncremental && { base }) });
+    stream.end();
+    expect(manifest.shards).toHaveLength(count);
+    const source = PassThrough.from([await streamed]);
+    expect(await contentsOf(isIncremental ? [base, source] : source)).toEqual(all);
+  }
+
+  // A merged backup serves as a base, also for a client whose map is outdated again.
+  const [old, chain] = [connect(cluster, third), [at("merged"), at("after-merged")]] as const;
+  outdateNextMap(old, 2);
+  await third.backup(old, chain[0]);
+  await putAll(client, "new");
+  outdateNextMap(old, 2);
+  await third.backup(old, chain[1], { base: chain[0] });
+  expect(await contentsOf(chain)).toEqual([
+    ...linesOf(["default"], "new"),
+    ...linesOf(["loose"], "v"),
+  ]);
+});
+
 test("backups during splits and transfers are consistent, and restore into a cluster that splits", async () => {
   await using cluster = await start();
   const client = new TitanClient({
@@ -277,15 +322,23 @@ test("backups during splits and transfers are consistent, and restore into a clu
   });
   onTestFinished(() => client.close());
   await openAccounts(client);
+  const old = connect(cluster, third);
   const chain: string[] = [];
   const state = { isGrown: false };
   const backUp = async (): Promise<void> => {
     for (let isLast = false; !isLast; ) {
       isLast = state.isGrown;
       const [next, stream] = [at(`chain-${chain.length}`), new PassThrough()];
-      const streamed = buffer(stream);
-      await Promise.all([backup(client, next, { base: chain.at(-1) }), backup(client, stream)]);
+      const oldStream = new PassThrough();
+      const [streamed, oldStreamed] = [buffer(stream), buffer(oldStream)];
+      await Promise.all([
+        backup(client, next, { base: chain.at(-1) }),
+        backup(client, stream),
+        third.backup(old, oldStream),
+      ]);
       stream.end();
+      oldStream.end();
+      expect(await totalOf(readBackup(PassThrough.from([await oldStreamed])))).toBe(TOTAL);
       chain.push(next);
       expect(await totalOf(readBackup(chain))).toBe(TOTAL);
       expect(await totalOf(readBackup(PassThrough.from([await streamed])))).toBe(TOTAL);

@@ -105,9 +105,9 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
     // A pin has a second guard, which compares the numbers of shards.
     also: [
       {
-        file: "apps/node/src/services/backup/local-pins.ts",
-        before: "layout.generation >= (shardCount ?? 1)",
-        after: "false",
+        file: "apps/node/src/services/backup/shard-pin.ts",
+        before: "layout.generation < shardCount",
+        after: "true",
       },
     ],
     suits: script(93),

@@ -77,9 +77,9 @@ const BUGS: readonly Omit<PlantedBug, "part">[] = [
   {
     name: "pin-is-taken-outside-the-gate",
     file: "apps/node/src/services/backup/local-pins.ts",
-    before: "const lastCommit = lastCommitOf(view);\n      if (!fits(lastCommit)) throw cutLost();",
+    before: "if (!fits(lastCommit)) throw cutLost();",
     // No pin from behind the gate fits, so each is replaced after the gate has reopened.
-    after: "const lastCommit = lastCommitOf(view) + 1;",
+    after: "const lastCommit = snapshot.lastCommit + 1;",
     suits: stalls("bank"),
   },
   {

@@ -32,6 +32,8 @@ type Probe = (shard: number, limits: RequestScope) => Promise<ShardPin>;
 interface Gates {
   readonly id: Uint8Array;
   readonly layout: ShardLayout;
+  /** How many shards the backup has. The cut merges any others into their ancestors. */
+  readonly shardCount: number;
 }
 
 /** Stores the cuts of recent backups, so that any node can replace a lost pin. */
@@ -41,6 +43,8 @@ const FIRST_HOLD_MS = 2_000;
 const MAX_CLOSE_MS = 60_000;
 const MAX_ATTEMPTS = 3;
 const MAX_POLL_MS = 100;
+/** Keeps sums of revisions exact. */
+const COMMIT_MODULUS = 2 ** 52;
 
 export class BackupCuts {
   readonly #deps: RoutingDeps;
@@ -77,13 +81,14 @@ export class BackupCuts {
    */
   async take(
     backupId: string,
-    layout: ShardLayout,
+    shards: Pick<Gates, "layout" | "shardCount">,
     pinAll: PinAll,
     limits: RequestScope,
   ): Promise<Cut> {
+    const { layout } = shards;
     const deadline = new Deadline(this.#deps.clock, limits);
     // A retry of this call must not open its gates.
-    const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), layout };
+    const gates = { id: Buffer.from(randomHex(this.#deps.random, 32), "hex"), ...shards };
     let holdMs = Math.max(FIRST_HOLD_MS, 2 * (this.#deps.view.electionMs ?? 0));
     for (let attempt = 1; ; attempt += 1, holdMs *= 2) {
       // While a shard has no majority, closing the other gates would only block transactions.
@@ -108,7 +113,12 @@ export class BackupCuts {
   async #pinBehindGates(gates: Gates, pinAll: PinAll, limits: RequestScope): Promise<Cut> {
     const hold = new Deadline(this.#deps.clock, limits);
     try {
-      const cut = await this.#drain(gates, hold);
+      const { layout, shardCount } = gates;
+      const commits = await this.#drain(gates, hold);
+      const cut = commits.slice(0, shardCount).map((own, shard) => {
+        const newer = layout.descendantsOf(shard, shardCount - 1);
+        return mergeCommits([own, ...newer.map((child) => commits[child] ?? 0)]);
+      });
       await pinAll(cut, hold.limits());
       return cut;
     } finally {
@@ -143,6 +153,13 @@ export class BackupCuts {
     const body = { type: "backup-cut", id: Buffer.from(backupId, "hex"), commits } as const;
     return (await this.#requests.write(REGISTER_SHARD, body, undefined, limits)).commits;
   }
+}
+
+/** The last commit of a pin that covers several shards. It changes with any of theirs. */
+export function mergeCommits(commits: readonly number[]): number {
+  return commits.reduce(
+    (sum, one) => ((sum % COMMIT_MODULUS) + (one % COMMIT_MODULUS)) % COMMIT_MODULUS,
+  );
 }
 
 export function cutLost(): KvError {

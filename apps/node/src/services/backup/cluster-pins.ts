@@ -90,7 +90,7 @@ export class ClusterPins {
         return await this.#pinCut(shards, request, deadline, areDisksFull);
       } catch (error) {
         const hasSplit = view.map.shards.length > layout.count && isCutLost(error);
-        if (request.allShards !== true || !hasSplit) throw error;
+        if (!hasSplit) throw error;
       }
     }
   }
@@ -166,7 +166,11 @@ export class ClusterPins {
       );
     };
     if (!this.#hasTransactions || shards.length < layout.count) {
-      return pinAt(await this.#findCut(request.backupId, deadline.limits()));
+      const cut = await this.#findCut(request.backupId, deadline.limits());
+      // Only its first call names all shards that the client knows.
+      const isFirst = cut.length === 0 && isWholeLayout(shards, layout) && needsMerging(request);
+      if (!isFirst || shards.length === layout.count) return pinAt(cut);
+      return pinAt(await this.#takeCut(layout, shards.length, request, deadline.limits()));
     }
     const canProbe = featureLevelOf(map) >= FEATURE_LEVELS.corrections;
     if (canProbe && request.allowUnrecorded === true && (await areDisksFull())) {
@@ -175,7 +179,7 @@ export class ClusterPins {
       const cut = await this.#deps.cuts.observe(layout, probe, deadline.limits());
       if (cut !== undefined) return (await pinAt(cut)).map((pin) => ({ ...pin, unrecorded: true }));
     }
-    return pinAt(await this.#takeCut(layout, request, deadline.limits()));
+    return pinAt(await this.#takeCut(layout, layout.count, request, deadline.limits()));
   }
 
   async #pinStale(shards: readonly number[], request: PinShardsRequest, deadline: Deadline) {
@@ -204,7 +208,11 @@ export class ClusterPins {
     const [held] = await this.#renewAll(all, deadline.leftMs / 4, (node) =>
       peers.isReachable(node),
     );
-    return held?.shardCount ?? Math.max(foundingCount, ...shards.map((shard) => shard + 1));
+    if (held?.shardCount !== undefined) return held.shardCount;
+    const known = Math.max(foundingCount, ...shards.map((shard) => shard + 1));
+    // The shards that were copied before may have been narrower than this client's map says.
+    if (known < count && shards.length < known) throw shardsChanged();
+    return known;
   }
 
   /** A backup that resumes with the count of an outdated map would omit the newer shards. */
@@ -226,6 +234,7 @@ export class ClusterPins {
   /** Pins every reachable replica, since a lost pin cannot be taken again after the next commit. */
   async #takeCut(
     layout: ShardLayout,
+    shardCount: number,
     request: PinShardsRequest,
     limits: RequestScope,
   ): Promise<Cut> {
@@ -251,7 +260,7 @@ export class ClusterPins {
       await Promise.all(wanted.map((one) => pinReplicas(one, left)));
     };
     try {
-      return await this.#deps.cuts.take(request.backupId, layout, pinAll, limits);
+      return await this.#deps.cuts.take(request.backupId, { layout, shardCount }, pinAll, limits);
     } finally {
       // A pin that arrived after the backup's release would stay until its lease ends.
       await Promise.allSettled(started);
@@ -297,8 +306,9 @@ export class ClusterPins {
     return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }
 
-  async #pinAt(node: number, wanted: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
+  async #pinAt(node: number, shard: ShardToPin, request: PinShardsRequest, limits: RequestScope) {
     const { nodeNumber, peers } = this.#deps.view;
+    const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
     if (node === nodeNumber)
       return this.#deps.local.pin(request.backupId, wanted, request.stale, limits);
     const body = PinShardsRequest.encode({ ...request, shards: [wanted] }).finish();
@@ -317,6 +327,16 @@ export class ClusterPins {
     };
     return [...holdersOf(place)].sort((a, b) => rank(a) - rank(b));
   }
+}
+
+/** Clients of earlier releases cannot add shards to a backup. */
+function needsMerging({ allShards, shardCount }: PinShardsRequest): boolean {
+  return allShards !== true && shardCount === undefined;
+}
+
+/** Whether these distinct shards were all shards at some time. */
+function isWholeLayout(shards: readonly number[], { foundingCount }: ShardLayout): boolean {
+  return shards.length >= foundingCount && shards.every((shard) => shard < shards.length);
 }
 
 /** The most informative of the replicas' errors. @throws any unexpected one */

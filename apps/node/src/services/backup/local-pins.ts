@@ -9,27 +9,20 @@ import { parseToken } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { noReplica } from "../../routing/shard-access.js";
-import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import type { Freshness } from "../../shard/shard-replica.js";
 import { decodeStoredRecord } from "../../shard/state/stored-record.js";
-import { PREPARED_PREFIX, readShardHead } from "../../shard/state/system-keys.js";
+import { PREPARED_PREFIX } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
-import type { StoreView } from "../../shard/store/shard-store.js";
 import { cutLost, shardsChanged } from "./backup-cuts.js";
+import { type PinSource, pinShard, type ShardSnapshot } from "./shard-pin.js";
 
-interface LocalPinsDeps {
+interface LocalPinsDeps extends PinSource {
   readonly self: number;
   readonly clock: Clock;
-  readonly replica: (shard: number) => Pick<OpenShardReplica, "pin" | "status"> | undefined;
 }
 
-interface Pinned {
+interface Pinned extends ShardSnapshot {
   readonly pin: ShardPin;
-  readonly view: StoreView;
-  /** The shard's clock when it was pinned. */
-  readonly nowMs: number;
-  /** The time of the last command, which decides what has expired. */
-  readonly logMs: number;
   /** Set if the replica is behind a split: keys from this token on belong to other pins. */
   readonly endToken: bigint | undefined;
 }
@@ -87,30 +80,25 @@ export class LocalPins {
     };
     const spare = held();
     if (spare !== undefined) return spare;
-    const replica = this.#deps.replica(shard);
-    if (replica === undefined) throw noReplica(shard);
     const freshness: Freshness = stale ? ANY_AGE : { type: "linearizable" };
-    const { view, nowMs, layout } = await replica.pin(freshness, limits);
+    const snapshot = await pinShard(this.#deps, wanted, freshness, limits);
+    const { view, revision, lastCommit, keys } = snapshot;
     try {
       const concurrent = held();
       if (concurrent !== undefined) {
         view.release();
         return concurrent;
       }
-      const head = readShardHead(view);
-      const lastCommit = lastCommitOf(view);
       if (!fits(lastCommit)) throw cutLost();
-      if (layout !== undefined && layout.generation >= (shardCount ?? 1)) throw shardsChanged();
       const pins = this.#extend(id);
       const pinnedAtMs = Math.floor(clock.wallMs());
-      const revision = head.index + (head.revisionOffset ?? 0);
-      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
+      const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys };
       if (lastCommit > 0) pin.lastCommit = lastCommit;
       if (stale) pin.stale = true;
       if (shardCount !== undefined) pin.shardCount = shardCount;
       const end = wanted.endToken === undefined ? undefined : parseToken(wanted.endToken);
-      const endToken = end === layout?.end ? undefined : end;
-      pins.add({ pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs, endToken });
+      const endToken = end === snapshot.end ? undefined : end;
+      pins.add({ ...snapshot, pin, endToken });
       for (const oldest of this.#pinsOf(id, shard).slice(0, -MAX_PINS_PER_SHARD)) {
         oldest.view.release();
         pins.delete(oldest);
@@ -138,6 +126,8 @@ export class LocalPins {
   async read(request: ReadPinRequest): Promise<ReadPinResponse> {
     const held = this.#find(request);
     if (held === undefined) return lostPin(NOT_HELD);
+    // The base's revision of the parent says nothing about later writes to a child.
+    if (request.sinceRevision > (held.splitRevision ?? Infinity)) throw shardsChanged();
     this.#extend(request.backupId);
     try {
       return await readPage(held, request, this.#deps.clock);

@@ -73,7 +73,11 @@ export interface ShardToPin {
     | number
     | undefined;
   /** Between nodes, for a shard that was split: the token at which the pin ends, in hexadecimal. */
-  endToken?: string | undefined;
+  endToken?:
+    | string
+    | undefined;
+  /** Between nodes: the pin also covers what the shard has given to shards from `shard_count` on. */
+  merge?: boolean | undefined;
 }
 
 /** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
@@ -234,7 +238,8 @@ export interface BackupServiceImplementation<CallContextExt = {}> {
    *
    * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
    * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`. So does a call whose shards have split and no longer cover all keys.
+   * metadata `snapshot: lost`. If shards have split since the caller read the map, the pins of the
+   * first call also cover the newer shards.
    */
   pinShards(request: PinShardsRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PinShardsResponse>>;
   /** Renews the pins that a backup still needs and releases the others. */
@@ -255,7 +260,8 @@ export interface BackupServiceClient<CallOptionsExt = {}> {
    *
    * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
    * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`. So does a call whose shards have split and no longer cover all keys.
+   * metadata `snapshot: lost`. If shards have split since the caller read the map, the pins of the
+   * first call also cover the newer shards.
    */
   pinShards(request: DeepPartial<PinShardsRequest>, options?: CallOptions & CallOptionsExt): Promise<PinShardsResponse>;
   /** Renews the pins that a backup still needs and releases the others. */

@@ -6580,6 +6580,7 @@ function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPi
   if ($m.probe != null) { $w.bool(24, $m.probe); }
   if ($m.shardCount != null) { $w.uint32(32, $m.shardCount); }
   if ($m.endToken != null) { $w.string(42, $m.endToken); }
+  if ($m.merge != null) { $w.bool(48, $m.merge); }
 }
 
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
@@ -6588,6 +6589,7 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let probe: backup.ShardToPin["probe"] = undefined;
   let shardCount: backup.ShardToPin["shardCount"] = undefined;
   let endToken: backup.ShardToPin["endToken"] = undefined;
+  let merge: backup.ShardToPin["merge"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -6606,12 +6608,15 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
       case 42:
         endToken = $r.stringVerify();
         break;
+      case 48:
+        merge = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { shard, lastCommit, probe, shardCount, endToken };
+  return { shard, lastCommit, probe, shardCount, endToken, merge };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
@@ -6621,6 +6626,7 @@ function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.S
     probe: $m.probe ?? undefined,
     shardCount: $m.shardCount ?? undefined,
     endToken: $m.endToken ?? undefined,
+    merge: $m.merge ?? undefined,
   };
 }
 

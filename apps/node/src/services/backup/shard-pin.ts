@@ -1,0 +1,134 @@
+/**
+ * The snapshot behind one pin.
+ *
+ * A client of an earlier release copies as many shards as its map had, even if one has split since.
+ * Its pin of that shard is *merged*: it also covers the local replicas of the newer shards.
+ */
+
+import type { ShardToPin } from "@titan/proto";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { layoutOf } from "../../model/map/shard-layout.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import { noReplica } from "../../routing/shard-access.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { Freshness } from "../../shard/shard-replica.js";
+import { readShardHead } from "../../shard/state/system-keys.js";
+import { lastCommitOf } from "../../shard/state/transaction-records.js";
+import type { KeyRange, StoreView } from "../../shard/store/shard-store.js";
+import { mergeCommits, shardsChanged } from "./backup-cuts.js";
+
+export interface PinSource {
+  readonly replica: (shard: number) => Pick<OpenShardReplica, "pin" | "status"> | undefined;
+  readonly map: () => Pick<ClusterMap, "shards">;
+}
+
+export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
+
+export interface ShardSnapshot {
+  readonly view: PinView;
+  readonly revision: number;
+  readonly lastCommit: number;
+  readonly keys: number;
+  /** The shard's clock when it was pinned. */
+  readonly nowMs: number;
+  /** The time of the last command, which decides what has expired. */
+  readonly logMs: number;
+  /** Where the shard's own range ends, if it was ever sealed. */
+  readonly end: bigint | undefined;
+  /** Set if it is merged: from this revision on, its shards count separately. */
+  readonly splitRevision?: number;
+}
+
+/** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split and cannot be merged */
+export async function pinShard(
+  source: PinSource,
+  wanted: ShardToPin,
+  freshness: Freshness,
+  limits: RequestScope,
+): Promise<ShardSnapshot> {
+  const { shard, shardCount = 1 } = wanted;
+  const replica = source.replica(shard);
+  if (replica === undefined) throw noReplica(shard);
+  const { view, nowMs, layout } = await replica.pin(freshness, limits);
+  const children: ShardSnapshot[] = [];
+  try {
+    const head = readShardHead(view);
+    const own: ShardSnapshot = {
+      view,
+      revision: head.index + (head.revisionOffset ?? 0),
+      lastCommit: lastCommitOf(view),
+      keys: replica.status().keys,
+      nowMs: Math.max(nowMs, head.nowMs),
+      logMs: head.nowMs,
+      end: layout?.end,
+    };
+    if (layout === undefined || layout.generation < shardCount) return own;
+    if (wanted.merge !== true) throw shardsChanged();
+    const map = source.map();
+    const newer = layoutOf(map)
+      .childrenOf(shard)
+      .filter((child) => child >= shardCount && child <= layout.generation);
+    if (newer.at(-1) !== layout.generation) throw shardsChanged();
+    const startOf = (child: number): number => map.shards[child]?.origin?.revision ?? 0;
+    for (const child of newer) {
+      const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, limits);
+      children.push(snapshot);
+      // A replica that waits for its data must not pass for an empty shard.
+      if (snapshot.revision < startOf(child)) throw shardsChanged();
+    }
+    return merged(own, children, Math.min(...newer.map(startOf)));
+  } catch (error) {
+    for (const one of [{ view }, ...children]) one.view.release();
+    throw error;
+  }
+}
+
+function merged(
+  parent: ShardSnapshot,
+  children: readonly ShardSnapshot[],
+  splitRevision: number,
+): ShardSnapshot {
+  const all = [parent, ...children];
+  const views = all.map(({ view }) => view);
+  return {
+    view: {
+      entriesSync: (range) => mergeEntries(views, range),
+      get isOpen() {
+        return views.every(({ isOpen }) => isOpen);
+      },
+      release() {
+        for (const view of views) view.release();
+      },
+    },
+    revision: parent.revision,
+    lastCommit: mergeCommits(all.map(({ lastCommit }) => lastCommit)),
+    keys: all.reduce((sum, { keys }) => sum + keys, 0),
+    nowMs: Math.max(...all.map(({ nowMs }) => nowMs)),
+    logMs: Math.min(...all.map(({ logMs }) => logMs)),
+    end: undefined,
+    splitRevision,
+  };
+}
+
+/** In ascending order. No key is in two of the views. */
+function* mergeEntries(
+  views: readonly PinView[],
+  range: KeyRange,
+): ReturnType<PinView["entriesSync"]> {
+  const iterators = views.map((view) => view.entriesSync(range)[Symbol.iterator]());
+  try {
+    const heads = iterators.flatMap((rest) => {
+      const first = rest.next();
+      return first.done === true ? [] : { row: first.value, rest };
+    });
+    while (heads.length > 0) {
+      const head = heads.reduce((a, b) => (Buffer.compare(a.row.key, b.row.key) < 0 ? a : b));
+      yield head.row;
+      const next = head.rest.next();
+      if (next.done === true) heads.splice(heads.indexOf(head), 1);
+      else head.row = next.value;
+    }
+  } finally {
+    for (const iterator of iterators) iterator.return?.();
+  }
+}
