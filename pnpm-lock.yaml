@@ -66,6 +66,9 @@ catalogs:
     arktype:
       specifier: ^2.1.0
       version: 2.2.10
+    aws4fetch:
+      specifier: ^1.0.20
+      version: 1.0.20
     axe-core:
       specifier: ^4.14.1
       version: 4.14.1
@@ -499,7 +502,7 @@ importers:
         version: 5.9.3
       unstorage:
         specifier: 'catalog:'
-        version: 1.17.6
+        version: 1.17.6(aws4fetch@1.0.20)
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
@@ -620,6 +623,9 @@ importers:
       '@titan/versions':
         specifier: workspace:^
         version: link:../versions
+      aws4fetch:
+        specifier: 'catalog:'
+        version: 1.0.20
       nice-grpc:
         specifier: 'catalog:'
         version: 2.1.18
@@ -659,7 +665,7 @@ importers:
         version: 5.9.3
       unstorage:
         specifier: 'catalog:'
-        version: 1.17.6
+        version: 1.17.6(aws4fetch@1.0.20)
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
@@ -2595,6 +2601,9 @@ packages:
   available-typed-arrays@1.0.7:
     resolution: {integrity: sha512-wvUjBtSGN7+7SjNpq/9M2Tg350UZD3q62IFZLbRAR1bSMlCo1ZaeW+BJ+D090e4hIIZLBcTDWe4Mh4jvUDajzQ==}
     engines: {node: '>= 0.4'}
+
+  aws4fetch@1.0.20:
+    resolution: {integrity: sha512-/djoAN709iY65ETD6LKCtyyEI04XIBP5xVvfmNxsEP0uJB5tyaGBztSryRr4HqMStr9R06PisQE7m9zDTXKu6g==}
 
   axe-core@4.14.1:
     resolution: {integrity: sha512-FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ==}
@@ -6309,6 +6318,8 @@ snapshots:
     dependencies:
       possible-typed-array-names: 1.1.0
 
+  aws4fetch@1.0.20: {}
+
   axe-core@4.14.1: {}
 
   balanced-match@1.0.2: {}
@@ -8714,7 +8725,7 @@ snapshots:
 
   universalify@0.1.2: {}
 
-  unstorage@1.17.6:
+  unstorage@1.17.6(aws4fetch@1.0.20):
     dependencies:
       anymatch: 3.1.3
       chokidar: 5.0.0
@@ -8724,6 +8735,8 @@ snapshots:
       node-fetch-native: 1.6.7
       ofetch: 1.5.1
       ufo: 1.6.4
+    optionalDependencies:
+      aws4fetch: 1.0.20
 
   uplot@1.6.32: {}
 

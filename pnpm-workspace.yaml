@@ -26,6 +26,7 @@ catalog:
   "@types/node": ^20.19.0
   abstract-level: ^3.1.1
   arktype: ^2.1.0
+  aws4fetch: ^1.0.20
   axe-core: ^4.14.1
   commander: ^14.0.3
   csv-parse: ^7.0.3

@@ -35,6 +35,7 @@ export interface ObjectWriter {
   readEarlier(): Promise<ObjectReader>;
   /** Drops all but the first bytes of it. */
   keep(bytes: number): Promise<void>;
+  /** The writer may keep `bytes`, so they must not change afterwards. */
   write(bytes: Uint8Array): Promise<void>;
   /** Makes the object durable. */
   finish(): Promise<void>;
@@ -56,8 +57,7 @@ export interface BackupStorage {
   /** Creates or replaces an object, atomically and durably. A failure may have written it. */
   write(name: string, bytes: Uint8Array): Promise<void>;
   /**
-   * Like {@link write}, but of several callers only one succeeds. Their bytes must differ, since
-   * that is how a repeated request recognizes its own object.
+   * Like {@link write}, but of several callers only one succeeds.
    * @returns false if the object exists
    */
   create(name: string, bytes: Uint8Array): Promise<boolean>;

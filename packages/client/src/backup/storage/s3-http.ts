@@ -1,0 +1,150 @@
+/** One HTTP exchange with S3 or STS, and the little of XML that their responses need. */
+
+import { type IncomingMessage, request as plainRequest } from "node:http";
+import { request as secureRequest } from "node:https";
+import { posixCode, reasonOf } from "@titan/platform";
+
+/** A page of 1,000 keys of 1,024 bytes, each percent-encoded, is about 3.5 MiB. */
+const MAX_XML_BYTES = 16 * 1024 * 1024;
+const TRANSIENT_CODES = new Set([
+  "BadDigest",
+  "ConditionalRequestConflict",
+  "IDPCommunicationError",
+  "IncompleteBody",
+  "InternalError",
+  "OperationAborted",
+  "RequestTimeout",
+  "ServiceUnavailable",
+  "SlowDown",
+  "Throttling",
+  "XAmzContentSHA256Mismatch",
+]);
+const TRANSIENT_STATUSES = new Set([408, 429, 500, 502, 503, 504]);
+const TLS_FAILURE = /CERT|SSL|TLS|UNABLE_TO|EPROTO/;
+
+export interface Exchange {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: readonly Uint8Array[];
+  readonly ca: string | undefined;
+  /** How long the connection may be idle, also while the response's body is read. */
+  readonly idleMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A failed attempt. `status` is 0 if the connection failed. */
+export class RequestFailure extends Error {
+  readonly status: number;
+  readonly code: string;
+  readonly headers: IncomingMessage["headers"];
+  readonly xml: string;
+
+  constructor(message: string, code: string, response?: IncomingMessage, xml = "") {
+    super(message);
+    this.status = response?.statusCode ?? 0;
+    this.code = code;
+    this.headers = response?.headers ?? {};
+    this.xml = xml;
+  }
+
+  get isTransient(): boolean {
+    if (this.status === 0) return !TLS_FAILURE.test(this.code);
+    return TRANSIENT_STATUSES.has(this.status) || TRANSIENT_CODES.has(this.code);
+  }
+}
+
+export function connectionFailure(error: unknown): RequestFailure {
+  if (error instanceof RequestFailure) return error;
+  const code = posixCode(error) ?? "";
+  return new RequestFailure(reasonOf(error).trim() || code, code);
+}
+
+/** Redirects are not followed. @throws RequestFailure unless the status is 2xx */
+export async function exchange(one: Exchange): Promise<IncomingMessage> {
+  const { method, url, body, ca, idleMs, signal } = one;
+  const length = method === "GET" || method === "DELETE" ? {} : { "content-length": sizeOf(body) };
+  const options = { method, headers: { ...one.headers, ...length }, ca, signal, timeout: idleMs };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    let received: IncomingMessage | undefined;
+    const request = (url.startsWith("https:") ? secureRequest : plainRequest)(url, options);
+    request.on("error", (error) => reject(connectionFailure(error)));
+    request.on("timeout", () => {
+      (received ?? request).destroy(new RequestFailure(`no data for ${idleMs} ms`, "ETIMEDOUT"));
+    });
+    request.on("response", (message) => {
+      // The next read reports the error.
+      received = message.on("error", () => {});
+      resolve(message);
+    });
+    for (const chunk of body) request.write(chunk);
+    request.end();
+  });
+  if ((response.statusCode ?? 0) < 300) return response;
+  throw failureOf(response, await readText(response).catch(() => ""));
+}
+
+/**
+ * Reads a response's body. S3 may report an error in it after it has sent the status 200.
+ * @param root the element that it must contain, so that a proxy's page is never an empty listing
+ */
+export async function readXml(response: IncomingMessage, root?: string): Promise<string> {
+  const xml = await readText(response);
+  if (/^\s*(<\?xml[^>]*>)?\s*<Error[\s>]/.test(xml)) throw failureOf(response, xml);
+  if (root === undefined || xml.includes(`</${root}>`)) return xml;
+  if (/^\s*(<\?xml[^>]*>)?\s*$/.test(xml) || xml.includes(`<${root}`)) {
+    throw new RequestFailure("the response is incomplete", "IncompleteBody", response);
+  }
+  throw new RequestFailure("the response is not from S3", "NotS3", response);
+}
+
+async function readText(response: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      size += chunk.length;
+      if (size > MAX_XML_BYTES)
+        throw new RequestFailure("the response is too large", "NotS3", response);
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    throw connectionFailure(error);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+function failureOf(response: IncomingMessage, xml: string): RequestFailure {
+  const code = textOf(xml, "Code") ?? "";
+  const message = textOf(xml, "Message")?.replace(/\.$/, "");
+  const summary = `HTTP ${response.statusCode} ${code}`.trim();
+  return new RequestFailure(message ? `${summary} (${message})` : summary, code, response, xml);
+}
+
+export function sizeOf(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
+}
+
+/** The contents of all elements of a name, none of which is inside another. */
+export function elementsOf(xml: string, name: string): string[] {
+  const pattern = new RegExp(`<${name}(?:\\s[^>]*)?>(.*?)</${name}>`, "gs");
+  return Array.from(xml.matchAll(pattern), ([, content = ""]) => content);
+}
+
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: "&",
+  lt: "<",
+  gt: ">",
+  quot: '"',
+  apos: "'",
+};
+
+export function textOf(xml: string, name: string): string | undefined {
+  return elementsOf(xml, name)[0]?.replaceAll(
+    /&(#x[\da-f]{1,5}|#\d{1,6}|\w+);/gi,
+    (all, entity: string) =>
+      entity.startsWith("#")
+        ? String.fromCodePoint(Number(`0${entity.slice(1)}`))
+        : (ENTITIES[entity] ?? all),
+  );
+}
