@@ -166,6 +166,8 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** Frees the disk space of the keys that were trimmed. */
   async reclaim(): Promise<void> {
+    // The views of recent cuts still see those keys, so the index could not shrink.
+    await this.marks.afterRecent();
     const { db, store } = this.#lifecycle.require();
     await store.write();
     // Loading the history holds a view of the store, which keeps its files.

@@ -124,7 +124,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const needsGate = settings.httpAddr !== undefined || settings.autoJoin;
   const gate = needsGate ? new RolloutGate(cluster) : undefined;
   const freeBytes = () => ports.fileSystem.freeBytes(dataDir);
-  monitoring?.watch({ cluster, gate, freeBytes, leases: front.leases });
+  monitoring?.watch({ cluster, gate, freeBytes, cuts: front.cuts.stats, leases: front.leases });
   const closeLog = async (): Promise<void> => {
     gate?.stop();
     tls?.close();

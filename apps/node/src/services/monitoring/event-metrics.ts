@@ -19,7 +19,7 @@ const REFUSALS: ReadonlySet<string> = new Set<KvErrorCode>([
   "INDEX_FULL",
 ]);
 
-function metricsIn(registry: Registry) {
+export function metricsIn(registry: Registry) {
   const registers = [registry];
   return {
     counter: (name: string, help: string, ...labelNames: string[]) =>

@@ -66,6 +66,7 @@ export async function openMonitoring(
     watch: (more) => {
       parts = { ...parts, ...more };
       if (more.freeBytes !== undefined) void metrics?.disk.follow(more.freeBytes);
+      if (more.cuts !== undefined) metrics?.cuts.follow(more.cuts);
       calls.nodeId = parts.nodeId ?? "";
     },
     close: async () => {

@@ -5,6 +5,7 @@ import { Registry } from "prom-client";
 import { VERSION } from "../../model/version.js";
 import type { CallMonitor } from "../rpc/call-monitor.js";
 import { clusterMetrics } from "./cluster-metrics.js";
+import { cutMetrics } from "./cut-metrics.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
 import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
@@ -33,6 +34,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const sampleQuorum = quorumMetrics(registry);
   const sampleTransactions = transactionMetrics(registry);
   const snapshots = snapshotMetrics(registry);
+  const cuts = cutMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
@@ -42,6 +44,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
     sampleQuorum(watched.cluster);
     sampleTransactions(watched.cluster);
     snapshots.sample(watched.leases);
+    cuts.sample(watched);
     const text = await registry.metrics();
     const endMs = clock.monotonicMs();
     reuseUntilMs = endMs + Math.min(MAX_REUSE_MS, REUSE_FACTOR * (endMs - startMs));
@@ -52,6 +55,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
     count: callMetrics(registry),
     raft: raftMetrics(registry),
     disk,
+    cuts,
     stop: (): void => {
       stopProbe();
       disk.stop();

@@ -3,6 +3,7 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../admin/cluster.js";
 import type { RolloutGate } from "../admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/store-failure.js";
+import type { CutStats } from "../cuts/cut-stats.js";
 import type { SnapshotLeases } from "../snapshots/snapshot-leases.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import type { Page } from "./http-port.js";
@@ -18,6 +19,7 @@ export interface WatchedParts {
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
   readonly leases?: SnapshotLeases;
+  readonly cuts?: CutStats;
   readonly gate?: RolloutGate | undefined;
 }
 

@@ -2,6 +2,7 @@
 
 import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
+import { sleep } from "../../model/waiting.js";
 import type { StoreView } from "../store/shard-store.js";
 import { isStoreError } from "../store/store-errors.js";
 import { viewLost } from "./cut-types.js";
@@ -78,6 +79,11 @@ export class MarkedViews {
       this.#dropIfUnused(revision);
     };
     return { marked: pinned, release };
+  }
+
+  /** Resolves when the views that exist now are gone, unless they are claimed. */
+  async afterRecent(): Promise<void> {
+    if (this.#recent.size > 0) await sleep(this.#clock, CLAIM_WITHIN_MS);
   }
 
   /** Releases all views, before the store is closed. */
