@@ -1,0 +1,209 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TitanClient } from "@titan/client";
+import { type BackupProgress, backup, type RestoreOptions, restore } from "@titan/client/backup";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
+
+const HOUR_MS = 3_600_000;
+const directory = mkdtempSync(join(tmpdir(), "titan-live-restore-"));
+let cluster: TestCluster;
+let client: TitanClient;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: 120_000 });
+  client = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs: 60_000 });
+});
+afterAll(async () => {
+  await client.close();
+  await cluster.shutdown();
+  rmSync(directory, { recursive: true });
+});
+
+async function contents(keyspace: string): Promise<Record<string, string>> {
+  const found: Record<string, string> = {};
+  for await (const { key, value } of client.view({ keyspace }).entries()) found[key] = value;
+  return found;
+}
+
+/** Backs up a new keyspace. Then `o/1` is deleted, `o/2` and `u/1` change, and `o/4` is added. */
+async function damaged(keyspace: string, settings = {}) {
+  await client.admin.createKeyspace(keyspace, settings);
+  const view = client.view({ keyspace });
+  for (const key of ["o/1", "o/2", "o/3", "u/1"]) await view.put(key, "old");
+  const path = join(directory, keyspace);
+  await backup(client, path);
+  await view.delete("o/1");
+  for (const key of ["o/2", "o/4", "u/1"]) await view.put(key, "new");
+  const run = (options: RestoreOptions) =>
+    restore(client, path, { keyspaces: [keyspace], prefix: "o/", ...options });
+  return { view, path, run };
+}
+
+const DAMAGED = { "o/2": "new", "o/3": "old", "o/4": "new", "u/1": "new" };
+const REPLACED = { "o/1": "old", "o/2": "old", "o/3": "old", "u/1": "new" };
+const NONE = { created: 0, overwritten: 0, deleted: 0, unchanged: 0, kept: 0, locks: 0 };
+const KINDS = [
+  ["raft", {}],
+  ["quorum", { quorum: {} }],
+] as const;
+
+test.each(KINDS)("%s: missing keys come back, and all others stay", async (kind, settings) => {
+  const { run } = await damaged(`keep-${kind}`, settings);
+  await expect(run({})).rejects.toThrow(/^[^-]*-\w+"[^-]*--only-missing.*--into.*--replace/);
+  expect((await run({ existing: "keep" })).changes).toEqual({ ...NONE, created: 1, kept: 2 });
+  expect(await contents(`keep-${kind}`)).toEqual({ ...DAMAGED, "o/1": "old" });
+});
+
+test.each(KINDS)("%s: a replace does what its dry run says", async (kind, settings) => {
+  const name = `replace-${kind}`;
+  const { run, view } = await damaged(name, settings);
+  const before = await view.getEntry("o/3");
+  const changes = { ...NONE, created: 1, overwritten: 1, deleted: 1, unchanged: 1 };
+  const seen: string[] = [];
+  const planned = await run({
+    existing: "replace",
+    dryRun: true,
+    onChange: ({ action, key }) => seen.push(`${action} ${Buffer.from(key).toString()}`),
+  });
+  expect(planned).toMatchObject({ changes, dryRun: true, keys: 2 });
+  expect(seen.sort()).toEqual(["created o/1", "deleted o/4", "overwritten o/2"]);
+  expect(await contents(name)).toEqual(DAMAGED);
+  expect((await run({ existing: "replace" })).changes).toEqual(changes);
+  expect(await contents(name)).toEqual(REPLACED);
+  expect((await view.getEntry("o/3"))?.revision).toBe(before?.revision);
+  expect((await run({ existing: "replace" })).changes).toEqual({ ...NONE, unchanged: 3 });
+});
+
+test.each(KINDS)("%s: a key that is written during the restore is kept", async (kind, settings) => {
+  const { path, view } = await damaged(`race-${kind}`, settings);
+  await view.delete("o/3");
+  const kept = new Set<string>();
+  // The first batch has been sent, and the keys of the other shard are already listed as missing.
+  const onProgress = async ({ phase }: BackupProgress) => {
+    if (phase !== "restore" || kept.size > 0) return;
+    for (let at = 0; at < 20; at += 1) {
+      if (cluster.shardOf(`r/${at}`) === 0) continue;
+      await view.put(`r/${at}`, "new");
+      kept.add(`r/${at}`);
+    }
+  };
+  for (let at = 0; at < 20; at += 1) await view.put(`r/${at}`, "old");
+  await backup(client, `${path}-2`, { keyspaces: [`race-${kind}`], prefix: "r/" });
+  for (let at = 0; at < 20; at += 1) await view.delete(`r/${at}`);
+  const { changes } = await restore(client, `${path}-2`, { existing: "keep", onProgress });
+  expect(kept.size).toBeGreaterThan(0);
+  expect(changes).toEqual({ ...NONE, created: 20 - kept.size, kept: kept.size });
+  for (const key of kept) expect(await view.get(key)).toBe("new");
+});
+
+test.each(KINDS)("%s: a keyspace is restored beside itself", async (kind, settings) => {
+  const { run } = await damaged(`beside-${kind}`, settings);
+  const into = `copy-${kind}`;
+  await run({ into, dryRun: true });
+  expect((await client.admin.listKeyspaces()).map(({ name }) => name)).not.toContain(into);
+  await run({ into });
+  expect(await contents(into)).toEqual({ "o/1": "old", "o/2": "old", "o/3": "old" });
+  expect(await contents(`beside-${kind}`)).toEqual(DAMAGED);
+  await expect(run({ into })).rejects.toMatchObject({ code: "BACKUP_NOT_EMPTY" });
+  expect((await run({ into, resume: true })).changes).toEqual({ ...NONE, kept: 3 });
+});
+
+test("unclear choices are refused, and change nothing", async () => {
+  const { run } = await damaged("unclear");
+  const refusals: [RestoreOptions, string][] = [
+    [{ existing: "replace", keyspaces: undefined }, "choose with --keyspace"],
+    [{ into: "x", keyspaces: undefined }, "--into takes one keyspace"],
+    [{ into: "Not Valid" }, "--into takes a name"],
+    [{ existing: "keep", agoMs: 1_000 }, "--at needs a continuous backup"],
+  ];
+  for (const [options, message] of refusals) await expect(run(options)).rejects.toThrow(message);
+  const { warnings } = await run({ existing: "replace", prefix: "o/4", dryRun: true });
+  expect(warnings).toEqual([expect.stringContaining("the backup has no keys there")]);
+  expect(await contents("unclear")).toEqual(DAMAGED);
+});
+
+test("a replace keeps held locks and deadlines, and watches see it", async () => {
+  await client.admin.createKeyspace("held", { defaultTtlMs: 9 * HOUR_MS });
+  const view = client.view({ keyspace: "held" });
+  await view.put("session", "v", { ttlMs: HOUR_MS });
+  await view.put("forever", "v");
+  await view.persist("forever");
+  await backup(client, join(directory, "held"), { keyspaces: ["held"] });
+  await view.delete("forever");
+  await view.put("session", "v", { ttlMs: 5 * HOUR_MS });
+  const lock = await view.lock("lock", { ttlMs: HOUR_MS });
+  const watch = view.watch({ key: "forever" });
+  expect((await watch.next()).value).toMatchObject({ type: "progress" });
+  const options = { existing: "replace", keyspaces: ["held"] } as const;
+  const { changes } = await restore(client, join(directory, "held"), options);
+  expect(changes).toEqual({ ...NONE, created: 1, overwritten: 1, locks: 1 });
+  for await (const event of watch) {
+    if (event.type === "progress") continue;
+    expect(event).toMatchObject({ type: "put", value: "v" });
+    break;
+  }
+  expect((await view.getEntry("session"))?.ttlMs).toBeLessThanOrEqual(HOUR_MS);
+  expect((await view.getEntry("forever"))?.ttlMs).toBeUndefined();
+  expect(await view.tryLock("lock")).toBeUndefined();
+  await lock.release();
+});
+
+test("a replace fits a full quota by deleting first, and what cannot fit is refused", async () => {
+  const { run } = await damaged("limited");
+  await client.quotas.set("limited", { maxKeys: 4 });
+  await cluster.until("the keys are counted", async () =>
+    (await client.quotas.list()).some((one) => one.keyspace === "limited" && one.usedKeys === 4),
+  );
+  await expect(run({ existing: "keep" })).rejects.toThrow("would have 5 keys");
+  expect((await run({ existing: "replace" })).changes).toMatchObject({ created: 1, deleted: 1 });
+  expect(await contents("limited")).toEqual(REPLACED);
+});
+
+test("a dropped keyspace comes back with its settings", async () => {
+  await client.admin.createKeyspace("dropped", { defaultTtlMs: HOUR_MS });
+  await client.quotas.set("dropped", { maxKeys: 7 });
+  await client.view({ keyspace: "dropped" }).put("k", "v");
+  await backup(client, join(directory, "dropped"));
+  await client.admin.dropKeyspace("dropped");
+  await restore(client, join(directory, "dropped"), { existing: "keep", keyspaces: ["dropped"] });
+  expect(await contents("dropped")).toEqual({ k: "v" });
+  expect(await client.admin.listKeyspaces()).toContainEqual(
+    expect.objectContaining({ name: "dropped", defaultTtlMs: HOUR_MS }),
+  );
+  expect(await client.quotas.list()).toContainEqual(
+    expect.objectContaining({ keyspace: "dropped", maxKeys: 7 }),
+  );
+});
+
+test("a later restore takes over from a stalled one, also on shards that split meanwhile", async () => {
+  const keys = Array.from({ length: 40 }, (_, at) => `s/${at}`);
+  for (const value of ["1", "2"]) {
+    await client.putMany(keys.map((key) => ({ key, value })));
+    await backup(client, join(directory, `split-${value}`), { keyspaces: ["default"] });
+  }
+  await client.putMany(keys.map((key) => ({ key, value: "3" })));
+  const options = { existing: "replace", prefix: "s/" } as const;
+  // The stalled run sends these after the split, to their shard and to its child.
+  const upper = keys.filter((key) => cluster.shardOf(key) === 1);
+  let hasStalled = false;
+  const onProgress = async ({ phase }: BackupProgress) => {
+    if (phase !== "restore" || hasStalled) return;
+    hasStalled = true;
+    await restore(client, join(directory, "split-2"), options);
+    await client.alter.growShards(4);
+    await cluster.until(
+      "four shards",
+      async () => (await client.status()).cluster?.shards.length === 4,
+    );
+  };
+  await expect(
+    restore(client, join(directory, "split-1"), { ...options, onProgress }),
+  ).rejects.toMatchObject({ outcome: "unknown", metadata: { restore: "superseded" } });
+  expect(new Set(await client.getMany(upper))).toEqual(new Set(["2"]));
+  await restore(client, join(directory, "split-1"), options);
+  expect(new Set(await client.getMany(keys))).toEqual(new Set(["1"]));
+});
