@@ -82,6 +82,9 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     { target: "/v1/txn", body: { otherwise: [put] }, allowed: WRITERS },
     { target: "/v1/txn", body: { if: [{ key: "KEY", exists: true }] }, allowed: READERS },
   ],
+  openSnapshot: [{ target: "/v1/snapshots", allowed: ["reader", "writer", "both"] }],
+  renewSnapshot: [{ target: "/v1/snapshots/SNAPSHOT", allowed: ["reader", "writer", "both"] }],
+  releaseSnapshot: [{ target: "/v1/snapshots/SNAPSHOT", allowed: ["reader", "writer", "both"] }],
   openSession: [{ target: "/v1/sessions", allowed: ["reader", "writer", "both"] }],
   closeSession: [{ target: "/v1/sessions/00", allowed: ["reader", "writer", "both"] }],
   describe: [{ target: "/v1/openapi.json", allowed: "anybody" }],
@@ -94,7 +97,11 @@ describe.each(ROUTES)("$method $path", ({ operationId, method, isPublic }) => {
 
   async function statusOf(user: string, verb: string, one: Case, key: string, more: Headers = {}) {
     await root.put(key, "kept");
-    const { target, body, headers }: Case = JSON.parse(JSON.stringify(one).replaceAll("KEY", key));
+    let text = JSON.stringify(one).replaceAll("KEY", key);
+    if (text.includes("SNAPSHOT")) {
+      text = text.replace("SNAPSHOT", (await as("both").send("POST /v1/snapshots")).json.snapshot);
+    }
+    const { target, body, headers }: Case = JSON.parse(text);
     const response = await as(user).open(`${verb} ${target}`, body, { ...headers, ...more });
     response.destroy();
     const status = response.statusCode ?? 0;

@@ -4,6 +4,7 @@ import { TitanClient as FetchClient } from "@titan/client/fetch";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
+import { ApiClient } from "../http/api-client.js";
 
 const SLOW = { timeoutMs: 30_000 };
 const LOST = { code: "CLIENT_FAILED_PRECONDITION", metadata: { snapshot: "lost" } };
@@ -167,8 +168,34 @@ describe("when each shard is on one of three nodes", () => {
     }
   });
 
+  test("the HTTP API reads a snapshot on any node", async () => {
+    const [first, second] = ["n1", "n3"].map((id) => new ApiClient(cluster.node(id).apiAddress));
+    const send = (line: string) => (second as ApiClient).send(line);
+    await fill(client, ["h/1", "h/2", "h/3"], "old");
+    const { snapshot } = (await (first as ApiClient).send("POST /v1/snapshots")).json;
+    await client.deleteRange({ prefix: "h/" });
+
+    expect((await send(`GET /v1/kv/h/1?snapshot=${snapshot}`)).text).toBe("old");
+    expect((await send(`GET /v1/kv/h/4?snapshot=${snapshot}`)).brief).toBe("404 KEY_NOT_FOUND");
+    const list = `GET /v1/kv?prefix=h/&limit=2&snapshot=${snapshot}`;
+    const page = (await send(list)).json;
+    expect(page.entries).toMatchObject([{ key: "h/1", value: "old" }, { key: "h/2" }]);
+    const last = (await send(`${list}&cursor=${page.cursor}`)).json;
+    expect(last).toEqual({ entries: [expect.objectContaining({ key: "h/3" })] });
+    for (const wrong of [`${snapshot}&consistency=stale`, "00", ""]) {
+      expect((await send(`GET /v1/kv/h/1?snapshot=${wrong}`)).brief).toBe("400 FIELD_INVALID");
+    }
+    expect((await send(`POST /v1/snapshots/${snapshot}`)).status).toBe(204);
+    expect((await send(`DELETE /v1/snapshots/${snapshot}`)).status).toBe(204);
+    await cluster.until("all are released", () => leaseCounts(cluster).every((n) => n === 0));
+    for (const line of [list, `POST /v1/snapshots/${snapshot}`]) {
+      const { status, json } = await send(line);
+      expect([status, json.error.metadata.snapshot]).toEqual([409, "lost"]);
+    }
+  });
+
   test("the fetch client reads snapshots", async () => {
-    const address = partsOf(cluster.node("n2")).front.api?.address;
+    const address = cluster.node("n2").apiAddress;
     await using web = new FetchClient({ url: `http://${address}`, ...SLOW });
     await web.put("web", "1");
     const snapshot = await web.snapshot();

@@ -3,8 +3,9 @@
 import { duration, setting, wholeNumber } from "./value-types.js";
 
 export const SNAPSHOT_SETTINGS = {
+  // Ten cuts a second that last one lease stay below it, so abandoned snapshots lock nobody out.
   maxSnapshots: setting(
-    wholeNumber(1, 900).default(256),
+    wholeNumber(1, 900).default(384),
     "COUNT",
     "Maximum number of open snapshots on this node. Up to 64 that were taken at the same instant count as one. Backups have their own limit.",
   ),

@@ -31,9 +31,11 @@ import {
 } from "./preconditions.js";
 import type { BodyLimit } from "./request-body.js";
 import { checkPlainBody, json, type QueryOf, route } from "./route.js";
+import { SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
 
 const PATH = "/v1/kv/{key}";
 const OF_KEY = { ...KEYSPACE, ...KEY_ENCODING, ...TIMEOUT };
+const OF_READ = { ...OF_KEY, ...READ, ...SNAPSHOT };
 const OF_WRITE = { ...OF_KEY, ...KEY_WRITE };
 const RAW = { "application/octet-stream": z.string().meta({ format: "binary" }) };
 const ETAG = { ETag: text("The value's revision, in quotes. Absent in a quorum keyspace.") };
@@ -51,7 +53,7 @@ export const GET_KEY = route({
   method: "GET",
   path: PATH,
   summary: "Read a value",
-  query: { ...OF_KEY, ...READ, ...BASE64 },
+  query: { ...OF_READ, ...BASE64 },
   headers: CONDITION_HEADERS,
   responses: {
     200: {
@@ -71,12 +73,7 @@ export const GET_KEY = route({
       throw invalidField("base64", "needs siblings=true, since a single value is returned raw");
     }
     exchange.timeLeftMs = query.timeout;
-    const read = await exchange.call("get", {
-      key: keyOfUrl("key", rest, query.keyEncoding),
-      keyspace: query.keyspace ?? "",
-      read: toReadOptions(query),
-      quorum: toQuorumOptions(query),
-    });
+    const read = await readKey(exchange, keyOfUrl("key", rest, query.keyEncoding), query);
     // The context of a deleted key is still needed for the next write.
     const versions = query.siblings === true ? read.versions : undefined;
     if (!read.found && versions === undefined) return exchange.sendFailure(NOT_FOUND);
@@ -92,6 +89,17 @@ export const GET_KEY = route({
     else exchange.sendJson(200, toVersions(versions, query), headers);
   },
 });
+
+async function readKey(exchange: Exchange, key: Uint8Array, query: QueryOf<typeof OF_READ>) {
+  const { keyspace = "" } = query;
+  const snapshotId = snapshotIdOf(query);
+  if (snapshotId === undefined) {
+    const read = toReadOptions(query);
+    return exchange.call("get", { key, keyspace, read, quorum: toQuorumOptions(query) });
+  }
+  const request = { snapshotId, keyspace, keys: [key], keysOnly: false };
+  return (await exchange.call("readSnapshot", request)).results[0] as GetResponse;
+}
 
 export const PUT_KEY = route({
   operationId: "put",

@@ -16,6 +16,7 @@ import {
   toReadOptions,
 } from "./parameters.js";
 import { json, route } from "./route.js";
+import { SNAPSHOT, snapshotIdOf } from "./snapshot-routes.js";
 
 const DEFAULT_LIMIT = 1000;
 const MAX_LIMIT = 100_000;
@@ -42,21 +43,27 @@ export const LIST_KEYS = route({
     reverse: flag("List from the last key to the first."),
     keysOnly: flag("Leave the values out."),
     ...READ,
+    ...SNAPSHOT,
     ...BASE64,
   },
   responses: { 200: { description: "A page of entries.", content: json(PAGE) } },
   async serve(exchange, query) {
-    const pages = exchange.stream("scan", {
+    const { limit = DEFAULT_LIMIT } = query;
+    const snapshotId = snapshotIdOf(query);
+    const scan = {
       range: toRange(query),
       keyspace: query.keyspace ?? "",
       reverse: query.reverse ?? false,
-      limit: query.limit ?? DEFAULT_LIMIT,
       keysOnly: query.keysOnly ?? false,
       cursor: fromBase64("cursor", query.cursor ?? ""),
-      pageSize: 0,
-      read: toReadOptions(query),
-      quorum: toQuorumOptions(query),
-    });
+    };
+    if (snapshotId !== undefined) {
+      const page = await exchange.call("scanSnapshot", { ...scan, snapshotId, pageSize: limit });
+      const entries = page.entries.map((one) => toEntry(one, query));
+      return exchange.sendJson(200, { entries, cursor: toBase64Url(page.cursor) || undefined });
+    }
+    const levels = { read: toReadOptions(query), quorum: toQuorumOptions(query) };
+    const pages = exchange.stream("scan", { ...scan, ...levels, limit, pageSize: 0 });
     let cursor: string | undefined;
     let length = 0;
     try {

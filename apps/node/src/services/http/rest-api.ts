@@ -10,6 +10,7 @@ import { DELETE_KEY, GET_KEY, PUT_KEY } from "./key-routes.js";
 import { LIST_KEYS } from "./list-route.js";
 import { openApiDocument } from "./openapi.js";
 import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
+import { OPEN_SNAPSHOT, RELEASE_SNAPSHOT, RENEW_SNAPSHOT } from "./snapshot-routes.js";
 import { CLOSE_SESSION, OPEN_SESSION, RUN_TXN, WRITE_BATCH } from "./transaction-routes.js";
 import { percentDecode, splitTarget } from "./url-parts.js";
 import { WATCH_KEYS } from "./watch-route.js";
@@ -46,6 +47,7 @@ const PROBE = route({
 
 export const ROUTES: readonly Route[] = [
   ...[GET_KEY, PUT_KEY, DELETE_KEY, LIST_KEYS, WRITE_BATCH, RUN_TXN, WATCH_KEYS],
+  ...[OPEN_SNAPSHOT, RENEW_SNAPSHOT, RELEASE_SNAPSHOT],
   ...[OPEN_SESSION, CLOSE_SESSION, DESCRIBE, PROBE],
 ];
 

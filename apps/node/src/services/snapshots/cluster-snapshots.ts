@@ -14,7 +14,7 @@ import type { ClusterView } from "../../routing/shard-routes.js";
 import { shardsOfRange } from "../../routing/shard-table.js";
 import type { PageSize, ReadEntry, ShardRange } from "../../shard/shard-replica.js";
 import type { Cuts } from "../cuts/cuts.js";
-import { holdersIn, type OnNode, withFailover } from "./failover.js";
+import { catchUp, holdersIn, type OnNode, withFailover } from "./failover.js";
 import { fetcherOf, localFetchers, mergePage, readKeys, shareOf } from "./local-reads.js";
 import {
   HOLD_ANSWER,
@@ -107,9 +107,17 @@ export class ClusterSnapshots {
 
   /** Resolves once one node has renewed it. @throws KvError that it is lost, if all say so */
   async renew(id: Uint8Array): Promise<void> {
-    const renewals = this.#tellHolders(id, "renewSnapshot", () => this.#deps.leases.renew(id));
-    await Promise.any(renewals).catch(({ errors }: AggregateError) => {
-      throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
+    const { view, leases } = this.#deps;
+    const renewAll = () =>
+      Promise.any(this.#tellHolders(id, "renewSnapshot", () => leases.renew(id))).catch(
+        ({ errors }: AggregateError) => {
+          throw errors.find((error) => !isSnapshotLost(error)) ?? errors[0];
+        },
+      );
+    await renewAll().catch(async (error: unknown) => {
+      if (!isSnapshotLost(error)) throw error;
+      await catchUp(view, LEASE_CALL_MS);
+      await renewAll();
     });
   }
 

@@ -28,6 +28,7 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
 ]);
 const BROKEN: ReadonlySet<KvErrorCode> = new Set(["STORE_FAILED", "READ_FAILED", "CORRUPT"]);
 const PAUSE_MS = 50;
+const SYNC_MS = 1_000;
 
 /** Repeats `attempt` with other replicas until it succeeds, or a shard has none left. */
 export async function withFailover<Result>(
@@ -43,6 +44,7 @@ export async function withFailover<Result>(
   const blamed = new Set<unknown>();
   // A silent peer is left soon, unless all have been tried.
   let patienceMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
+  let hasSyncedMap = false;
   const onNode: OnNode = async (node, work) => {
     try {
       return await work(deadline.limits(node === view.nodeNumber ? Infinity : patienceMs));
@@ -68,6 +70,11 @@ export async function withFailover<Result>(
     }
     const errors = holdersIn(view, plan).flatMap((node) => failureOf(node, plan) ?? []);
     const transient = errors.find(({ code }) => TRANSIENT.has(code));
+    if (transient === undefined && !hasSyncedMap) {
+      hasSyncedMap = true;
+      await catchUp(view, deadline.leftMs / 2);
+      continue;
+    }
     if (transient === undefined) {
       const error = errors.find(({ code }) => BROKEN.has(code)) ?? errors[0];
       throw error ?? snapshotLost(`the cluster has no shard ${plan}`);
@@ -79,6 +86,11 @@ export async function withFailover<Result>(
       failures.set(node, lasting);
     }
   }
+}
+
+/** Precedes reporting a loss, since an outdated map may not list the replicas that have the views. */
+export async function catchUp(view: ClusterView, timeoutMs: number): Promise<void> {
+  await view.syncMap?.({ timeoutMs: Math.min(timeoutMs, SYNC_MS) }).catch(() => undefined);
 }
 
 export function holdersIn({ map }: ClusterView, shard: number): readonly number[] {
