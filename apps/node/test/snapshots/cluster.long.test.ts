@@ -36,7 +36,7 @@ describe("when each shard is on one of three nodes", () => {
   let cluster: TestCluster;
   let client: TitanClient;
   beforeAll(async () => {
-    const limits = { maxClientSnapshots: 8, scanPageBytes: 64 * 1024 };
+    const limits = { waitTimeoutMs: 60_000, maxClientSnapshots: 8, scanPageBytes: 64 * 1024 };
     const api = { apiAddr: "127.0.0.1:0" };
     cluster = await TestCluster.start({ replicationFactor: 1, shards: 6, ...limits, ...api });
     client = connect(cluster);

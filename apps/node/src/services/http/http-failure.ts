@@ -80,7 +80,9 @@ export function requestTooLarge(limitBytes: number): CallError {
   });
 }
 
-export function statusCodeOf({ status, reason }: HttpFailure): number {
+export function statusCodeOf({ status, reason, metadata }: HttpFailure): number {
+  // Unlike a full keyspace, this passes by itself.
+  if (metadata["snapshot"] === "limit") return BY_STATUS[status];
   return BY_REASON[reason] ?? BY_STATUS[status];
 }
 

@@ -90,7 +90,7 @@ export const ErrorReason = {
   NODE_UNKNOWN: 30,
   /** WRONG_CLUSTER - FAILED_PRECONDITION. The node belongs to another cluster. Metadata: cluster_id, expected. */
   WRONG_CLUSTER: 31,
-  /** CLUSTER_STATE - FAILED_PRECONDITION. A change of the cluster is not possible in its present state. */
+  /** CLUSTER_STATE - FAILED_PRECONDITION. A change of the cluster is not possible in its present state. With the metadata `snapshot: lost`, a snapshot can no longer be read. */
   CLUSTER_STATE: 32,
 } as const;
 
@@ -143,7 +143,7 @@ export const PolicyReason = {
   UNAUTHENTICATED: 1,
   /** PERMISSION_DENIED - PERMISSION_DENIED. No role of the user allows the call. */
   PERMISSION_DENIED: 2,
-  /** QUOTA_EXCEEDED - RESOURCE_EXHAUSTED. The keyspace holds as much as its quota allows; deletes still work. Metadata: keyspace, limit, unit. */
+  /** QUOTA_EXCEEDED - RESOURCE_EXHAUSTED. The keyspace holds as much as its quota allows; deletes still work. Metadata: keyspace, limit, unit. With the metadata `snapshot: limit`, too many snapshots are open. */
   QUOTA_EXCEEDED: 3,
   /** RATE_LIMITED - RESOURCE_EXHAUSTED, with RetryInfo. The keyspace or the client makes more calls than it may. */
   RATE_LIMITED: 4,
