@@ -15,6 +15,7 @@ export const folder = mkdtempSync(join(tmpdir(), "titan-manual-"));
 export const nodes = new Map();
 
 const running = new Set();
+const background = [];
 const mounts = [];
 const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}`, no_proxy: "*" };
 const LOCAL_SCP = `#!/bin/bash
@@ -97,6 +98,16 @@ export function stop(one, signal, expected = 0) {
 export function startNode(machine, command, profile) {
   if (nodes.has(machine)) fail(`a node runs on ${machine} already`);
   nodes.set(machine, start(`exec ${command}`, { machine, profile }));
+}
+
+/** A command that ends in `&`. It has to run until {@link stopBackground}. */
+export async function startInBackground(command, profile) {
+  await allServing();
+  background.push(start(`exec ${command}`, { profile }));
+}
+
+export function stopBackground() {
+  return Promise.all(background.splice(0).map((one) => stop(one, "SIGKILL", "SIGKILL")));
 }
 
 /** Whoever reads the manual goes on once the nodes are up. */

@@ -15,8 +15,10 @@ import {
   ROOT,
   SERVING,
   start,
+  startInBackground,
   startNode,
   stop,
+  stopBackground,
   stopNodes,
   untilSaid,
 } from "./manual-machines.mjs";
@@ -67,6 +69,7 @@ const STEPS = [
   [/^((?:export|unset|\w+\(\)) .*)$/s, (line) => profile.push(line)],
   [/^(titan-node .*)# until Ctrl-C$/, (command) => interrupt(command + OWN_MACHINE, SERVING, 0)],
   [/^(titan .*)# until Ctrl-C$/, (command) => interrupt(command, /\bn1\b/, 130)],
+  [/^(titan .*) &$/, (command) => startInBackground(command, profile)],
   [/^(titan-node .*)$/s, (command) => startNode(machine, command, nodeProfile)],
   [/^([^#]+)(?:# (?:exits with (\d+):|prints) (.+))?$/, run],
 ];
@@ -102,7 +105,7 @@ for (const [title, text] of sections) {
   }
   if (outcomes.has(title)) await inTime(`checking "${title}"`, outcomes.get(title));
 }
-await inTime("stopping", stopNodes);
+await inTime("stopping", () => stopBackground().then(stopNodes));
 for (const [title, why] of skipped) console.log(`::warning::SKIPPED "${title}": ${why}`);
 console.log(`Every ${skipped.size > 0 ? "other " : ""}command of the manual did what it says.`);
 process.exit(0);

@@ -275,9 +275,11 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
       await options.onProgress?.({ phase: "restore", ...progress, fraction });
     }
   }
-  const [early, counts] = [noCounts(), noCounts()];
+  const [early, counts] = [noCounts(), total === 0 ? planned : noCounts()];
   if (deletesFirst) await writer.step(changes(["deleted"], early));
-  const kept = await writer.step(changes([...PUTS, "deleted"], counts), { onlyAbsent: !replaces });
+  const kept = await writer.step(total === 0 ? [] : changes([...PUTS, "deleted"], counts), {
+    onlyAbsent: !replaces,
+  });
   // No delayed copy of these writes may overwrite what applications write from now on.
   if (!(await writer.fence())) throw mismatch("another restore of the same keys has taken over");
   for (const target of targets) {
