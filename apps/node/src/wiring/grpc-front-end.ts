@@ -29,6 +29,8 @@ import { serveTransfers } from "../services/balancer/replica-change.js";
 import type { StoreFailure } from "../services/cluster/store-failure.js";
 import type { WebConsole } from "../services/console/web-console.js";
 import { Cuts } from "../services/cuts/cuts.js";
+import { ClusterChanges } from "../services/feed/cluster-changes.js";
+import { createFeedService } from "../services/feed/feed-service.js";
 import { type GrpcServer, listenGrpc } from "../services/grpc/grpc-server.js";
 import { HealthState } from "../services/grpc/health-service.js";
 import { createPipelineService, type PipelinedShards } from "../services/grpc/pipeline-service.js";
@@ -80,6 +82,7 @@ interface Routing extends SnapshotParts {
   readonly router: Router;
   readonly pins: ClusterPins;
   readonly cuts: Cuts;
+  readonly changes: ClusterChanges;
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
@@ -260,7 +263,9 @@ export class GrpcFrontEnd {
       ports,
       stopping,
     });
-    this.#routing = { router, pins, cuts, ...snapshots };
+    const changes = new ClusterChanges({ view, clock, random, ...routing }, snapshots);
+    changes.serve(parts.calls);
+    this.#routing = { router, pins, cuts, changes, ...snapshots };
   }
 
   open(cluster: Cluster): void {
@@ -375,6 +380,7 @@ export class GrpcFrontEnd {
       ...createPipelineService(shards, calls, requestTimeout),
       ...createWatchService(opened, watches, this.#settings.scanPageBytes),
       ...createBackupService(opened, calls, this.#settings),
+      ...createFeedService(opened, calls, requestTimeout),
       ...createSnapshotService(opened, calls, this.#settings, toKvLimits(this.#settings)),
       ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
       ...createQuotaService(opened, adminCalls),

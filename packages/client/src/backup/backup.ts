@@ -57,10 +57,20 @@ interface Copy extends Job {
  * @param destination a new or empty directory, which is synced to disk, an `s3://` URL, or a stream
  * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
  */
-export async function backup(
+export function backup(
   client: BackupClient,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
+): Promise<BackupManifest> {
+  return takeBackup(client, destination, options, true);
+}
+
+/** @param mayResume whether the nodes should keep their snapshots after a failure */
+export async function takeBackup(
+  client: BackupClient,
+  destination: string | BackupStream | BackupStorage,
+  options: BackupOptions,
+  mayResume: boolean,
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
   const { signal } = options;
@@ -82,7 +92,7 @@ export async function backup(
       : streamSink(target, signal);
     try {
       const writer = await BackupWriter.open(sink, options);
-      return await run({ calls, writer, base, options }, isDirectory);
+      return await run({ calls, writer, base, options }, isDirectory && mayResume);
     } catch (cause) {
       if (!isSnapshotLost(cause)) throw cause;
       if (sink.discard === undefined || starts === MAX_STARTS) {

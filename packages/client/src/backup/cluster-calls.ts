@@ -104,7 +104,7 @@ export function protectionOf(status: GetStatusResponse): Protection {
 
 export async function readSettings(
   calls: ClusterCalls,
-  plan: BackupPlan,
+  plan: Pick<BackupPlan, "keyspaces">,
   withAccess: boolean,
 ): Promise<ClusterSettings> {
   const quotas = quotasOf((await calls.read("listQuotas", {})).quotas, plan.keyspaces);

@@ -1,6 +1,16 @@
 /** Backup and restore of a whole cluster. See docs/operate/backup.md. */
 export { backup } from "./backup.js";
 export { BackupError, type BackupErrorCode, isBackupError } from "./errors.js";
+export { followBackup } from "./feed/follow.js";
+export { inspectFeed, verifyFeed } from "./feed/inspect.js";
+export { isFeed } from "./feed/location.js";
+export type {
+  FeedInterval,
+  FeedSummary,
+  FollowOptions,
+  FollowProgress,
+  VerifiedFeed,
+} from "./feed/options.js";
 export type { BackupKeyspace, BackupManifest, BackupShard } from "./manifest.js";
 export type {
   BackupClient,

@@ -5,6 +5,7 @@ import { type FileHandle, open, readFile, stat, unlink } from "node:fs/promises"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupError, incomplete, io } from "./errors.js";
+import { FEED_FILE } from "./feed/names.js";
 import type { ReadBytes } from "./frames.js";
 import { type BackupManifest, parseManifest } from "./manifest.js";
 import type { BackupSource } from "./options.js";
@@ -80,8 +81,12 @@ async function manifestIn(directory: BackupStorage): Promise<BackupManifest> {
   const bytes = await readObject(directory, MANIFEST_FILE);
   if (bytes) return parseManifest(Buffer.from(bytes), locationOf(directory, MANIFEST_FILE));
   const { location } = directory;
-  if ((await listNames(directory, { shallow: true })).includes(DATA_FILE))
-    throw incomplete(location);
+  const names = await listNames(directory, { shallow: true });
+  if (names.includes(DATA_FILE)) throw incomplete(location);
+  if (names.includes(FEED_FILE)) {
+    const advice = "choose a moment in it, or specify one of the backups in its directory `bases`";
+    throw new BackupError("BACKUP_FORMAT", `${location} is a continuous backup: ${advice}`);
+  }
   const message = `${location} contains no backup: specify a directory created by \`titan backup\``;
   throw new BackupError("BACKUP_FORMAT", message);
 }

@@ -42,6 +42,7 @@ export const PEER_METHODS = {
   releaseSnapshot: 52,
   readSnapshot: 53,
   scanSnapshot: 54,
+  listChanges: 55,
   surveyPin: 57,
   settlePin: 58,
   quorumMap: 60,

@@ -2,6 +2,7 @@
 
 import type {
   KeyValue,
+  PinnedKeyspace,
   PinShardsRequest,
   ReadPinRequest,
   RenewPinsRequest,
@@ -9,6 +10,7 @@ import type {
 } from "@titan/proto";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
@@ -74,11 +76,7 @@ export function createBackupService(
       );
       // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
-      const keyspaces = map.current.keyspaces.map((keyspace) => ({
-        ...toKeyspaceMessage(keyspace, map.current.replicationFactor),
-        id: keyspace.number,
-      }));
-      return { pins: taken, keyspaces };
+      return { pins: taken, keyspaces: pinnedKeyspaces(map.current) };
     }),
     renewPins: read(0, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
@@ -98,6 +96,13 @@ export function createBackupService(
       requestTimeoutMs,
     ),
   };
+}
+
+export function pinnedKeyspaces({ keyspaces, replicationFactor }: ClusterMap): PinnedKeyspace[] {
+  return keyspaces.map((keyspace) => ({
+    ...toKeyspaceMessage(keyspace, replicationFactor),
+    id: keyspace.number,
+  }));
 }
 
 async function capacityOf(parts: Parts, settings: Settings, { timeoutMs }: RequestScope) {

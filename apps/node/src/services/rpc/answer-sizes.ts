@@ -46,6 +46,7 @@ const SIZES: { readonly [Name in MethodName]?: AnswerSize<RequestOf<Name>, Respo
     before: (_request, { valueBytes }) => Math.max(MAX_TAKE_BYTES, valueBytes),
   },
   readPin: { of: ({ entries }) => bytesOfEntries(entries), before: () => BACKUP_PAGE_BYTES },
+  listChanges: { of: ({ changes }) => changes.length, before: () => BACKUP_PAGE_BYTES },
   readSnapshot: { of: ({ results }) => bytesOfEntries(results) },
   scanSnapshot: { of: ({ entries }) => bytesOfEntries(entries) },
   scan: { of: ({ entries }) => bytesOfEntries(entries) },

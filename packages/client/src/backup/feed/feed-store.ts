@@ -38,6 +38,10 @@ export interface CutRecord {
   /** The cut before, and until when it was current. Absent if there is none or it was unreadable. */
   readonly previous?: { readonly id: string; readonly throughMs: number } | undefined;
   readonly writer: Writer;
+  /** The first cut since which revisions have only risen. Earlier backups cannot be built on. */
+  readonly lineage: number;
+  /** The number of gaps so far, and when the last one ended. */
+  readonly gaps: { readonly count: number; readonly lastMs?: number | undefined };
   readonly asOfMs: number;
   /** The number of further objects with data. */
   readonly parts: number;
@@ -192,8 +196,7 @@ export class FeedStore {
   async base(entry: BaseEntry): Promise<FeedBase> {
     const name = entryName(entry);
     const { manifest, parent } = (await this.record<BaseRecord>(name)) ?? this.missing(name);
-    const { isFull: _, ...fields } = entry;
-    return { ...fields, manifest, parent };
+    return { ...entry, manifest, parent };
   }
 
   /**

@@ -1,16 +1,17 @@
 /** Reads a continuous backup. A follower may be adding to it meanwhile. */
 
-import { checkOptions, posixCode } from "@titan/platform";
+import { checkOptions } from "@titan/platform";
 import { ChangeSet } from "@titan/proto";
 import { throwIfAborted } from "../../retry/call-scope.js";
 import { BackupError, corrupt } from "../errors.js";
 import { VERIFY_OPTIONS, type VerifyOptions } from "../options.js";
-import { openStorage } from "../storage/open-storage.js";
 import { type BackupStorage, locationOf } from "../storage/storage.js";
 import { type Chain, openChain } from "../verify.js";
 import { type CutRecord, FeedStore } from "./feed-store.js";
-import { DELTAS, deltaName, FEED_FILE, parseDeltaName, partName } from "./names.js";
-import { intervalsOf, naming, planFor } from "./timeline.js";
+import { isFeed, toStorage } from "./location.js";
+import { DELTAS, deltaName, parseDeltaName, partName } from "./names.js";
+import type { FeedInterval } from "./options.js";
+import { intervalsOf, planFor, withLastMoment } from "./timeline.js";
 import type {
   Delta,
   DeltaPage,
@@ -18,10 +19,11 @@ import type {
   FeedCatalog,
   FeedCut,
   FeedIdentity,
-  FeedInterval,
   FeedPlan,
   FeedStep,
 } from "./types.js";
+
+export { isFeed };
 
 /** How many deltas are requested at once, which hides the latency of object storage. */
 const READ_AHEAD = 16;
@@ -35,33 +37,24 @@ interface Loaded {
   readonly delta: Delta;
 }
 
-export function toStorage(location: string | BackupStorage, signal?: AbortSignal): BackupStorage {
-  return typeof location === "string" ? openStorage(location, { signal }) : location;
-}
-
-/** Whether a directory or `s3://` URL has a continuous backup. */
-export async function isFeed(
-  location: string | BackupStorage,
-  { signal }: Pick<VerifyOptions, "signal"> = {},
-): Promise<boolean> {
-  const reader = await toStorage(location, signal)
-    .open(FEED_FILE)
-    .catch((error: unknown) => {
-      if (posixCode((error as Error).cause) !== "ENOTDIR") throw error;
-    });
-  await reader?.close();
-  return reader !== undefined;
-}
-
 /** @throws BackupError */
 export async function openFeed(
   location: string | BackupStorage,
   options: VerifyOptions = {},
 ): Promise<Feed> {
-  checkOptions(options, VERIFY_OPTIONS, "openFeed()");
+  return new Feed(await openStore(location, options, "openFeed()"), options);
+}
+
+/** @param caller the function whose options these are */
+export async function openStore(
+  location: string | BackupStorage,
+  options: VerifyOptions,
+  caller: string,
+): Promise<FeedStore> {
+  checkOptions(options, VERIFY_OPTIONS, caller);
   const storage = toStorage(location, options.signal);
   const store = (await isFeed(storage)) && (await FeedStore.open(storage, options.encryptionKey));
-  if (store) return new Feed(store, options);
+  if (store) return store;
   const message =
     `${storage.location} contains no continuous backup: specify a directory created by ` +
     "`titan backup --follow`";
@@ -126,17 +119,26 @@ export class Feed {
 
   /** Checks every byte that a plan needs. @returns its base, which the caller closes */
   async verify({ base, cut }: FeedPlan): Promise<Chain> {
-    const deltas = this.deltas(base.from, cut.sequence);
     const done = { keys: 0, bytes: 0 };
-    for (let last: FeedCut | undefined; ; ) {
-      const isRestorable = last !== undefined && last.sequence >= base.ready;
-      const step = await (isRestorable ? naming(last?.timeMs ?? 0, deltas.next()) : deltas.next());
-      if (step.done === true) return this.openBase(base);
-      last = step.value.cut;
-      done.keys += last.changes;
-      done.bytes += last.bytes;
-      const fraction = (last.sequence - base.from) / (cut.sequence - base.from);
+    for await (const delta of this.checkedDeltas(base, cut.sequence)) {
+      done.keys += delta.cut.changes;
+      done.bytes += delta.cut.bytes;
+      const fraction = (delta.cut.sequence - base.from) / (cut.sequence - base.from);
       await this.#options.onProgress?.({ phase: "verify", ...done, fraction });
+    }
+    return this.openBase(base);
+  }
+
+  /** The deltas from a base on. An error about damage names the last moment before it. */
+  async *checkedDeltas(base: FeedBase, through: number): AsyncGenerator<Delta, void> {
+    let goodMs: number | undefined;
+    try {
+      for await (const delta of this.deltas(base.from, through)) {
+        if (delta.cut.sequence >= base.ready) goodMs = delta.cut.timeMs;
+        yield delta;
+      }
+    } catch (error) {
+      throw goodMs === undefined ? error : withLastMoment(error, goodMs);
     }
   }
 

@@ -1,7 +1,5 @@
 /** The names of a feed's objects. Numbers are padded, so that a listing is in their order. */
 
-import type { FeedBase } from "./types.js";
-
 export const FEED_FILE = "feed.titan";
 export const IDLE_FILE = "idle";
 export const DELTAS = "deltas/";
@@ -9,7 +7,15 @@ export const BASES = "bases/";
 export const INDEX = "index/";
 
 /** What the name of its index entry says about a base. */
-export interface BaseEntry extends Omit<FeedBase, "manifest" | "parent"> {
+export interface BaseEntry {
+  /** Its directory in `bases/`. */
+  readonly name: string;
+  readonly from: number;
+  readonly ready: number;
+  /** The time of the cut `ready`. */
+  readonly readyMs: number;
+  /** The run of those cuts. 0 if a gap interrupted the backup, so that it leads to no cut. */
+  readonly run: number;
   readonly isFull: boolean;
 }
 
@@ -42,11 +48,13 @@ export function baseName(from: number, id: string, isFull: boolean): string {
   return `${padded(from)}-${id}-${isFull ? "full" : "incremental"}`;
 }
 
-export function isBaseName(name: string): boolean {
-  return BASE.test(name);
+/** The cut after which a base began; undefined if the name is not that of a base. */
+export function startOfBase(name: string): number | undefined {
+  const from = BASE.exec(name)?.[1];
+  return from === undefined ? undefined : Number(from);
 }
 
-export function entryName({ ready, readyMs, run, name }: Omit<BaseEntry, "isFull">): string {
+export function entryName({ ready, readyMs, run, name }: BaseEntry): string {
   return `${INDEX}${padded(ready)}-${readyMs}-${run}.${name}`;
 }
 

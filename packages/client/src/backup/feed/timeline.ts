@@ -3,7 +3,8 @@
 import { BackupError, mismatch } from "../errors.js";
 import { type CutRecord, type FeedStore, isDamage } from "./feed-store.js";
 import type { BaseEntry } from "./names.js";
-import type { FeedInterval, FeedPlan } from "./types.js";
+import type { FeedInterval } from "./options.js";
+import type { FeedCut, FeedPlan } from "./types.js";
 
 /** A run of cuts without a gap, from its first base on. */
 interface Span {
@@ -44,21 +45,24 @@ export async function planFor(store: FeedStore, at: number | "latest"): Promise<
   let throughMs = isLast ? span.toMs : cut.timeMs;
   // If the next cut is unreadable, it may be the one that was asked for.
   if (atMs > throughMs && (!isLast || span.isBroken)) {
-    const { previous } = await naming(cut.timeMs, store.cutRecord(cut.sequence + 1));
+    const { previous } = await cutAfter(store, cut);
     throughMs = previous?.throughMs ?? throughMs;
   }
   return { cut, throughMs, catalog: await store.catalogOf(record), base: await store.base(entry) };
 }
 
 /** Adds the last time that works to an error about damage. */
-export async function naming<Result>(goodMs: number, work: Promise<Result>): Promise<Result> {
-  try {
-    return await work;
-  } catch (cause) {
-    if (!isDamage(cause)) throw cause;
-    const message = `${cause.message}. The last moment before the damage is ${isoOf(goodMs)}`;
-    throw new BackupError(cause.code, message, { cause });
-  }
+export function withLastMoment(cause: unknown, goodMs: number): unknown {
+  if (!isDamage(cause)) return cause;
+  const message = `${cause.message}. The last moment before the damage is ${isoOf(goodMs)}`;
+  return new BackupError(cause.code, message, { cause });
+}
+
+/** @throws BackupError if the cut after `cut` is missing or damaged */
+export function cutAfter(store: FeedStore, cut: FeedCut): Promise<CutRecord> {
+  return store.cutRecord(cut.sequence + 1).catch((error: unknown) => {
+    throw withLastMoment(error, cut.timeMs);
+  });
 }
 
 async function spansOf(store: FeedStore): Promise<Span[]> {
@@ -107,7 +111,7 @@ async function notCovered(store: FeedStore, spans: readonly Span[], atMs: number
   const before = spans.findLast(({ toMs }) => toMs < atMs);
   const after = spans.find(({ fromMs }) => fromMs > atMs);
   if (before?.isBroken === true && before.last !== undefined) {
-    await naming(before.toMs, store.cutRecord(before.last.cut.sequence + 1));
+    await cutAfter(store, before.last.cut);
   }
   const [from, to] = [before && isoOf(before.toMs), after && isoOf(after.fromMs)];
   const time = isoOf(atMs);

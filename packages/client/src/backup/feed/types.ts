@@ -3,6 +3,7 @@
 import type { KeyValue } from "@titan/proto";
 import type { ClusterSettings } from "../cluster-calls.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "../manifest.js";
+import type { BaseEntry } from "./names.js";
 
 /** What never changes in a feed. */
 export interface FeedIdentity {
@@ -23,6 +24,8 @@ export interface FeedCut {
   readonly revisions: readonly number[];
   /** The first cut since the last gap. A cut that is its own `run` has no delta. */
   readonly run: number;
+  /** How often its follower saves a cut, or notes that nothing has changed. */
+  readonly intervalMs: number;
   /** The number of puts and deletes in its delta. */
   readonly changes: number;
   /** The size of their keys and values. */
@@ -62,24 +65,10 @@ export interface Delta {
  * An ordinary backup that was taken beside the deltas. It is not itself at a cut: its keys, overwritten
  * by the deltas after `from`, give the state at every cut from `ready` on.
  */
-export interface FeedBase {
-  /** Its directory in `bases/`. */
-  readonly name: string;
+export interface FeedBase extends BaseEntry {
   readonly manifest: BackupManifest;
   /** The name of the full backup that an incremental one builds on. */
   readonly parent: string | undefined;
-  readonly from: number;
-  readonly ready: number;
-  /** The time of the cut `ready`. */
-  readonly readyMs: number;
-  /** The run of those cuts. 0 if a gap interrupted the backup, so that it leads to no cut. */
-  readonly run: number;
-}
-
-/** A period of which every moment can be restored. Times are in ISO 8601. */
-export interface FeedInterval {
-  readonly from: string;
-  readonly to: string;
 }
 
 /** How to restore a moment: the base, then the deltas after `base.from` through `cut`. */

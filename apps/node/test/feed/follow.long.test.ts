@@ -1,0 +1,157 @@
+/** A continuous backup of nodes in this process, restored beside the original keys. */
+import { TitanClient } from "@titan/client";
+import {
+  type FollowProgress,
+  followBackup,
+  inspectFeed,
+  memoryStorage,
+  restore,
+  verifyFeed,
+} from "@titan/client/backup";
+import { expect, test } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { partsOf } from "../../src/wiring/running-node.js";
+
+const ACCOUNTS = Array.from({ length: 8 }, (_, at) => `account/${at}`);
+
+function connect(cluster: TestCluster) {
+  const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
+  return new TitanClient({ endpoints, timeoutMs: 30_000 });
+}
+
+function fill(client: TitanClient, prefix: string, count: number, value: string): Promise<unknown> {
+  const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+  return client.batch(keys.map((key) => ({ type: "put", key, value })));
+}
+
+async function contents(client: TitanClient): Promise<Map<string, string>> {
+  const found = new Map<string, string>();
+  for await (const { key, value } of client.entries()) found.set(key, value);
+  return found;
+}
+
+class Backup {
+  readonly storage = memoryStorage();
+  progress: FollowProgress | undefined;
+  readonly #cluster: TestCluster;
+  readonly #client: TitanClient;
+  #stop = new AbortController();
+  #running: Promise<unknown> | undefined;
+  #copies = 0;
+
+  constructor(cluster: TestCluster, client: TitanClient) {
+    this.#cluster = cluster;
+    this.#client = client;
+  }
+
+  start(): void {
+    this.#stop = new AbortController();
+    this.#running = followBackup(this.#client, this.storage, {
+      keyspaces: ["default"],
+      intervalMs: 100,
+      signal: this.#stop.signal,
+      onProgress: (progress) => {
+        this.progress = progress;
+      },
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await this.#running;
+  }
+
+  /** A restorable time at which the backup has every write so far. */
+  async caughtUp(): Promise<number> {
+    // The first report may be of a cut that was under way.
+    for (let reports = 0; reports < 2; reports += 1) {
+      const before = this.progress;
+      const isSaved = () => this.progress?.isRestorable && this.progress.error === undefined;
+      await this.#cluster.until("a cut is saved", () => this.progress !== before && isSaved());
+    }
+    return this.progress?.throughMs ?? 0;
+  }
+
+  async restored(at: number): Promise<TitanClient> {
+    this.#copies += 1;
+    const into = `copy${this.#copies}`;
+    await restore(this.#client, this.storage, { at, keyspaces: ["default"], into });
+    return this.#client.keyspace(into);
+  }
+}
+
+test("every kind of write is restored, across a split, a crash and a pause of the follower", async () => {
+  await using cluster = await TestCluster.start({ shards: 2 });
+  await using client = connect(cluster);
+  const backup = new Backup(cluster, client);
+  const moments: [number, Map<string, string>][] = [];
+  const note = async () => moments.push([await backup.caughtUp(), await contents(client)]);
+  await fill(client, "a/", 200, "first");
+  await fill(client, "queue/", 10, "job");
+  backup.start();
+  await note();
+
+  await client.deleteRange({ prefix: "a/1" });
+  await client.take({ prefix: "queue/", limit: 4 });
+  await client.increment("counter", 3);
+  await client.expire("a/2", 3_600_000);
+  await client.put("brief", "gone soon", { ttlMs: 20 });
+  await cluster.until("the key has expired", async () => !(await client.has("brief")));
+  await note();
+
+  // One delta then has both halves of a split, rewritten large values, and several pages.
+  await backup.stop();
+  await fill(client, "b/", 200, "before the split");
+  for (const letter of "xy") {
+    for (let at = 0; at < 12; at += 1) await client.put(`large/${at}`, letter.repeat(400_000));
+  }
+  await client.alter.growShards(3);
+  const counts = () =>
+    cluster.nodes.map((id) => partsOf(cluster.node(id)).cluster.map.current.shards.length);
+  await cluster.until("the shard has split", () => counts().every((count) => count === 3));
+  await fill(client, "b/", 100, "after the split");
+  await client.deleteRange({ prefix: "b/15" });
+  backup.start();
+  await note();
+
+  await cluster.crash(await cluster.leaderOf(0));
+  await fill(client, "c/", 50, "after the crash");
+  await note();
+  await backup.stop();
+
+  expect(backup.progress?.gaps).toBe(0);
+  expect((await verifyFeed(backup.storage)).intervals).toHaveLength(1);
+  for (const [at, [time, expected]] of moments.entries()) {
+    const copy = await backup.restored(time);
+    expect(await contents(copy)).toEqual(expected);
+    const ttlMs = (await copy.getEntry("a/2"))?.ttlMs;
+    expect(ttlMs !== undefined && ttlMs > 3_000_000).toBe(at > 0);
+  }
+});
+
+test("no restored moment has half a transfer, also of those during the first base", async () => {
+  await using cluster = await TestCluster.start({ shards: 4 });
+  await using client = connect(cluster);
+  await client.batch(ACCOUNTS.map((key) => ({ type: "put", key, value: "100" })));
+  let isDone = false;
+  const transfers = [0, 2, 4, 6].map(async (first) => {
+    const [from = "", to = ""] = ACCOUNTS.slice(first);
+    for (let moved = 1; !isDone && moved < 100_000; moved += 1) {
+      const put = (key: string, value: number) =>
+        ({ type: "put", key, value: `${value}` }) as const;
+      await client.batch([put(from, 100 - moved), put(to, 100 + moved)]);
+    }
+  });
+  const backup = new Backup(cluster, client);
+  backup.start();
+  const times: number[] = [];
+  for (let count = 0; count < 4; count += 1) times.push(await backup.caughtUp());
+  isDone = true;
+  await Promise.all([...transfers, backup.stop()]);
+
+  const [interval] = (await inspectFeed(backup.storage)).intervals;
+  for (const time of [Date.parse(interval?.from ?? ""), ...times]) {
+    const balances = [...(await contents(await backup.restored(time))).values()];
+    expect(balances.reduce((sum, one) => sum + Number(one), 0)).toBe(800);
+  }
+});

@@ -1,0 +1,72 @@
+/**
+ * Removes what a feed no longer needs. Index entries go first, so a reader never chooses a base
+ * whose data is going, and a removal that was interrupted is completed by the next.
+ */
+
+import { throwIfAborted } from "../../retry/call-scope.js";
+import type { VerifyOptions } from "../options.js";
+import { MANIFEST_FILE } from "../sources.js";
+import { deleteAll, listNames } from "../storage/storage.js";
+import { verifyBackup } from "../verify.js";
+import type { FeedStore } from "./feed-store.js";
+import { BASES, type BaseEntry, DELTAS, entryName, parseDeltaName, startOfBase } from "./names.js";
+
+export interface Retention extends VerifyOptions {
+  readonly keep: number | undefined;
+  /** Bases that are newer than this time replace no others yet, so that readers can catch up. */
+  readonly settledMs: number;
+  /** Whether this process is writing that base. */
+  readonly isInUse: (name: string) => boolean;
+}
+
+const DELETES_AT_ONCE = 16;
+
+export async function prune(store: FeedStore, retention: Retention): Promise<void> {
+  const { keep, isInUse, signal } = retention;
+  const entries = await dropEntries(store, retention);
+  const floor = keep === undefined ? 0 : Math.min(...entries.map(({ from }) => from));
+  const isKept = new Set(entries.map(({ name }) => name));
+  for (const directory of await listNames(store.storage, { prefix: BASES, shallow: true })) {
+    const name = directory.slice(BASES.length, -1);
+    const from = startOfBase(name);
+    if (from === undefined || isKept.has(name) || isInUse(name)) continue;
+    const storage = store.baseStorage(name);
+    const isOld = entries.length > 0 && from < floor;
+    if (isOld || !(await listNames(storage)).includes(MANIFEST_FILE)) await deleteAll(storage);
+  }
+  if (entries.length > 0 && floor > 0) await dropDeltas(store, floor, signal);
+}
+
+/** @returns the entries that are kept */
+async function dropEntries(store: FeedStore, retention: Retention): Promise<BaseEntry[]> {
+  const { keep = Infinity, settledMs, encryptionKey, signal } = retention;
+  const entries = await store.entries();
+  const settled = entries.findLast(({ run, readyMs }) => run !== 0 && readyMs <= settledMs);
+  const fulls = entries.filter(({ isFull }) => isFull);
+  const oldest = fulls
+    .slice(0, Math.max(0, fulls.length - keep + 1))
+    .findLast(({ ready }) => ready <= (settled?.ready ?? 0));
+  if (oldest === undefined || oldest === entries[0]) return entries;
+  const newer = entries.slice(entries.indexOf(oldest));
+  const needed = new Set<string | undefined>();
+  for (const entry of newer) needed.add(entry.name).add((await store.base(entry)).parent);
+  const obsolete = entries.filter(({ name }) => !needed.has(name));
+  if (obsolete.length === 0) return entries;
+  await verifyBackup(store.baseStorage(oldest.name), { encryptionKey, signal });
+  // An incremental backup goes before the one that it builds on.
+  for (const entry of obsolete.reverse()) await store.storage.delete(entryName(entry));
+  return entries.filter(({ name }) => needed.has(name));
+}
+
+async function dropDeltas({ storage }: FeedStore, floor: number, signal?: AbortSignal) {
+  const names: string[] = [];
+  const flush = () => Promise.all(names.splice(0).map((name) => storage.delete(name)));
+  for await (const { name } of storage.list({ prefix: DELTAS })) {
+    throwIfAborted(signal);
+    const sequence = parseDeltaName(name)?.sequence;
+    if (sequence === undefined) continue;
+    if (sequence >= floor) break;
+    if (names.push(name) === DELETES_AT_ONCE) await flush();
+  }
+  await flush();
+}
