@@ -73,7 +73,8 @@ export interface CliPorts {
   readonly onInterrupt: (listener: () => void) => () => void;
   /**
    * Sends signals to `listener` alone, until the returned function is called. It leaves out a
-   * Ctrl-C that the terminal has already sent to child processes.
+   * Ctrl-C that the terminal has already sent to child processes. With `only`, Ctrl-C goes to
+   * `onInterrupt` as usual.
    */
-  readonly onSignal: (listener: (signal: PassedSignal) => void) => () => void;
+  readonly onSignal: (listener: (signal: PassedSignal) => void, only?: "SIGTERM") => () => void;
 }

@@ -40,7 +40,12 @@ export function createSignals(
       interruptListeners.add(listener);
       return () => interruptListeners.delete(listener);
     },
-    onSignal(listener) {
+    onSignal(listener, only) {
+      if (only !== undefined) {
+        const onOnly = (): void => listener(only);
+        source.on(only, onOnly);
+        return () => void source.off(only, onOnly);
+      }
       // SIGTERM is caught only while somebody listens. Otherwise it ends the process.
       if (signalListeners.size === 0) source.on("SIGTERM", onTerminate);
       signalListeners.add(listener);
