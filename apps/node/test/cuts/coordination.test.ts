@@ -1,0 +1,215 @@
+import { expect, test } from "vitest";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import { LIMITS } from "../support/shard-world.js";
+import { finish, prepare, put } from "../support/transaction-commands.js";
+import { CutWorld, watched } from "./cut-world.js";
+
+test("a cut from any node has every acknowledged write and no later one, on every replica", async () => {
+  const cluster = await CutWorld.start();
+  await cluster.run(0, put("a", "1"));
+  await cluster.run(1, put("b", "1"));
+  const beganMs = cluster.world.clock.wallMs();
+  const cut = await cluster.take(3);
+  expect(cut.layout.count).toBe(2);
+  expect(cut.atMs).toBeGreaterThan(beganMs);
+  expect(cut.atMs).toBeLessThanOrEqual(cluster.world.clock.wallMs());
+  await cluster.run(0, put("a", "2"));
+  await cluster.run(1, put("c", "2"));
+  for (const node of [1, 2, 3]) {
+    expect(await cluster.contents(cut, 0, node)).toEqual({ a: "1" });
+    expect(await cluster.contents(cut, 1, node)).toEqual({ b: "1" });
+  }
+});
+
+test("a marked shard holds all commands, in order, until the last shard is marked", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const prepared = await cluster.run(0, prepare([put("t", "1")], { home: 1 }));
+  const { reached, resume } = cluster.pauseAt("markShard 1");
+  const taking = cluster.cuts().take(LIMITS);
+  await reached();
+  const commands = [put("a", "1"), finish(prepared), { type: "expire" } as const, put("a", "2")];
+  const held = commands.map((body) => watched(cluster.propose(0, body)));
+  const impatient = cluster.propose(0, put("late", "1"), { timeoutMs: 20 });
+  await expect(world.settled(impatient)).rejects.toMatchObject({
+    code: "TIMED_OUT",
+    outcome: "not-applied",
+  });
+  await world.run(80);
+  expect(held.map(({ isDone }) => isDone)).toEqual([false, false, false, false]);
+  expect(await world.get(cluster.leader(0), "a")).toBeUndefined();
+  resume();
+  expect(await cluster.contents(await world.settled(taking), 0)).toEqual({});
+  await world.settled(Promise.all(held.map(({ promise }) => promise)));
+  expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "2", t: "1" });
+});
+
+test("a hold ends by itself, and its cut is replaced, since it would have only the later write", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const { reached, resume } = cluster.pauseAt("markShard 1");
+  const taking = cluster.cuts().take(LIMITS);
+  await reached();
+  const heldAtMs = world.clock.monotonicMs();
+  await cluster.run(0, put("customer", "1"));
+  expect(world.clock.monotonicMs() - heldAtMs).toBeLessThan(300);
+  await cluster.run(1, put("order", "1"));
+  resume();
+  const cut = await world.settled(taking);
+  expect(await cluster.contents(cut, 0)).toEqual({ customer: "1" });
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 1, refused: 0 });
+});
+
+test("a release that comes after the end of the hold is refused", async () => {
+  const cluster = await CutWorld.start();
+  const { reached, resume } = cluster.pauseAt("releaseShard 1");
+  const taking = cluster.cuts().take(LIMITS);
+  await reached();
+  await cluster.run(1, put("a", "1"));
+  resume();
+  expect(await cluster.contents(await cluster.world.settled(taking), 1)).toEqual({ a: "1" });
+});
+
+test("a leader that was cut off and replaced cannot release", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const { cuts } = cluster.replica(1, 2);
+  const mark = { generation: 0, id: 7, holdMs: 2_000 };
+  const { revision } = await world.settled(cuts.mark(mark, LIMITS));
+  world.isolate(2);
+  const releasing = cuts.release({ id: 7, revision, parts: [] }, LIMITS);
+  releasing.catch(() => undefined);
+  await world.until(() => [1, 3].some((node) => cluster.replica(1, node).isLeader));
+  world.heal();
+  await expect(world.settled(releasing)).rejects.toMatchObject({ code: "NOT_LEADER" });
+});
+
+test("a change of leader ends the hold at once, and the held writes were not applied", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const { cuts } = cluster.replica(1, 2);
+  await world.settled(cuts.mark({ generation: 0, id: 7, holdMs: 60_000 }, LIMITS));
+  const held = watched(cluster.propose(1, put("a", "1")));
+  await cluster.lead(1, 3);
+  expect(held.isDone).toBe(true);
+  await expect(held.promise).rejects.toMatchObject({ code: "NO_LEADER", outcome: "not-applied" });
+});
+
+test("a second coordinator's mark lets the held writes through and ends the first cut", async () => {
+  const cluster = await CutWorld.start({ nodes: 1 });
+  const { world } = cluster;
+  const { cuts } = cluster.leader(1);
+  const first = await world.settled(cuts.mark({ generation: 0, id: 1, holdMs: 2_000 }, LIMITS));
+  const held = cluster.propose(1, put("a", "1"));
+  const second = await world.settled(cuts.mark({ generation: 0, id: 2, holdMs: 2_000 }, LIMITS));
+  expect((await held).revision).toBe(second.revision - 1);
+  const release = (id: number, { revision }: typeof first) =>
+    world.settled(cuts.release({ id, revision, parts: [] }, LIMITS));
+  await expect(release(1, first)).rejects.toMatchObject({ code: "TIMED_OUT" });
+  expect(await release(2, second)).toEqual([]);
+});
+
+test("a caller does not join a cut that has begun", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const { reached, resume } = cluster.pauseAt("releaseShard 1");
+  const first = cluster.cuts().take(LIMITS);
+  await reached();
+  await cluster.run(0, put("a", "1"));
+  const second = cluster.cuts().take(LIMITS);
+  resume();
+  expect(await cluster.contents(await world.settled(first), 0)).toEqual({});
+  expect(await cluster.contents(await world.settled(second), 0)).toEqual({ a: "1" });
+});
+
+test("callers on all nodes share ten cuts a second, and writes go on between them", async () => {
+  const cluster = await CutWorld.start();
+  const { clock } = cluster.world;
+  const endMs = clock.monotonicMs() + 1_000;
+  const repeat = async <Result>(work: () => Promise<Result>): Promise<Result[]> => {
+    const results = [];
+    while (clock.monotonicMs() < endMs) results.push(await work());
+    return results;
+  };
+  const writing = repeat(() => cluster.propose(1, put("a", "1")));
+  const taking = [1, 2, 3, 1, 2, 3].map((node) => repeat(() => cluster.cuts(node).take(LIMITS)));
+  const cuts = (await cluster.world.settled(Promise.all(taking))).flat();
+  expect(new Set(cuts.map(({ id }) => id)).size).toBe(11);
+  expect(cuts.length).toBeGreaterThanOrEqual(60);
+  expect((await writing).length).toBeGreaterThan(200);
+});
+
+test("a shard without a leader makes no other shard hold or log anything", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  for (const node of [2, 3]) await world.settled(cluster.replica(1, node).close());
+  const { appliedIndex } = cluster.leader(0);
+  const taking = cluster.take(3, { timeoutMs: 2_000 });
+  await expect(taking).rejects.toMatchObject({
+    code: "NO_LEADER",
+    message: expect.stringContaining("no snapshot could be taken: shard 1: "),
+  });
+  expect(cluster.leader(0).appliedIndex).toBe(appliedIndex);
+});
+
+test("a shard that answers probes but cannot commit makes the others hold only once", async () => {
+  const cluster = await CutWorld.start();
+  const full = new KvError({ code: "DISK_FULL", message: "no space is left" });
+  cluster.intercept = (step, send) => (step === "markShard 1" ? Promise.reject(full) : send());
+  for (let call = 0; call < 3; call += 1) {
+    await expect(cluster.take(2)).rejects.toMatchObject({
+      code: "DISK_FULL",
+      message: "no snapshot could be taken: shard 1: no space is left",
+    });
+  }
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 0, abandoned: 1, refused: 2 });
+  cluster.intercept = (_step, send) => send();
+  expect((await cluster.take()).shards).toHaveLength(2);
+});
+
+test("a shard that is slower than the hold gets a longer one", async () => {
+  const cluster = await CutWorld.start();
+  const { clock } = cluster.world;
+  cluster.intercept = (step, send) =>
+    step === "markShard 1"
+      ? new Promise((resolve) => clock.schedule(300, () => resolve(send())))
+      : send();
+  await cluster.take();
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 1, refused: 0 });
+});
+
+test("one shard needs no hold", async () => {
+  const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
+  const holds: number[] = [];
+  cluster.cuts().stats.onHold = (heldMs) => holds.push(heldMs);
+  await cluster.run(0, put("a", "1"));
+  expect(await cluster.contents(await cluster.take(), 0)).toEqual({ a: "1" });
+  expect(holds).toEqual([]);
+});
+
+test("below feature level 7 nothing is sent", async () => {
+  const cluster = await CutWorld.start();
+  cluster.map = { ...cluster.map, featureLevel: 6 };
+  await expect(cluster.take(2)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
+  expect(cluster.steps).toEqual([]);
+});
+
+test("an earlier cut is current until a key changes or is due, and asking writes nothing", async () => {
+  const cluster = await CutWorld.start();
+  const { world } = cluster;
+  const check = ({ shards }: { shards: readonly { revision: number }[] }) => {
+    const revisions = shards.map(({ revision }) => revision);
+    return world.settled(cluster.cuts(3).unchangedAt(revisions, LIMITS));
+  };
+  await cluster.run(1, put("a", "1", 400));
+  const first = await cluster.take();
+  const second = await cluster.take();
+  expect(await check(first)).toBeGreaterThanOrEqual(second.atMs);
+  expect(cluster.leader(1).appliedIndex).toBe(second.shards[1]?.revision);
+  expect(await check({ shards: first.shards.slice(0, 1) })).toBeUndefined();
+  await world.run(400);
+  expect(await check(second)).toBeUndefined();
+  const third = await cluster.take();
+  await cluster.run(0, put("b", "1"));
+  expect(await check(third)).toBeUndefined();
+});
