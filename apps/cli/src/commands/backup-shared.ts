@@ -1,9 +1,15 @@
 /** What the commands that write or read backups share: flags, progress and descriptions. */
 
 import { Buffer } from "node:buffer";
-import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
+import type {
+  BackupManifest,
+  BackupProgress,
+  BackupRescue,
+  BackupSource,
+} from "@titan/client/backup";
 import { UsageError } from "../errors.js";
 import { readChunks, readValue } from "../input/read.js";
+import { formatCount } from "../output/format.js";
 import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
 import { toRange } from "../parse/arguments.js";
 import type { CommandContext } from "../parse/command.js";
@@ -121,6 +127,7 @@ export function describe(manifest: BackupManifest): string {
   if (quorum.length > 0)
     lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
   if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
+  if (manifest.rescue !== undefined) lines.push(...verdictLines(manifest.rescue));
   if (manifest.incomplete !== undefined) {
     lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);
   }
@@ -128,4 +135,17 @@ export function describe(manifest: BackupManifest): string {
     lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);
   }
   return lines.map((line) => `\n  ${line}`).join("");
+}
+
+function verdictLines({ verdict, transactions, keys, ranges, reason }: BackupRescue): string[] {
+  if (verdict === "proved") return ["proved     no transaction is partial"];
+  const counts = [
+    `transactions: ${formatCount(transactions)}`,
+    `their keys: ${formatCount(keys)}`,
+    ...(ranges > 0 ? [`token ranges with others (inexact): ${formatCount(ranges)}`] : []),
+  ];
+  return [
+    ...(verdict === "in-doubt" ? [`IN DOUBT   ${counts.join(", ")}`] : []),
+    ...(reason === undefined ? [] : [`UNPROVED   any transaction may be partial: ${reason}`]),
+  ];
 }

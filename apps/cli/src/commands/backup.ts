@@ -8,6 +8,7 @@ import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { runInDoubt } from "./backup-in-doubt.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
 import {
   describe,
@@ -30,7 +31,10 @@ export function registerBackup(program: CliCommand): void {
   const command = program
     .define("backup", "[verify] <path> [options]", "back up the cluster, or verify a backup")
     .description("Backs up a cluster while it is running. `backup verify` needs no cluster.")
-    .argument("<path...>", "a new directory, or - for standard output; after verify, backups")
+    .argument(
+      "<path...>",
+      "a new directory, or - for standard output; after verify or in-doubt, backups",
+    )
     .option("--base <path>", "create an incremental backup based on this backup or manifest")
     .countOption("--keep <count>", "add a dated backup to the directory, and keep this many")
     .option("--prefix <prefix>", "only keys with this prefix")
@@ -44,9 +48,14 @@ export function registerBackup(program: CliCommand): void {
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
     if (first === "verify") {
-      checkVerifyFlags(command);
+      checkVerifyFlags(command, first);
       if (rest.length === 0) throw new UsageError("name the backup to verify");
       return (context) => runVerify(context, rest, flags);
+    }
+    // Alone, the word names a directory, as it did in earlier releases.
+    if (first === "in-doubt" && rest.length > 0) {
+      checkVerifyFlags(command, first);
+      return (context) => runInDoubt(context, rest, flags);
     }
     if (rest.length > 0) throw new UsageError("name one destination");
     if (first === "-" && flags.resume) throw new UsageError("--resume needs a directory");
@@ -75,14 +84,15 @@ Examples:
   titan backup backups/tue --base backups/mon
   titan backup backups/nightly --keep 7
   titan backup verify backups/mon backups/tue
+  titan backup rescue --stale && titan backup in-doubt rescue
   titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
 `;
 
-function checkVerifyFlags(command: Command): void {
+function checkVerifyFlags(command: Command, action: string): void {
   for (const option of command.options) {
     const name = option.attributeName();
     if (name === "encryptionKeyFile" || command.getOptionValueSource(name) !== "cli") continue;
-    throw new UsageError(`backup verify does not take ${option.long}`);
+    throw new UsageError(`backup ${action} does not take ${option.long}`);
   }
 }
 

@@ -22,6 +22,7 @@ interface RestoreFlags extends TransferFlags {
   readonly into?: string;
   readonly replace?: true;
   readonly dryRun?: true;
+  readonly acceptInDoubt?: true;
 }
 
 /** A dry run names this many keys for each kind of change. */
@@ -48,12 +49,16 @@ export function registerRestore(program: CliCommand): void {
     .choiceOption("--ttl <mode>", ttl, ["deadline", "remaining"])
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
+    .option("--accept-in-doubt", "restore a --stale backup that lists transactions in doubt")
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
   command.plan((paths: string[]) => {
     const flags = command.optsWithGlobals<RestoreFlags>();
     if (flags.onlyMissing && flags.replace) {
       throw new UsageError("choose either --only-missing or --replace");
+    }
+    if (flags.replace && flags.prefix === "") {
+      throw new UsageError("--prefix is empty: omit it if you mean to replace the whole keyspace");
     }
     return (context) => runRestore(context, paths, flags);
   });
@@ -86,7 +91,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   if (assumption !== undefined) await print.warn(assumption);
   const { restore } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
-  const { ttl, minToken, spaceCheck, into, dryRun } = flags;
+  const { ttl, minToken, spaceCheck, into, dryRun, acceptInDoubt } = flags;
   const existing = flags.replace ? "replace" : flags.onlyMissing && "keep";
   const samples: Record<RestoreChange["action"], string[]> = {
     created: [],
@@ -97,7 +102,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   const options = {
     ...(await transferOptions(flags, context)),
     ...moment,
-    ...({ ttl, minToken, spaceCheck, into, dryRun, existing } as const),
+    ...({ ttl, minToken, spaceCheck, into, dryRun, existing, acceptInDoubt } as const),
     onMoment: async (chosen: string) => {
       restoredAt = chosen;
       if (!print.isJson && !dryRun) await print.aside(`restoring the moment ${chosen}`, {});

@@ -35,8 +35,9 @@ const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   whoami: KEY.slice(1),
   batch: ["keyspace"],
   "backup verify": [],
+  "backup in-doubt": KEY.slice(1),
 };
-const OFFLINE = ["certs", "completion", "backup verify"];
+const OFFLINE = ["certs", "completion", "backup verify", "backup in-doubt"];
 const CONNECTION_OPTION = /^(endpoints|server|timeout|token-file|tls-.*)$/;
 
 /** Call before parsing. The returned function gives the warnings for the parsed command line. */

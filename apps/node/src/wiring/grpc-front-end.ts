@@ -42,6 +42,7 @@ import type { NodeIdentity } from "../services/join/node-identity.js";
 import type { ReservedPort } from "../services/join/reserved-port.js";
 import { ClientRates } from "../services/limits/rates.js";
 import { createMonitoringService } from "../services/monitoring/log-level-service.js";
+import { RescuePins } from "../services/rescue/rescue-pins.js";
 import { Admission } from "../services/rpc/admission.js";
 import type { CallMonitor } from "../services/rpc/call-monitor.js";
 import { Calls, type ContractHandlers } from "../services/rpc/calls.js";
@@ -81,6 +82,7 @@ interface GrpcFrontEndDeps {
 interface Routing extends SnapshotParts {
   readonly router: Router;
   readonly pins: ClusterPins;
+  readonly rescue: RescuePins;
   readonly cuts: Cuts;
   readonly changes: ClusterChanges;
 }
@@ -253,6 +255,7 @@ export class GrpcFrontEnd {
     const routing = { routes: new ShardRoutes(view), access: new ShardAccess(view) };
     const backupCuts = new BackupCuts({ view, clock, random, ...routing });
     const pins = new ClusterPins({ view, local: localPins, read, cuts: backupCuts, clock });
+    const rescue = new RescuePins({ view, clock, local: localPins }, parts.calls);
     const cuts = new Cuts({ view, clock, random, ...routing, replica: view.replica });
     cuts.serve(parts.calls);
     const { stopping } = this.#admission;
@@ -265,7 +268,7 @@ export class GrpcFrontEnd {
     });
     const changes = new ClusterChanges({ view, clock, random, ...routing }, snapshots);
     changes.serve(parts.calls);
-    this.#routing = { router, pins, cuts, changes, ...snapshots };
+    this.#routing = { router, pins, rescue, cuts, changes, ...snapshots };
   }
 
   open(cluster: Cluster): void {

@@ -161,6 +161,7 @@ export const CASES: {
   pinShards: ADMIN,
   renewPins: ADMIN,
   readPin: ADMIN,
+  reconcilePins: ADMIN,
   restoreEntries: ADMIN,
   writeStep: ADMIN,
   fenceSteps: ADMIN,

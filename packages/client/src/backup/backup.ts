@@ -20,6 +20,7 @@ import {
 } from "./options.js";
 import { isSnapshotLost, Pins } from "./pins.js";
 import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "./records.js";
+import { checkPins, inDoubtWarning } from "./rescue.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
 import { openStorage } from "./storage/open-storage.js";
@@ -139,6 +140,8 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
       const keyspaces = selectKeyspaces(await pins.takeAll(), selection, "cluster");
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
+      const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
+      pins.prefer(rescue?.pins ?? []);
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
       if (settings.protection?.encrypted === true && options.encryptionKey === undefined) {
         await options.onWarning?.(
@@ -146,9 +149,10 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
         );
       }
       await checkHints(job, plan);
-      await writer.append({ type: "start", plan, settings });
+      await writer.append({ type: "start", plan, settings, rescue });
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);
+      pins.prefer(writer.tally.start?.rescue?.pins ?? []);
       await pins.recover({ begun: writer.tally.shards.at(-1)?.pin });
     } else pins.current = shardCount;
     const copy = { ...job, plan, pins, partlyRead: new Set<string>() };
@@ -156,6 +160,8 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
     for (const name of writer.tally.incomplete) {
       if (!copy.partlyRead.has(name)) await options.onWarning?.(incompleteWarning(name));
     }
+    const { doubts } = writer.tally;
+    if (doubts.length > 0) await options.onWarning?.(inDoubtWarning(doubts));
     if (writer.tally.maySplitTransactions) await options.onWarning?.(SPLIT_TRANSACTIONS);
     return await writer.finish(plan);
   } catch (error) {
@@ -253,6 +259,8 @@ async function warnOfUnreadReplicas(copy: Copy, name: string): Promise<void> {
 /** The revision up to which the base has the values. A stale replica may be behind the base. */
 function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceId: number): number {
   if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
+  // The base has writes that were only prepared at its revision, in place of the older values.
+  if (base.rescue?.completedParts) return 0;
   // A stale node may not know of a split, and then this shard has keys of a later one of the base.
   if (base.shards.length + base.missingShards.length > (pin.shardCount ?? Infinity)) return 0;
   const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;

@@ -11,7 +11,8 @@ export type {
   FollowProgress,
   VerifiedFeed,
 } from "./feed/options.js";
-export type { BackupKeyspace, BackupManifest, BackupShard } from "./manifest.js";
+export type { InDoubt, InDoubtKey, InDoubtRange, InDoubtTransaction } from "./in-doubt.js";
+export type { BackupKeyspace, BackupManifest, BackupRescue, BackupShard } from "./manifest.js";
 export type {
   BackupClient,
   BackupContents,

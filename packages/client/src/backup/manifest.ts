@@ -48,6 +48,28 @@ export interface BackupPlan {
   readonly series?: string;
 }
 
+/** What a stale backup has found out about partial transactions. */
+export interface BackupRescue {
+  /**
+   * `"proved"`: no transaction is partial. `"in-doubt"`: some may be, and the backup lists them.
+   * `"unproved"`: none is known to be, but that could not be checked.
+   */
+  readonly verdict: "proved" | "in-doubt" | "unproved";
+  /** The listed transactions, and their keys. */
+  readonly transactions: number;
+  readonly keys: number;
+  /** The token ranges with further transactions in doubt. */
+  readonly ranges: number;
+  /** Whether the listed keys are all that are in doubt. */
+  readonly exact: boolean;
+  /** Set if transactions outside the list and the ranges may be partial. */
+  readonly reason?: string;
+  /** The prepared parts that are included because their transaction had committed. */
+  readonly completedParts: number;
+  /** The entries of the survivors' logs that are left out because they may not be committed. */
+  readonly unconfirmedEntries: number;
+}
+
 export interface BackupManifest extends BackupPlan, BackupCounts {
   readonly version: number;
   readonly encrypted: boolean;
@@ -58,6 +80,8 @@ export interface BackupManifest extends BackupPlan, BackupCounts {
   readonly missingShards: readonly number[];
   /** Quorum keyspaces that may lack acknowledged writes, because replicas or hints were not read. */
   readonly incomplete?: readonly string[];
+  /** Set for a stale backup, unless an earlier release made it. */
+  readonly rescue?: BackupRescue;
   /** The header of the data in base64, against which an encryption key can be checked. */
   readonly header: string;
   /** The end of the chain of SHA-256 checksums over all data. */

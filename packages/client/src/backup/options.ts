@@ -3,6 +3,7 @@
 import type { TitanClient } from "../api.js";
 import { boundToBytes, type Key } from "../keys.js";
 import { mismatch } from "./errors.js";
+import type { InDoubt } from "./in-doubt.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
 import type { BackupStorage } from "./storage/storage.js";
 
@@ -78,6 +79,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly minToken?: number | undefined;
   /** With `false`, too little estimated disk space only causes a warning. @default true */
   readonly spaceCheck?: boolean | undefined;
+  /** Restores a stale backup although it lists transactions in doubt. @default false */
+  readonly acceptInDoubt?: boolean | undefined;
   /**
    * The moment of a continuous backup, as a date or in milliseconds since the Unix epoch. The last
    * cut up to it is restored. @default the latest, or with `resume` that of the interrupted run
@@ -146,6 +149,8 @@ export interface BackupContents {
   readonly manifest: BackupManifest;
   /** Whether the backup has users and roles, which the unencrypted manifest does not reveal. */
   readonly hasAccess: boolean;
+  /** What `manifest.rescue` counts. */
+  readonly inDoubt?: readonly InDoubt[];
 }
 
 /** A key as a backup shows it. Shard and revision are those of the original cluster. */

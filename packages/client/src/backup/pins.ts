@@ -5,6 +5,7 @@ import { type ClientError, isClientError, notApplied } from "../errors.js";
 import type { ClusterCalls } from "./cluster-calls.js";
 import { BackupError } from "./errors.js";
 import type { BackupKeyspace } from "./manifest.js";
+import { isSamePin } from "./rescue.js";
 
 const RENEW_MS = 10_000;
 const RELEASE_MS = 2_000;
@@ -27,6 +28,7 @@ export class Pins {
   readonly #calls: ClusterCalls;
   readonly #init: PinsInit;
   readonly #pins = new Map<number, ShardPin>();
+  #preferred: readonly ShardPin[] = [];
   #cancelRenewal: () => void;
 
   constructor(calls: ClusterCalls, init: PinsInit) {
@@ -44,6 +46,17 @@ export class Pins {
   /** Pins all shards that the cluster has by now. @returns all keyspaces */
   takeAll(): Promise<readonly BackupKeyspace[]> {
     return this.#take({ avoidNode: 0, allShards: true });
+  }
+
+  /** In the order of their shards. */
+  get all(): ShardPin[] {
+    return [...this.#pins.values()].sort((a, b) => a.shard - b.shard);
+  }
+
+  /** Reads from these pins for as long as the nodes hold them. */
+  prefer(pins: readonly ShardPin[]): void {
+    this.#preferred = pins;
+    for (const pin of pins) this.#pins.set(pin.shard, pin);
   }
 
   #unpinned(): number[] {
@@ -86,7 +99,9 @@ export class Pins {
     this.#pins.clear();
     const isBegun = ({ shard, node }: ShardPin): number =>
       Number(shard === begun?.shard && node === begun.node);
-    for (const pin of pins.sort((a, b) => isBegun(a) - isBegun(b) || a.revision - b.revision)) {
+    const rank = (pin: ShardPin): number =>
+      this.#preferred.some((one) => isSamePin(one, pin)) ? 2 : isBegun(pin);
+    for (const pin of pins.sort((a, b) => rank(a) - rank(b) || a.revision - b.revision)) {
       const isOwn = (pin.shardCount ?? this.shardCount) === this.shardCount;
       if (isOwn && pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
     }

@@ -6,14 +6,23 @@ import type { ClusterSettings } from "./cluster-calls.js";
 import { hasValues, sizeOf } from "./entries.js";
 import { corrupt, isBackupError } from "./errors.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
-import { type BackupCounts, type BackupManifest, type BackupPlan, checksumOf } from "./manifest.js";
+import { IN_DOUBT_FILE, type StoredDoubt } from "./in-doubt.js";
+import {
+  type BackupCounts,
+  type BackupManifest,
+  type BackupPlan,
+  type BackupRescue,
+  checksumOf,
+} from "./manifest.js";
 import type { VerifyOptions } from "./options.js";
+import { type StoredRescue, verdictOf } from "./rescue.js";
 import type { Sink } from "./sinks.js";
 
 export interface StartRecord {
   readonly type: "start";
   readonly plan: BackupPlan;
   readonly settings: ClusterSettings;
+  readonly rescue?: StoredRescue | undefined;
 }
 
 export interface PageRecord {
@@ -105,7 +114,25 @@ export class Tally {
     }
   }
 
+  get doubts(): readonly StoredDoubt[] {
+    return this.start?.rescue?.doubts ?? [];
+  }
+
+  get rescue(): BackupRescue | undefined {
+    const rescue = this.start?.rescue;
+    return (
+      rescue &&
+      verdictOf(
+        rescue,
+        this.shards.flatMap(({ pin }) => pin ?? []),
+      )
+    );
+  }
+
+  /** Whether transactions other than those of `doubts` may be partial. */
   get maySplitTransactions(): boolean {
+    const { rescue } = this;
+    if (rescue !== undefined) return rescue.reason !== undefined;
     return (
       this.start?.plan.stale === true &&
       this.shards.some(({ pin }) => pin?.lastCommit !== undefined)
@@ -185,7 +212,10 @@ export class BackupWriter {
   async finish(plan: BackupPlan): Promise<BackupManifest> {
     const manifest = this.tally.manifest ?? this.#manifest(plan);
     if (this.tally.manifest === undefined) await this.append({ type: "end", manifest });
-    await this.#sink.finish(manifest);
+    const lines = this.tally.doubts.map((doubt) => `${JSON.stringify(doubt)}\n`).join("");
+    // An encrypted backup has them only inside its data.
+    const isListed = lines !== "" && !manifest.encrypted;
+    await this.#sink.finish(manifest, isListed ? { [IN_DOUBT_FILE]: lines } : {});
     return manifest;
   }
 
@@ -200,6 +230,7 @@ export class BackupWriter {
       const pinnedAt = new Date(pin.pinnedAtMs).toISOString();
       return { shard, revision: pin.revision, pinnedAt, ...counts };
     });
+    const { rescue } = this.tally;
     const times = shards.map(({ pinnedAt }) => pinnedAt).sort();
     const fields = {
       version: this.#frames.version,
@@ -210,6 +241,7 @@ export class BackupWriter {
       shards,
       missingShards: this.tally.shards.flatMap(({ pin }, shard) => (pin ? [] : shard)),
       ...this.#incomplete(),
+      ...(rescue && { rescue }),
       header: this.#frames.header.toString("base64"),
       dataChecksum: this.#frames.checksum.toString("hex"),
     };

@@ -11,6 +11,7 @@ import {
   toSelection,
 } from "./options.js";
 import { incompleteWarning, SPLIT_TRANSACTIONS } from "./records.js";
+import { acceptDoubts } from "./rescue.js";
 import type { Chain } from "./verify.js";
 
 export interface SourcePage {
@@ -43,14 +44,16 @@ export interface Chosen {
   readonly prefix: Buffer;
 }
 
-export function backupSource(chain: Chain): RestoreSource {
+/** @throws BackupError `BACKUP_MISMATCH` for transactions in doubt that `options` do not accept */
+export function backupSource(chain: Chain, options: RestoreOptions): RestoreSource {
   const { manifest, settings, tally } = chain;
+  const inDoubt = acceptDoubts(manifest, tally.doubts, options);
   return {
     manifest,
     keyspaces: manifest.keyspaces,
     settings,
     revision: Math.max(0, ...manifest.shards.map(({ revision }) => revision)),
-    warnings: tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : [],
+    warnings: [...inDoubt, ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : [])],
     async *pages() {
       for await (const { keyspaceId, pin, entries } of chain.pages()) {
         yield { keyspaceId, asOfMs: pin.pinnedAtMs, entries };

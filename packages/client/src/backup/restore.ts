@@ -27,6 +27,7 @@ const OPTIONS = {
   ttl: true,
   minToken: true,
   spaceCheck: true,
+  acceptInDoubt: true,
   at: true,
   agoMs: true,
   onMoment: true,
@@ -57,7 +58,7 @@ export async function restore(
   if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
   let source: RestoreSource;
   let progressKeyspace: string | undefined;
-  if (feed === undefined) source = backupSource(await openChain(sources, options));
+  if (feed === undefined) source = await openBackup(sources, options);
   else {
     const { ttl = "deadline" } = options;
     progressKeyspace = progressKeyspaceOf([feed.identity.id, toSelection(options), ttl]);
@@ -69,6 +70,16 @@ export async function restore(
     return await restoreIntoEmpty(calls, source, options, progressKeyspace);
   } finally {
     await source.close();
+  }
+}
+
+async function openBackup(sources: BackupInput | readonly BackupInput[], options: RestoreOptions) {
+  const chain = await openChain(sources, options);
+  try {
+    return backupSource(chain, options);
+  } catch (error) {
+    await chain.close();
+    throw error;
   }
 }
 
@@ -85,7 +96,7 @@ function checkRestoreOptions(options: RestoreOptions): void {
   if (![undefined, "keep", "replace"].includes(options.existing)) {
     throw new TypeError('existing must be "keep" or "replace"');
   }
-  for (const name of ["spaceCheck", "dryRun"] as const) {
+  for (const name of ["spaceCheck", "dryRun", "acceptInDoubt"] as const) {
     if ([undefined, true, false].includes(options[name])) continue;
     throw new TypeError(`${name} must be true or false`);
   }

@@ -13,8 +13,8 @@ export interface Sink {
     | { readonly name: string; readonly read: ReadBytes; keep(bytes: number): Promise<void> }
     | undefined;
   write(bytes: Uint8Array): Promise<void>;
-  /** Makes the backup durable and marks it as complete. */
-  finish(manifest: BackupManifest): Promise<void>;
+  /** Makes the backup durable and marks it as complete. A directory also gets `files`, by name. */
+  finish(manifest: BackupManifest, files?: Readonly<Record<string, string>>): Promise<void>;
   /** Deletes the unfinished backup. A stream cannot. */
   discard?(): Promise<void>;
   close(): Promise<void>;
@@ -73,8 +73,10 @@ export async function openDirectorySink(directory: BackupStorage, resume: boolea
       keep: (bytes) => data.keep(bytes),
     },
     write: (bytes) => data.write(bytes),
-    finish: async (manifest) => {
+    finish: async (manifest, files = {}) => {
       await data.finish();
+      for (const [name, text] of Object.entries(files))
+        await directory.write(name, Buffer.from(text));
       const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
       await directory.write(MANIFEST_FILE, Buffer.from(text));
     },

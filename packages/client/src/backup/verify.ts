@@ -12,6 +12,7 @@ import type { ClusterSettings } from "./cluster-calls.js";
 import { hasValues, sizeOf } from "./entries.js";
 import { corrupt, mismatch } from "./errors.js";
 import { Frames, HEADER_BYTES } from "./frames.js";
+import { fromStored } from "./in-doubt.js";
 import { type BackupManifest, checkManifest } from "./manifest.js";
 import {
   type BackupContents,
@@ -67,8 +68,9 @@ export async function inspectBackup(
   checkOptions(options, VERIFY_OPTIONS, "inspectBackup()");
   const source = await openSource(from, false, options.signal);
   try {
-    const { manifest, settings } = await verifySource(source, options);
-    return { manifest, hasAccess: settings.access !== "" };
+    const { manifest, settings, tally } = await verifySource(source, options);
+    const doubts = manifest.rescue && { inDoubt: tally.doubts.map(fromStored) };
+    return { manifest, hasAccess: settings.access !== "", ...doubts };
   } finally {
     await source.close();
   }

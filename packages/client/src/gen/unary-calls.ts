@@ -51,6 +51,7 @@ export interface UnaryCalls {
   createQuorumKeyspace: [proto.CreateQuorumKeyspaceRequest, proto.CreateQuorumKeyspaceResponse];
   setQuota: [proto.SetQuotaRequest, proto.SetQuotaResponse];
   listQuotas: [proto.ListQuotasRequest, proto.ListQuotasResponse];
+  reconcilePins: [proto.ReconcilePinsRequest, proto.ReconcilePinsResponse];
   writeStep: [proto.WriteStepRequest, proto.WriteStepResponse];
   fenceSteps: [proto.FenceStepsRequest, proto.FenceStepsResponse];
   openSnapshot: [proto.OpenSnapshotRequest, proto.OpenSnapshotResponse];

@@ -176,6 +176,7 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   pinShards: ADMIN,
   renewPins: ADMIN_STEP,
   readPin: ADMIN_STEP,
+  reconcilePins: ADMIN_STEP,
   restoreEntries: ADMIN_STEP,
   writeStep: ADMIN_STEP,
   fenceSteps: ADMIN_STEP,

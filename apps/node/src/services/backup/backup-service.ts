@@ -5,6 +5,7 @@ import type {
   PinnedKeyspace,
   PinShardsRequest,
   ReadPinRequest,
+  ReconcilePinsRequest,
   RenewPinsRequest,
   RestoreEntriesRequest,
 } from "@titan/proto";
@@ -16,6 +17,7 @@ import type { RequestScope } from "../../model/request-scope.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
+import type { RescuePins } from "../rescue/rescue-pins.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
 import { toKeyspaceMessage } from "../rpc/quorum-codec.js";
 import type { ClusterPins } from "./cluster-pins.js";
@@ -30,6 +32,7 @@ const ENCODING_BYTES = 64 * 1024;
 type Parts = Pick<Cluster, "map" | "meta" | "calls" | "clock" | "clusterClock"> & {
   router: Router;
   pins: ClusterPins;
+  rescue: RescuePins;
 };
 
 /** @param parts throws `NOT_SERVING` until the node is part of a cluster */
@@ -37,7 +40,7 @@ export function createBackupService(
   parts: () => Parts,
   calls: Calls,
   settings: Settings,
-): ServiceHandlers<"backup"> & ServiceHandlers<"restore"> {
+): ServiceHandlers<"backup"> & ServiceHandlers<"rescue"> & ServiceHandlers<"restore"> {
   const requestTimeoutMs = settings.requestTimeout;
   const maxSiblingBytes = maxMessageBytes(settings) - ENCODING_BYTES;
   const read = <Request extends { readonly backupId: string }, Response>(
@@ -78,6 +81,9 @@ export function createBackupService(
       if (!request.stale) await meta.refresh({ timeoutMs });
       return { pins: taken, keyspaces: pinnedKeyspaces(map.current) };
     }),
+    reconcilePins: read(PAGE_BYTES, (request: ReconcilePinsRequest, limits) =>
+      parts().rescue.reconcile(request, limits),
+    ),
     renewPins: read(0, async (request: RenewPinsRequest, { timeoutMs }) => ({
       pins: await parts().pins.renew(request, timeoutMs),
     })),

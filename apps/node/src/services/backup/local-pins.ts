@@ -90,7 +90,6 @@ export class LocalPins {
         return concurrent;
       }
       if (!fits(lastCommit)) throw cutLost();
-      const pins = this.#extend(id);
       const pinnedAtMs = Math.floor(clock.wallMs());
       const pin: ShardPin = { shard, node, revision, pinnedAtMs, keys };
       if (lastCommit > 0) pin.lastCommit = lastCommit;
@@ -98,16 +97,35 @@ export class LocalPins {
       if (shardCount !== undefined) pin.shardCount = shardCount;
       const end = wanted.endToken === undefined ? undefined : parseToken(wanted.endToken);
       const endToken = end === snapshot.end ? undefined : end;
-      pins.add({ ...snapshot, pin, endToken });
-      for (const oldest of this.#pinsOf(id, shard).slice(0, -MAX_PINS_PER_SHARD)) {
-        oldest.view.release();
-        pins.delete(oldest);
-      }
+      this.#add(id, { ...snapshot, pin, endToken });
       return pin;
     } catch (error) {
       view.release();
       throw error;
     }
+  }
+
+  /** The records behind a pin, unless it is lost, merged or derived. */
+  storeOf(backupId: string, pin: ShardPin): ShardSnapshot["store"] {
+    const store = this.#find({ backupId, pin })?.store;
+    return store?.isOpen === true ? store : undefined;
+  }
+
+  /** Adds a pin for a view over that of `base`. @returns undefined if `base` is lost */
+  derive(
+    backupId: string,
+    base: ShardPin,
+    later: Pick<ShardSnapshot, "view" | "revision" | "lastCommit" | "logMs">,
+  ): ShardPin | undefined {
+    const held = this.#find({ backupId, pin: base });
+    if (held === undefined) return undefined;
+    const pin = { ...held.pin, revision: later.revision };
+    if (later.lastCommit > 0) pin.lastCommit = later.lastCommit;
+    // Only the revision and the time tell two pins of a shard apart.
+    while (this.#find({ backupId, pin }) !== undefined) pin.pinnedAtMs += 1;
+    const nowMs = Math.max(held.nowMs + pin.pinnedAtMs - held.pin.pinnedAtMs, later.logMs);
+    this.#add(backupId, { ...held, ...later, store: undefined, pin, nowMs });
+    return pin;
   }
 
   /** Releases the pins below `fromShard`. @returns the others */
@@ -159,7 +177,15 @@ export class LocalPins {
     }
   }
 
-  #find({ backupId, pin }: ReadPinRequest): Pinned | undefined {
+  #add(id: string, held: Pinned): void {
+    const pins = this.#extend(id).add(held);
+    for (const oldest of this.#pinsOf(id, held.pin.shard).slice(0, -MAX_PINS_PER_SHARD)) {
+      oldest.view.release();
+      pins.delete(oldest);
+    }
+  }
+
+  #find({ backupId, pin }: Pick<ReadPinRequest, "backupId" | "pin">): Pinned | undefined {
     return this.#pinsOf(backupId, pin?.shard).findLast(
       ({ pin: { revision, pinnedAtMs, shardCount } }) =>
         revision === pin?.revision &&

@@ -26,6 +26,8 @@ export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
 
 export interface ShardSnapshot {
   readonly view: PinView;
+  /** The same view with the shard's own records, if it is that of one replica. */
+  readonly store?: StoreView | undefined;
   readonly revision: number;
   readonly lastCommit: number;
   readonly keys: number;
@@ -55,6 +57,7 @@ export async function pinShard(
     const head = readShardHead(view);
     const own: ShardSnapshot = {
       view,
+      store: view,
       revision: head.index + (head.revisionOffset ?? 0),
       lastCommit: lastCommitOf(view),
       keys: replica.status().keys,

@@ -19,6 +19,7 @@ export const SERVED_NAMES: readonly string[] = [
 const UNLISTED = new Set([
   "titan.v1.AlterService",
   "titan.v1.FeedService",
+  "titan.v1.RescueService",
   "titan.v1.RestoreService",
   "titan.v1.SnapshotService",
   "titan.v1.WatchService",

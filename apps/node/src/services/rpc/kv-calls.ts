@@ -59,6 +59,7 @@ type KeyServices = Omit<
   | "quorum"
   | "quota"
   | "snapshot"
+  | "rescue"
   | "restore"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;

@@ -16,6 +16,7 @@ export const SERVICES = {
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
+  rescue: codec.RescueServiceDefinition,
   restore: codec.RestoreServiceDefinition,
   snapshot: codec.SnapshotServiceDefinition,
   watch: codec.WatchServiceDefinition,
@@ -76,6 +77,7 @@ export type Methods = {
   readonly createQuorumKeyspace: codec.QuorumServiceDefinition["methods"]["createQuorumKeyspace"];
   readonly setQuota: codec.QuotaServiceDefinition["methods"]["setQuota"];
   readonly listQuotas: codec.QuotaServiceDefinition["methods"]["listQuotas"];
+  readonly reconcilePins: codec.RescueServiceDefinition["methods"]["reconcilePins"];
   readonly writeStep: codec.RestoreServiceDefinition["methods"]["writeStep"];
   readonly fenceSteps: codec.RestoreServiceDefinition["methods"]["fenceSteps"];
   readonly openSnapshot: codec.SnapshotServiceDefinition["methods"]["openSnapshot"];
@@ -100,6 +102,7 @@ export const METHODS: Methods = {
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
+  ...codec.RescueServiceDefinition.methods,
   ...codec.RestoreServiceDefinition.methods,
   ...codec.SnapshotServiceDefinition.methods,
   ...codec.WatchServiceDefinition.methods,
@@ -640,6 +643,16 @@ export const CALLS = {
   listQuotas: {
     service: "quota",
     kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  reconcilePins: {
+    service: "rescue",
+    kind: "write",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

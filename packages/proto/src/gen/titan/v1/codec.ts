@@ -13,6 +13,7 @@ import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
+import type * as rescue from "./rescue.js";
 import type * as restore from "./restore.js";
 import type * as snapshot from "./snapshot.js";
 import type * as watch from "./watch.js";
@@ -8601,6 +8602,303 @@ export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, qu
   readKeyspaceQuota,
 );
 
+function writeReconcilePinsRequest($w: WireWriter, $m: rescue.DeepPartial<rescue.ReconcilePinsRequest>): void {
+  if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
+  if ($m.pins != null) {
+    checkCount($m.pins);
+    for (const $element of $m.pins) { $w.open(18); writeShardPin($w, $element); $w.close(); }
+  }
+}
+
+function readReconcilePinsRequest($r: WireReader, $end: number): rescue.ReconcilePinsRequest {
+  let backupId: rescue.ReconcilePinsRequest["backupId"] = "";
+  let pins: rescue.ReconcilePinsRequest["pins"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        backupId = $r.stringVerify();
+        break;
+      case 18:
+        append(pins, readShardPin($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { backupId, pins };
+}
+
+function completeReconcilePinsRequest($m: rescue.DeepPartial<rescue.ReconcilePinsRequest>): rescue.ReconcilePinsRequest {
+  return {
+    backupId: $m.backupId ?? "",
+    pins: $m.pins?.map(completeShardPin) ?? [],
+  };
+}
+
+export type ReconcilePinsRequest = rescue.ReconcilePinsRequest;
+export const ReconcilePinsRequest = /* @__PURE__ */ messageType<rescue.ReconcilePinsRequest, rescue.DeepPartial<rescue.ReconcilePinsRequest>>(
+  completeReconcilePinsRequest,
+  writeReconcilePinsRequest,
+  readReconcilePinsRequest,
+);
+
+function writeReconcilePinsResponse($w: WireWriter, $m: rescue.DeepPartial<rescue.ReconcilePinsResponse>): void {
+  if ($m.pins != null) {
+    checkCount($m.pins);
+    for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
+  }
+  if ($m.report != null) { $w.open(18); writeRescueReport($w, $m.report); $w.close(); }
+}
+
+function readReconcilePinsResponse($r: WireReader, $end: number): rescue.ReconcilePinsResponse {
+  let pins: rescue.ReconcilePinsResponse["pins"] = [];
+  let report: rescue.ReconcilePinsResponse["report"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(pins, readShardPin($r, $r.nestedEnd()));
+        break;
+      case 18:
+        report = readRescueReport($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { pins, report };
+}
+
+function completeReconcilePinsResponse($m: rescue.DeepPartial<rescue.ReconcilePinsResponse>): rescue.ReconcilePinsResponse {
+  return {
+    pins: $m.pins?.map(completeShardPin) ?? [],
+    report: $m.report == null ? undefined : completeRescueReport($m.report),
+  };
+}
+
+export type ReconcilePinsResponse = rescue.ReconcilePinsResponse;
+export const ReconcilePinsResponse = /* @__PURE__ */ messageType<rescue.ReconcilePinsResponse, rescue.DeepPartial<rescue.ReconcilePinsResponse>>(
+  completeReconcilePinsResponse,
+  writeReconcilePinsResponse,
+  readReconcilePinsResponse,
+);
+
+function writeRescueReport($w: WireWriter, $m: rescue.DeepPartial<rescue.RescueReport>): void {
+  if ($m.unproved != null && !($m.unproved === "")) $w.string(10, $m.unproved);
+  if ($m.transactions != null) {
+    checkCount($m.transactions);
+    for (const $element of $m.transactions) { $w.open(18); writeDoubtfulTransaction($w, $element); $w.close(); }
+  }
+  if ($m.ranges != null) {
+    checkCount($m.ranges);
+    for (const $element of $m.ranges) { $w.open(26); writeDoubtfulRange($w, $element); $w.close(); }
+  }
+  if ($m.completedParts != null && !($m.completedParts === 0)) $w.uint64(32, $m.completedParts);
+  if ($m.unconfirmedEntries != null && !($m.unconfirmedEntries === 0)) $w.uint64(40, $m.unconfirmedEntries);
+}
+
+function readRescueReport($r: WireReader, $end: number): rescue.RescueReport {
+  let unproved: rescue.RescueReport["unproved"] = "";
+  let transactions: rescue.RescueReport["transactions"] = [];
+  let ranges: rescue.RescueReport["ranges"] = [];
+  let completedParts: rescue.RescueReport["completedParts"] = 0;
+  let unconfirmedEntries: rescue.RescueReport["unconfirmedEntries"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        unproved = $r.stringVerify();
+        break;
+      case 18:
+        append(transactions, readDoubtfulTransaction($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(ranges, readDoubtfulRange($r, $r.nestedEnd()));
+        break;
+      case 32:
+        completedParts = $r.safeUint64();
+        break;
+      case 40:
+        unconfirmedEntries = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { unproved, transactions, ranges, completedParts, unconfirmedEntries };
+}
+
+function completeRescueReport($m: rescue.DeepPartial<rescue.RescueReport>): rescue.RescueReport {
+  return {
+    unproved: $m.unproved ?? "",
+    transactions: $m.transactions?.map(completeDoubtfulTransaction) ?? [],
+    ranges: $m.ranges?.map(completeDoubtfulRange) ?? [],
+    completedParts: $m.completedParts ?? 0,
+    unconfirmedEntries: $m.unconfirmedEntries ?? 0,
+  };
+}
+
+export type RescueReport = rescue.RescueReport;
+export const RescueReport = /* @__PURE__ */ messageType<rescue.RescueReport, rescue.DeepPartial<rescue.RescueReport>>(
+  completeRescueReport,
+  writeRescueReport,
+  readRescueReport,
+);
+
+function writeDoubtfulKey($w: WireWriter, $m: rescue.DeepPartial<rescue.DoubtfulKey>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.state != null && !($m.state === 0)) $w.int32(16, $m.state);
+}
+
+function readDoubtfulKey($r: WireReader, $end: number): rescue.DoubtfulKey {
+  let key: rescue.DoubtfulKey["key"] = EMPTY_BYTES;
+  let state: rescue.DoubtfulKey["state"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 16:
+        state = $r.int32() as never;
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, state };
+}
+
+function completeDoubtfulKey($m: rescue.DeepPartial<rescue.DoubtfulKey>): rescue.DoubtfulKey {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    state: $m.state ?? 0,
+  };
+}
+
+export type DoubtfulKey = rescue.DoubtfulKey;
+export const DoubtfulKey = /* @__PURE__ */ messageType<rescue.DoubtfulKey, rescue.DeepPartial<rescue.DoubtfulKey>>(
+  completeDoubtfulKey,
+  writeDoubtfulKey,
+  readDoubtfulKey,
+);
+
+function writeDoubtfulTransaction($w: WireWriter, $m: rescue.DeepPartial<rescue.DoubtfulTransaction>): void {
+  if ($m.id != null && !($m.id.length === 0)) $w.bytes(10, $m.id);
+  if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(16, $m.keyspaceId);
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.open(26); writeDoubtfulKey($w, $element); $w.close(); }
+  }
+  if ($m.hasAllKeys != null && !($m.hasAllKeys === false)) $w.bool(32, $m.hasAllKeys);
+}
+
+function readDoubtfulTransaction($r: WireReader, $end: number): rescue.DoubtfulTransaction {
+  let id: rescue.DoubtfulTransaction["id"] = EMPTY_BYTES;
+  let keyspaceId: rescue.DoubtfulTransaction["keyspaceId"] = 0;
+  let keys: rescue.DoubtfulTransaction["keys"] = [];
+  let hasAllKeys: rescue.DoubtfulTransaction["hasAllKeys"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        id = $r.bytes();
+        break;
+      case 16:
+        keyspaceId = $r.uint32();
+        break;
+      case 26:
+        append(keys, readDoubtfulKey($r, $r.nestedEnd()));
+        break;
+      case 32:
+        hasAllKeys = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, keyspaceId, keys, hasAllKeys };
+}
+
+function completeDoubtfulTransaction($m: rescue.DeepPartial<rescue.DoubtfulTransaction>): rescue.DoubtfulTransaction {
+  return {
+    id: $m.id ?? EMPTY_BYTES,
+    keyspaceId: $m.keyspaceId ?? 0,
+    keys: $m.keys?.map(completeDoubtfulKey) ?? [],
+    hasAllKeys: $m.hasAllKeys ?? false,
+  };
+}
+
+export type DoubtfulTransaction = rescue.DoubtfulTransaction;
+export const DoubtfulTransaction = /* @__PURE__ */ messageType<rescue.DoubtfulTransaction, rescue.DeepPartial<rescue.DoubtfulTransaction>>(
+  completeDoubtfulTransaction,
+  writeDoubtfulTransaction,
+  readDoubtfulTransaction,
+);
+
+function writeDoubtfulRange($w: WireWriter, $m: rescue.DeepPartial<rescue.DoubtfulRange>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.startToken != null && !($m.startToken === "")) $w.string(18, $m.startToken);
+  if ($m.endToken != null && !($m.endToken === "")) $w.string(26, $m.endToken);
+  if ($m.state != null && !($m.state === 0)) $w.int32(32, $m.state);
+  if ($m.lostEntries != null) { $w.uint64(40, $m.lostEntries); }
+}
+
+function readDoubtfulRange($r: WireReader, $end: number): rescue.DoubtfulRange {
+  let shard: rescue.DoubtfulRange["shard"] = 0;
+  let startToken: rescue.DoubtfulRange["startToken"] = "";
+  let endToken: rescue.DoubtfulRange["endToken"] = "";
+  let state: rescue.DoubtfulRange["state"] = 0;
+  let lostEntries: rescue.DoubtfulRange["lostEntries"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        startToken = $r.stringVerify();
+        break;
+      case 26:
+        endToken = $r.stringVerify();
+        break;
+      case 32:
+        state = $r.int32() as never;
+        break;
+      case 40:
+        lostEntries = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, startToken, endToken, state, lostEntries };
+}
+
+function completeDoubtfulRange($m: rescue.DeepPartial<rescue.DoubtfulRange>): rescue.DoubtfulRange {
+  return {
+    shard: $m.shard ?? 0,
+    startToken: $m.startToken ?? "",
+    endToken: $m.endToken ?? "",
+    state: $m.state ?? 0,
+    lostEntries: $m.lostEntries ?? undefined,
+  };
+}
+
+export type DoubtfulRange = rescue.DoubtfulRange;
+export const DoubtfulRange = /* @__PURE__ */ messageType<rescue.DoubtfulRange, rescue.DeepPartial<rescue.DoubtfulRange>>(
+  completeDoubtfulRange,
+  writeDoubtfulRange,
+  readDoubtfulRange,
+);
+
 function writeRestoreStep($w: WireWriter, $m: restore.DeepPartial<restore.RestoreStep>): void {
   if ($m.restoreId != null && !($m.restoreId === "")) $w.string(10, $m.restoreId);
   if ($m.run != null && !($m.run === 0)) $w.uint64(16, $m.run);
@@ -10134,6 +10432,22 @@ export const QuotaServiceDefinition = {
   },
 } as const;
 export type QuotaServiceDefinition = typeof QuotaServiceDefinition;
+
+export const RescueServiceDefinition = {
+  name: "RescueService",
+  fullName: "titan.v1.RescueService",
+  methods: {
+    reconcilePins: {
+      name: "ReconcilePins",
+      requestType: /* @__PURE__ */ onTheWire(ReconcilePinsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReconcilePinsResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type RescueServiceDefinition = typeof RescueServiceDefinition;
 
 export const RestoreServiceDefinition = {
   name: "RestoreService",

@@ -8,6 +8,7 @@ export { Consistency } from "./kv.js";
 export { QuorumLevel } from "./kv.js";
 export { CompareOperator } from "./kv.js";
 export { ChangeKind } from "./kv.js";
+export { WriteState } from "./rescue.js";
 export type { AccessServiceClient, AccessServiceImplementation } from "./access.js";
 export type { AlterServiceClient, AlterServiceImplementation } from "./alter.js";
 export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";
@@ -20,6 +21,7 @@ export type { MonitoringServiceClient, MonitoringServiceImplementation } from ".
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";
+export type { RescueServiceClient, RescueServiceImplementation } from "./rescue.js";
 export type { RestoreServiceClient, RestoreServiceImplementation } from "./restore.js";
 export type { SnapshotServiceClient, SnapshotServiceImplementation } from "./snapshot.js";
 export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";

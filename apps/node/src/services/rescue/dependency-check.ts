@@ -1,0 +1,80 @@
+/** Compares what the shards of a rescue depend on with what their pins have. */
+
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { layoutAt, type ShardLayout } from "../../model/map/shard-layout.js";
+import type { Survey } from "../../shard/rescue/rescue-types.js";
+import { verdictIn } from "../../shard/state/transaction-records.js";
+import type { PartName, Verdict } from "../../shard/transaction-types.js";
+
+export type Dependency = Survey["dependencies"][number];
+
+export class DependencyCheck {
+  readonly layout: ShardLayout;
+  /** A shard without one has no surviving replica. */
+  readonly surveys: ReadonlyMap<number, Survey>;
+  readonly #map: Pick<ClusterMap, "shards">;
+  readonly #dependencies = new Map<number, ReadonlyMap<number, Dependency>>();
+
+  constructor(map: Pick<ClusterMap, "shards">, count: number, surveys: Map<number, Survey>) {
+    this.#map = map;
+    this.layout = layoutAt(map, count);
+    this.surveys = new Map(surveys);
+    for (const [shard, { dependencies }] of surveys) {
+      const all = [...dependencies, ...this.#ancestry(shard)];
+      all.sort((a, b) => a.revision - b.revision);
+      this.#dependencies.set(shard, new Map(all.map((one) => [one.shard, one])));
+    }
+  }
+
+  revisionOf(shard: number): number {
+    return this.surveys.get(shard)?.revision ?? 0;
+  }
+
+  /** The revision of `other` that had been committed before `shard` reached its pin. */
+  dependencyOf(shard: number, other: number): number {
+    return this.#dependencies.get(shard)?.get(other)?.revision ?? 0;
+  }
+
+  unmetOf(shard: number): Dependency[] {
+    const all = [...(this.#dependencies.get(shard)?.values() ?? [])];
+    return all.filter((one) => one.revision > this.revisionOf(one.shard));
+  }
+
+  /** The ancestors whose pins end before the split, and so may lack what the shard has inherited. */
+  laggingAncestorsOf(shard: number): number[] {
+    const lagging = this.#ancestry(shard).filter(
+      (one) => one.revision > this.revisionOf(one.shard),
+    );
+    return lagging.map((one) => one.shard);
+  }
+
+  /** @returns undefined if the home's pin has not decided the part */
+  verdictOf(home: number, { shard, ticket }: PartName): Verdict | undefined {
+    const found = this.surveys.get(home)?.verdicts.find((one) => one.shard === shard);
+    return verdictIn(found?.record ?? [], ticket);
+  }
+
+  /**
+   * The shards that may have applied a decision without recording it, which its home's pin lacks. A
+   * pin that depends on a later revision of such a shard has all earlier decisions.
+   */
+  untracked(): number[] {
+    const { layout } = this;
+    const isUntracked = ([shard, { untrackedThrough }]: [number, Survey]): boolean => {
+      const origin = this.#map.shards[shard]?.origin;
+      const isInherited = origin !== undefined && untrackedThrough <= origin.revision;
+      if (isInherited && this.revisionOf(origin.parent) >= origin.revision) return false;
+      const homes = layout.order.slice(layout.positionOf(shard) + 1);
+      return homes.some((home) => this.dependencyOf(home, shard) < untrackedThrough);
+    };
+    return [...this.surveys].filter(isUntracked).map(([shard]) => shard);
+  }
+
+  /** A child began with half of each earlier write of its parent, also of those to one shard. */
+  #ancestry(shard: number): Dependency[] {
+    const origin = this.#map.shards[shard]?.origin;
+    if (origin === undefined) return [];
+    const { parent, revision } = origin;
+    return [{ shard: parent, revision, term: 0 }, ...this.#ancestry(parent)];
+  }
+}

@@ -1,0 +1,83 @@
+/** What a rescue asks of the pin of each shard (docs/internals/transactions.md#rescue). */
+
+import { flag, list, oneOf, sizedBytes, struct, type ValueOf, varint } from "../../model/layout.js";
+import { LOG_POSITION } from "../tracking.js";
+
+const PART_NAME = struct({ shard: varint, ticket: varint });
+
+export const SURVEY_REQUEST = struct({
+  /** The revision of an earlier survey. Without one, the replica goes by its own commit index. */
+  atLeast: varint,
+  /** Entries that other shards know to be committed. */
+  committed: list(LOG_POSITION, 2),
+});
+export type SurveyRequest = ValueOf<typeof SURVEY_REQUEST>;
+
+/** A shard after the entries of its log that are known to be committed. */
+export const SURVEY = struct({
+  revision: varint,
+  /** The commands in the log after that. */
+  unconfirmed: varint,
+  /** The last revision at which a transaction wrote without recording its dependencies, or 0. */
+  untrackedThrough: varint,
+  /** The term is 0 if it is not known. */
+  dependencies: list(struct({ shard: varint, revision: varint, term: varint }), 3),
+  /** The stored verdicts on each other shard's parts, for `verdictIn`. */
+  verdicts: list(struct({ shard: varint, record: list(varint, 1) }), 2),
+  prepared: list(struct({ ticket: varint, home: varint }), 2),
+});
+export type Survey = ValueOf<typeof SURVEY>;
+
+/** A shard whose pin lacks something on which this one depends. */
+const BEHIND = struct({
+  shard: varint,
+  revision: varint,
+  /** Its pin depends on this revision here, so the entries up to it depend on nothing it lacks. */
+  after: varint,
+});
+export type Behind = ValueOf<typeof BEHIND>;
+
+export const SETTLE_REQUEST = struct({
+  /** That of the last survey. */
+  revision: varint,
+  /** The prepared parts to include. */
+  committed: list(struct({ ticket: varint, succeeded: flag }), 2),
+  /** The tickets of the prepared parts to describe. */
+  doubtful: list(varint, 1),
+  behind: list(BEHIND, 3),
+  /** Other shards' prepared parts whose verdict this shard has forgotten. */
+  forgotten: list(PART_NAME, 2),
+});
+export type SettleRequest = ValueOf<typeof SETTLE_REQUEST>;
+
+/** What one shard knows of a transaction that may be partial. */
+const TRACE = struct({
+  id: sizedBytes,
+  keyspace: varint,
+  /** What the shard has done with its part. */
+  step: oneOf(["prepared", "decided", "finished"], "an unknown step"),
+  /** Set unless the shard is the home. */
+  home: varint,
+  ticket: varint,
+  /** Set if the shard is the home. */
+  participants: list(PART_NAME, 2),
+  /** The written keys. While the branch is not known, they are those of both. */
+  keys: list(sizedBytes, 1),
+  /** Whether they include the keys of the other shards. */
+  hasAllKeys: flag,
+});
+export type Trace = ValueOf<typeof TRACE>;
+
+export const FINDINGS = struct({
+  traces: list(TRACE, 8),
+  /** The shards of `behind` that may lack parts of other transactions as well. */
+  unexplained: list(varint, 1),
+});
+export type Findings = ValueOf<typeof FINDINGS>;
+
+/** Bounds the keys in one answer. Each key and each transaction counts with an overhead. */
+export const MAX_LISTED_BYTES = 1024 * 1024;
+
+export function listedBytes(keys: readonly Uint8Array[]): number {
+  return keys.reduce((sum, { length }) => sum + length + 16, 64);
+}

@@ -1,0 +1,100 @@
+/**
+ * The pinned state of a surviving replica, together with its log.
+ *
+ * Invariant: it applies only entries that are known to be committed. The rest of the log may have been
+ * replaced on the lost replicas, and other shards depend on what replaced it.
+ */
+
+import { KvError } from "../../model/kv/kv-error.js";
+import { cutStoreOf } from "../cut/cut-store.js";
+import { readLayout } from "../state/layout-record.js";
+import { readParts } from "../state/prepared-table.js";
+import { readShardHead } from "../state/system-keys.js";
+import { TransactionRecords } from "../state/transaction-records.js";
+import type { StoreView } from "../store/shard-store.js";
+import { findTraces } from "./find-traces.js";
+import { commandsAfter, type LoggedCommand, type ReplicaLog } from "./log-window.js";
+import { replay } from "./replay.js";
+import type { Findings, SettleRequest, Survey, SurveyRequest } from "./rescue-types.js";
+
+export interface Survivor {
+  readonly shard: number;
+  /** The number of shards in the backup. */
+  readonly shardCount: number;
+  readonly view: StoreView;
+  readonly log: ReplicaLog;
+}
+
+export interface Settled extends Findings {
+  /** It is open as long as the survivor's view is. */
+  readonly view: StoreView;
+  /** The time of its last command. */
+  readonly logMs: number;
+}
+
+const READ_ONLY = { putRecord: () => {}, removeRecord: () => {} };
+
+/** @throws what reading the store throws */
+export async function survey(survivor: Survivor, request: SurveyRequest): Promise<Survey> {
+  const { view, revision, unconfirmed } = await advance(survivor, request);
+  const records = new TransactionRecords(view, READ_ONLY);
+  return {
+    revision,
+    unconfirmed,
+    untrackedThrough: records.untrackedThrough,
+    dependencies: records.dependencies(),
+    verdicts: records.verdictRecords(),
+    prepared: readParts(view).map(({ ticket, home }) => ({ ticket, home })),
+  };
+}
+
+/** @throws KvError `NOT_SERVING` if the log no longer leads to the survey's revision */
+export async function settle(survivor: Survivor, request: SettleRequest): Promise<Settled> {
+  const { revision, committed } = request;
+  const { view, revision: reached } = await advance(
+    survivor,
+    { atLeast: revision, committed: [] },
+    0,
+  );
+  if (reached !== revision) {
+    throw new KvError({ code: "NOT_SERVING", message: "its log was compacted meanwhile" });
+  }
+  const logMs = readShardHead(view).nowMs;
+  // With a revision above the pin's, an incremental backup never expects the value in its base.
+  const cut = { shard: survivor.shard, revision: revision + 1, nowMs: logMs, committed };
+  return { ...findTraces(view, survivor.log, request), view: cutStoreOf(view, cut).store, logMs };
+}
+
+async function advance(
+  survivor: Survivor,
+  { atLeast, committed }: SurveyRequest,
+  // The commit index of a live shard keeps rising, so only the first survey follows it.
+  commitIndex = atLeast === 0 ? survivor.log.commitIndex : 0,
+) {
+  const { view, log } = survivor;
+  const { index, revisionOffset: offset = 0 } = readShardHead(view);
+  const tail = commandsAfter(log, index);
+  // A leader's entries up to a committed one of its term are committed, as are all before them.
+  const isCommitted = ({ index: at, term }: LoggedCommand): boolean =>
+    at + offset <= atLeast ||
+    (at <= commitIndex && log.termAt(at) === term) ||
+    committed.some((known) => known.term === term && at + offset <= known.revision);
+  const usable = beforeRenumbering(survivor, tail);
+  const commands = usable.slice(0, usable.findLastIndex(isCommitted) + 1);
+  return {
+    view: await replay(view, commands),
+    revision: (commands.at(-1)?.index ?? index) + offset,
+    unconfirmed: tail.length - commands.length,
+  };
+}
+
+/** Ends where revisions jump, or where the shard gives keys to a child that the backup lacks. */
+function beforeRenumbering({ view, shardCount }: Survivor, tail: readonly LoggedCommand[]) {
+  let child = readLayout(view)?.seal?.child ?? 0;
+  for (const [at, { body }] of tail.entries()) {
+    if (body?.type === "seal") child = Math.max(child, body.child);
+    const narrows = body?.type === "unseal" && body.isPublished && child >= shardCount;
+    if (narrows || body?.type === "raise-revision") return tail.slice(0, at);
+  }
+  return tail;
+}
