@@ -20,6 +20,7 @@ const snippets = [
   "docs/raft/guide.md",
   "docs/reference/grpc.md",
   "docs/operate/backup.md",
+  "docs/operate/continuous-backup.md",
   "docs/operate/restore.md",
 ]
   .filter((file) => existsSync(join(ROOT, file)))

@@ -13,6 +13,7 @@ import { command } from "./parts/command.js";
 import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
 import { floor } from "./parts/floor.js";
+import { follow } from "./parts/follow.js";
 import { idle } from "./parts/idle.js";
 import { leadersLimited, leadersShared } from "./parts/leaders.js";
 import { listings } from "./parts/listings.js";
@@ -57,6 +58,8 @@ const PARTS = new Map<string, Part>([
   ["leaders-limited-few", leadersLimited("put", 16)],
   ["move", move],
   ["split", split(1_000_000)],
+  ["follow", follow(50_000)],
+  ["follow-large", follow(1_000_000)],
   ["scale-out", scaleOut],
   ["idle", idle],
   ["raft", raft],

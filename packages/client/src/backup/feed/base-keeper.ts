@@ -6,9 +6,10 @@ import type { ClusterCalls } from "../cluster-calls.js";
 import type { BackupManifest } from "../manifest.js";
 import type { BackupOptions, BackupProgress } from "../options.js";
 import { DATA_FILE, MANIFEST_FILE } from "../sources.js";
-import { deleteAll, listNames } from "../storage/storage.js";
+import { listNames } from "../storage/storage.js";
 import { type BaseRecord, type CutRecord, type FeedStore, unlessDamaged } from "./feed-store.js";
-import { type BaseEntry, baseName, entryName } from "./names.js";
+import { type BaseEntry, baseName, entryName, pendingName } from "./names.js";
+import { removeBase } from "./retention.js";
 import type { FeedBase, FeedCut } from "./types.js";
 
 interface BaseKeeperDeps {
@@ -76,7 +77,10 @@ export class BaseKeeper {
   async #take(): Promise<BaseEntry> {
     const { calls, store, options, nextCut } = this.#deps;
     const start = await nextCut();
-    const parent = await this.#parentFor(start);
+    // One of the chosen keyspaces may have been dropped.
+    const names = (await store.catalogOf(start)).keyspaces.map(({ name }) => name).sort();
+    const keyspaces = options.keyspaces && names.length > 0 ? names : options.keyspaces;
+    const parent = await this.#parentFor(start, keyspaces);
     const from = start.cut.sequence;
     const isFull = parent === undefined;
     const name = baseName(from, randomHex(calls.random, 8), isFull);
@@ -84,17 +88,19 @@ export class BaseKeeper {
     const current: typeof this.current = { name, progress: undefined };
     this.current = current;
     const onProgress = (progress: BackupProgress): void => void (current.progress = progress);
-    const own = { ...options, base: parent?.manifest, onProgress };
+    const own = { ...options, keyspaces, base: parent?.manifest, onProgress };
     let manifest: BackupManifest;
     let ready: FeedCut;
     try {
+      await store.storage.write(pendingName(name), new Uint8Array(0));
       manifest = await takeBackup(calls.client, storage, own, false);
       ready = await this.#firstReady(start, await nextCut(), manifest);
+      await store.storage.delete(pendingName(name));
       // A second follower may have taken it for abandoned.
       if (!(await this.#isPresent(name))) store.missing(`bases/${name}`);
     } catch (error) {
       // Otherwise it would keep a full disk full.
-      await deleteAll(storage).catch(() => {});
+      await removeBase(store, name).catch(() => {});
       throw error;
     }
     const run = ready.run === start.cut.run ? ready.run : 0;
@@ -105,12 +111,17 @@ export class BaseKeeper {
   }
 
   /** The full backup to build on; undefined if a new one is due. */
-  async #parentFor({ cut, lineage }: CutRecord): Promise<FeedBase | undefined> {
+  async #parentFor(
+    { cut, lineage }: CutRecord,
+    keyspaces: BackupOptions["keyspaces"],
+  ): Promise<FeedBase | undefined> {
     const { store, fullIntervalMs } = this.#deps;
     const full = (await store.entries()).findLast(({ isFull }) => isFull);
     if (full === undefined || full.from < lineage) return undefined;
     if (Math.abs(cut.timeMs - full.readyMs) >= fullIntervalMs) return undefined;
-    return (await this.#isPresent(full.name)) ? unlessDamaged(store.base(full)) : undefined;
+    const base = await unlessDamaged(store.base(full));
+    const isAlike = base?.manifest.selection.keyspaces?.join() === keyspaces?.join();
+    return isAlike && (await this.#isPresent(full.name)) ? base : undefined;
   }
 
   async #isPresent(name: string): Promise<boolean> {

@@ -48,6 +48,11 @@ export function baseName(from: number, id: string, isFull: boolean): string {
   return `${padded(from)}-${id}-${isFull ? "full" : "incremental"}`;
 }
 
+/** Exists while a base is written, since no listing shows an unfinished upload to S3. */
+export function pendingName(base: string): string {
+  return `${BASES}${base}.pending`;
+}
+
 /** The cut after which a base began; undefined if the name is not that of a base. */
 export function startOfBase(name: string): number | undefined {
   const from = BASE.exec(name)?.[1];

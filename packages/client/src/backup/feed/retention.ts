@@ -5,11 +5,19 @@
 
 import { throwIfAborted } from "../../retry/call-scope.js";
 import type { VerifyOptions } from "../options.js";
-import { MANIFEST_FILE } from "../sources.js";
-import { deleteAll, listNames } from "../storage/storage.js";
+import { DATA_FILE, MANIFEST_FILE } from "../sources.js";
+import { listNames } from "../storage/storage.js";
 import { verifyBackup } from "../verify.js";
 import type { FeedStore } from "./feed-store.js";
-import { BASES, type BaseEntry, DELTAS, entryName, parseDeltaName, startOfBase } from "./names.js";
+import {
+  BASES,
+  type BaseEntry,
+  DELTAS,
+  entryName,
+  parseDeltaName,
+  pendingName,
+  startOfBase,
+} from "./names.js";
 
 export interface Retention extends VerifyOptions {
   readonly keep: number | undefined;
@@ -26,15 +34,24 @@ export async function prune(store: FeedStore, retention: Retention): Promise<voi
   const entries = await dropEntries(store, retention);
   const floor = keep === undefined ? 0 : Math.min(...entries.map(({ from }) => from));
   const isKept = new Set(entries.map(({ name }) => name));
-  for (const directory of await listNames(store.storage, { prefix: BASES, shallow: true })) {
-    const name = directory.slice(BASES.length, -1);
+  const listed = await listNames(store.storage, { prefix: BASES, shallow: true });
+  for (const name of new Set(listed.map((one) => one.slice(BASES.length).split(/[./]/)[0] ?? ""))) {
     const from = startOfBase(name);
     if (from === undefined || isKept.has(name) || isInUse(name)) continue;
-    const storage = store.baseStorage(name);
     const isOld = entries.length > 0 && from < floor;
-    if (isOld || !(await listNames(storage)).includes(MANIFEST_FILE)) await deleteAll(storage);
+    const isFinished = (await listNames(store.baseStorage(name))).includes(MANIFEST_FILE);
+    if (isOld || !isFinished) await removeBase(store, name);
   }
   if (entries.length > 0 && floor > 0) await dropDeltas(store, floor, signal);
+}
+
+export async function removeBase(store: FeedStore, name: string): Promise<void> {
+  const storage = store.baseStorage(name);
+  await storage.delete(MANIFEST_FILE);
+  await (await storage.openWriter(DATA_FILE)).discard();
+  // This also removes the directory.
+  await storage.delete(DATA_FILE);
+  await store.storage.delete(pendingName(name));
 }
 
 /** @returns the entries that are kept */

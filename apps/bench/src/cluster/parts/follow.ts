@@ -1,0 +1,85 @@
+/** A continuous backup at half the peak rate of puts: its lag, its gaps and the nodes' CPU time. */
+import { mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { fixed, table } from "../../figures.js";
+import { type Call, keyOf, measure, measureOpen, repeat, VALUE } from "../../load.js";
+import { startWorker } from "../../processes.js";
+import { cpuMicros } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import type { Part } from "../stage.js";
+import type { startFollower } from "../workers/follower.js";
+
+const PEAK_CALLERS = 1024;
+const BATCH_PUTS = 1_000;
+/** An open loop keeps every latency, so a long one runs in steps. */
+const STEP_MS = 10_000;
+const MAX_PLAIN_MS = 60_000;
+const MAX_BASE_SECONDS = 600;
+
+/** `--seconds` is how long the follower is measured after its first full backup. */
+export function follow(keys: number): Part {
+  return async (stage) => {
+    const { ms, rounds, directory } = stage.settings;
+    const titan = await Titan.start(stage);
+    await titan.leaders();
+    const client = await titan.connect();
+    const putOf = (at: number) => ({ type: "put", key: keyOf(at, keys), value: VALUE }) as const;
+    const load = (batch: number) =>
+      client.batch(Array.from({ length: BATCH_PUTS }, (_, at) => putOf(batch * BATCH_PUTS + at)));
+    await repeat(load, 1, keys / BATCH_PUTS);
+    // A delta has a key once, so no key is written twice within one.
+    let puts = 0;
+    const put: Call = () => client.put(keyOf(puts++, keys), VALUE);
+    await measure(put, PEAK_CALLERS, Math.min(ms, STEP_MS));
+    const rate = (await measure(put, PEAK_CALLERS, Math.min(ms, STEP_MS))).opsPerSecond / 2;
+    const run = async (durationMs: number) => {
+      const before = { cpu: cpuMicros(titan.pids), puts };
+      let p99Ms = 0;
+      for (let leftMs = durationMs; leftMs > 0; leftMs -= STEP_MS) {
+        p99Ms = Math.max(p99Ms, (await measureOpen(put, rate, Math.min(leftMs, STEP_MS))).p99Ms);
+      }
+      return { cpuMicros: (cpuMicros(titan.pids) - before.cpu) / (puts - before.puts), p99Ms };
+    };
+    const followed = async () => {
+      const endpoints = titan.nodes.map(({ address }) => address);
+      const setup = { endpoints, directory: await mkdtemp(join(directory, "feed-")) };
+      const worker = stage.use(await startWorker<typeof startFollower>("follower", setup));
+      let baseLagMs = 0;
+      for (let seconds = 0, isDone = false; !isDone; seconds += 1) {
+        if (seconds === MAX_BASE_SECONDS) throw new Error("the first full backup did not finish");
+        await run(1_000);
+        const { maxLagMs, isRestorable } = await worker.ask();
+        baseLagMs = Math.max(baseLagMs, maxLagMs);
+        isDone = isRestorable;
+      }
+      const figures = await run(ms);
+      const { maxLagMs, gaps } = await worker.ask();
+      await worker.close();
+      return { ...figures, baseLagMs, maxLagMs, gaps };
+    };
+    const plain = () => run(Math.min(ms, MAX_PLAIN_MS));
+    await stage.interleave(
+      [
+        ["plain", plain],
+        ["followed", followed],
+      ],
+      rounds,
+    );
+    const both = (field: string) => ["plain", "followed"].map((one) => stage.median(one, field));
+    const figures = {
+      Keys: fixed(keys),
+      "Puts per second": fixed(rate),
+      "Longest lag, ms": fixed(stage.max("followed", "maxLagMs")),
+      "During the full backup": fixed(stage.max("followed", "baseLagMs")),
+      Gaps: stage.sum("followed", "gaps"),
+      "Nodes' µs per put, without / with": both("cpuMicros")
+        .map((one) => fixed(one))
+        .join(" / "),
+      "With ÷ without": stage.ratio("followed", "plain", "cpuMicros"),
+      "p99 ms, without / with": both("p99Ms")
+        .map((one) => fixed(one, 1))
+        .join(" / "),
+    };
+    return table(Object.keys(figures), [Object.values(figures)]);
+  };
+}

@@ -1,0 +1,29 @@
+/** Keeps a continuous backup, and records how old its saved state gets. */
+import { TitanClient } from "@titan/client";
+import { type FollowProgress, followBackup } from "@titan/client/backup";
+import { serve } from "../../processes.js";
+
+/** Answers any order with the figures since the last one. */
+export async function startFollower(setup: { endpoints: string[]; directory: string }) {
+  let last: FollowProgress | undefined;
+  let maxLagMs = 0;
+  const noteLag = (): void => {
+    if (last !== undefined) maxLagMs = Math.max(maxLagMs, Date.now() - last.throughMs);
+  };
+  void followBackup(new TitanClient({ endpoints: setup.endpoints }), setup.directory, {
+    onWarning: (message) => console.error(message),
+    onProgress: (progress) => {
+      // The saved state is oldest just before the next cut is saved.
+      noteLag();
+      last = progress;
+    },
+  });
+  return () => {
+    noteLag();
+    const figures = { maxLagMs, gaps: last?.gaps ?? 0, isRestorable: last?.isRestorable === true };
+    maxLagMs = 0;
+    return figures;
+  };
+}
+
+serve(startFollower);
