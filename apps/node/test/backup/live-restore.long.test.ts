@@ -207,3 +207,23 @@ test("a later restore takes over from a stalled one, also on shards that split m
   await restore(client, join(directory, "split-1"), options);
   expect(new Set(await client.getMany(keys))).toEqual(new Set(["1"]));
 });
+
+test("protected keys do not go into an open cluster unasked, and its users stay", async () => {
+  const { token } = await client.access
+    .createUser("admin", { roles: ["admin"] })
+    .then(() => client.access.createToken("admin"));
+  await using admin = new TitanClient({
+    endpoints: [cluster.endpoint("n1")],
+    token,
+    timeoutMs: 60_000,
+  });
+  await client.access.setMode("on", { adminToken: token });
+  const path = join(directory, "protected");
+  await backup(admin, path);
+  await admin.access.setMode("off");
+  await client.access.deleteUser("admin");
+  const options = { keyspaces: ["default"], existing: "keep" } as const;
+  await expect(restore(client, path, options)).rejects.toThrow("run titan access enable first");
+  await restore(client, path, { ...options, access: false });
+  expect(await client.access.list()).toMatchObject({ mode: "off", users: [] });
+});

@@ -50,7 +50,7 @@ export async function momentSource(
     keyspaces: catalog.keyspaces,
     settings: catalog.settings,
     revision: Math.max(0, ...cut.revisions),
-    warnings: quorum.map((keyspace) => quorumWarning(keyspace, plan)),
+    warnings: [...lagWarnings(plan, atMs ?? 0), ...quorum.map((one) => quorumWarning(one, plan))],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: manifest.startedAt }) },
     cut: cut.sequence,
     pages: () => fold(parts, chosen, cut.timeMs),
@@ -68,6 +68,14 @@ async function awaitMoment(calls: ClusterCalls, feed: Feed, atMs: number): Promi
     await sleep(calls.clock, POLL_MS);
     throwIfAborted(calls.options.signal);
   }
+}
+
+function lagWarnings({ throughMs }: FeedPlan, atMs: number): string[] {
+  if (atMs - throughMs <= MAX_LAG_MS) return [];
+  const [from, to] = [throughMs, atMs].map((ms) => new Date(ms).toISOString());
+  return [
+    `the follower took no cut from ${from} to ${to}, so writes of that time are not restored`,
+  ];
 }
 
 function quorumWarning(keyspace: BackupKeyspace, { cut, base }: FeedPlan): string {
