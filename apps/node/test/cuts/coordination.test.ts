@@ -178,6 +178,17 @@ test("a shard that is slower than the hold gets a longer one", async () => {
   expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 1, refused: 0 });
 });
 
+test("a caller gets its cut even if the attempt outlasts one call to the coordinator", async () => {
+  const cluster = await CutWorld.start();
+  const { clock } = cluster.world;
+  const delay = (ms: number) => new Promise<void>((resolve) => clock.schedule(ms, resolve));
+  cluster.intercept = (step, send) =>
+    ["probeShard 1", "releaseShard 1"].includes(step) ? delay(950).then(send) : send();
+  await cluster.take(3, { timeoutMs: 3_000 });
+  expect(cluster.steps.filter((step) => step === "takeCut")).toHaveLength(2);
+  expect(cluster.cuts().stats.outcomes).toEqual({ taken: 1, abandoned: 0, refused: 0 });
+});
+
 test("one shard needs no hold", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const holds: number[] = [];

@@ -184,7 +184,7 @@ export class CutWorld {
 
   #call(from: number, to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope) {
     const { clock } = this.world;
-    const step = body.length === 0 ? method : `${method} ${body[0]}`;
+    const step = method === "takeCut" ? method : `${method} ${body[0]}`;
     this.steps.push(step);
     const send = async (): Promise<Uint8Array> => {
       await sleep(clock, 1);

@@ -22,9 +22,9 @@ test("cuts during splits have each key once, whole transactions and writes in or
   const together = [0, 3, 5, 7].map((eighth) => rig.keyIn(eighth, "together"));
   const inOrder = [7, 0, 4, 2].map((eighth) => rig.keyIn(eighth, "order"));
   await rig.write([...together, ...inOrder], "0");
-  let isOver = false;
+  const end = new AbortController();
   const repeat = async (work: (round: number) => Promise<unknown>): Promise<void> => {
-    for (let round = 1; !isOver; round += 1) await work(round);
+    for (let round = 1; !end.signal.aborted; round += 1) await work(round);
   };
   const open = async (): Promise<Opened> => {
     const cut = await cuts.take(LIMITS);
@@ -61,11 +61,11 @@ test("cuts during splits have each key once, whole transactions and writes in or
     repeat(takeAndCheck),
   ]);
   const splitting = rig
-    .split(0, 1, 0)
+    .split(0, 1)
     .then(() =>
-      rig.cluster.until("a cut has all shards", async () => (await takeAndCheck()) === 4),
+      rig.cluster.until("a cut has all shards", async () => (await takeAndCheck()) === 3),
     );
-  await Promise.race([splitting, load]).finally(() => (isOver = true));
+  await Promise.race([splitting, load]).finally(() => end.abort());
   await load;
   expect(await check(first)).toBe(1);
 }, 240_000);

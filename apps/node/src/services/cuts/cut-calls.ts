@@ -27,7 +27,7 @@ interface Step<Request extends { readonly shard: number }, Answer> {
   readonly method: PeerMethod;
   readonly request: Layout<Request>;
   readonly answer: Layout<Answer>;
-  run(cuts: ReplicaCuts, request: Request, limits: RequestScope): Promise<Answer>;
+  run(this: void, cuts: ReplicaCuts, request: Request, limits: RequestScope): Promise<Answer>;
 }
 
 function step<Request extends { readonly shard: number }, Answer>(
@@ -115,7 +115,7 @@ export function serveSteps(peers: Pick<PeerCalls, "serve">, deps: CutDeps): void
   }
 }
 
-export function cutsOf(deps: CutDeps, shard: number): ReplicaCuts {
+function cutsOf(deps: CutDeps, shard: number): ReplicaCuts {
   const replica = deps.replica(shard);
   if (replica === undefined) throw noReplica(shard);
   return replica.cuts;

@@ -29,11 +29,20 @@ const HOLD_MARGIN = { afterCut: 4, afterFailure: 2 };
 
 type Waiter = (result: TakenCut | Error) => void;
 
+/** The latest attempt. It may outlast a call, whose caller then asks again. */
+interface Begun {
+  readonly id: number;
+  readonly waiters: Set<Waiter>;
+  result?: TakenCut | Error;
+}
+
 export class CutCoordinator {
   readonly #deps: CutDeps;
   readonly #stats: CutStats;
   /** The limits on calls from clients and peers bound them. */
   #waiting = new Set<Waiter>();
+  #nextId: number | undefined;
+  #begun: Begun | undefined;
   #isRunning = false;
   #nextStartMs = -Infinity;
   #holdMs = MIN_HOLD_MS;
@@ -48,24 +57,36 @@ export class CutCoordinator {
 
   /**
    * Waits for the next attempt.
-   * @returns its cut or failure; undefined if the time is over before
+   * @param awaited the attempt that the same caller has waited for before, which may have begun since
+   * @returns its cut or failure, or its id if the time is over before
    * @throws KvError `NOT_LEADER`
    */
-  async next({ timeoutMs, signal }: RequestScope): Promise<TakenCut | KvError | undefined> {
+  async next(
+    awaited: number | undefined,
+    { timeoutMs, signal }: RequestScope,
+  ): Promise<TakenCut | KvError | number> {
     const refusal = this.#refusal();
     if (refusal !== undefined) throw refusal;
-    let result: TakenCut | Error | undefined;
-    await waitFor(this.#deps.clock, timeoutMs, signal, (wake) => {
-      const waiter: Waiter = (outcome) => {
-        result = outcome;
-        wake();
-      };
-      const waiters = this.#waiting.add(waiter);
-      if (!this.#isRunning) void this.#run();
-      return () => waiters.delete(waiter);
-    });
+    const begun = this.#begun?.id === awaited ? this.#begun : undefined;
+    const id = begun?.id ?? this.#idOfNext();
+    let result = begun?.result;
+    if (result === undefined) {
+      await waitFor(this.#deps.clock, timeoutMs, signal, (wake) => {
+        const waiter: Waiter = (outcome) => {
+          result = outcome;
+          wake();
+        };
+        const waiters = (begun?.waiters ?? this.#waiting).add(waiter);
+        if (!this.#isRunning) void this.#run();
+        return () => waiters.delete(waiter);
+      });
+    }
     if (result instanceof Error && !(result instanceof KvError)) throw result;
-    return result;
+    return result ?? id;
+  }
+
+  #idOfNext(): number {
+    return (this.#nextId ??= Number.parseInt(randomHex(this.#deps.random, ID_DIGITS), 16));
   }
 
   /** It never rejects. */
@@ -78,17 +99,21 @@ export class CutCoordinator {
       const waiters = this.#waiting;
       this.#waiting = new Set();
       if (waiters.size === 0) break;
+      const begun: Begun = { id: this.#idOfNext(), waiters };
+      this.#begun = begun;
+      this.#nextId = undefined;
       const result = this.#refusal() ?? (await this.#attempt());
+      begun.result = result;
       for (const waiter of waiters) waiter(result);
     }
     this.#isRunning = false;
   }
 
   async #attempt(): Promise<TakenCut | Error> {
-    const { view, clock, random } = this.#deps;
+    const { view, clock } = this.#deps;
     const electionMs = view.electionMs ?? 0;
     const attempt = new CutAttempt(this.#deps, {
-      id: Number.parseInt(randomHex(random, ID_DIGITS), 16),
+      id: (this.#begun as Begun).id,
       stepMs: Math.max(STEP_MS, electionMs),
       holdMs: this.#holdMs,
       maxHoldMs: Math.max(MAX_HOLD_MS, electionMs),

@@ -1,7 +1,16 @@
 /** Consistent cuts of all shards, for callers on any node (docs/internals/snapshots.md). */
 
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
-import { decode, encode, struct, text, union, type ValueOf } from "../../model/layout.js";
+import {
+  decode,
+  encode,
+  struct,
+  text,
+  trailing,
+  union,
+  type ValueOf,
+  varint,
+} from "../../model/layout.js";
 import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { layoutAt, layoutOf, type ShardLayout } from "../../model/map/shard-layout.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
@@ -30,7 +39,7 @@ export interface Cut {
 
 const OUTCOME = union(
   [
-    [0, { type: "pending" }],
+    [0, { type: "pending", id: varint }],
     [1, { type: "taken", cut: TAKEN_CUT }],
     [2, { type: "failed", error: struct({ code: text, message: text }) }],
   ],
@@ -38,7 +47,8 @@ const OUTCOME = union(
 );
 type Outcome = ValueOf<typeof OUTCOME>;
 
-const NOTHING = new Uint8Array(0);
+/** The attempt that the caller has waited for already. */
+const AWAITED = trailing(varint);
 /** A wait at the coordinator ends early, so that its answer arrives in time. */
 const WAIT_SHARE = 0.9;
 /** With less time left, another call could only replace the reason by a timeout. */
@@ -61,8 +71,8 @@ export class Cuts {
   /** It must be called once, before the transport starts. */
   serve(peers: Pick<PeerCalls, "serve">): void {
     serveSteps(peers, this.#deps);
-    peers.serve("takeCut", async (_from, _body, limits) =>
-      encode(OUTCOME, await this.#coordinate(limits)),
+    peers.serve("takeCut", async (_from, body, limits) =>
+      encode(OUTCOME, await this.#coordinate(decode(AWAITED, body), limits)),
     );
   }
 
@@ -74,14 +84,15 @@ export class Cuts {
   async take(limits: RequestScope): Promise<Cut> {
     const deadline = new Deadline(this.#deps.clock, await this.#requireLevel(limits));
     let failure: { readonly code: string; readonly message: string } | undefined;
+    let awaited: number | undefined;
     do {
-      const outcome = await this.#ask(deadline.limits()).catch((error: unknown): Outcome => {
+      const outcome = await this.#ask(awaited, deadline.limits()).catch((error: unknown) => {
         if (!(error instanceof KvError)) throw error;
-        if (failure !== undefined && error.code === "TIMED_OUT") return { type: "pending" };
-        throw noCut(error);
+        throw noCut(error.code === "TIMED_OUT" ? (failure ?? error) : error);
       });
       if (outcome.type === "taken") return this.#withLayout(outcome.cut, deadline);
       if (outcome.type === "failed") failure = outcome.error;
+      awaited = outcome.type === "pending" ? outcome.id : undefined;
     } while (deadline.leftMs > MIN_CALL_MS && !FINAL.has(failure?.code ?? ""));
     throw noCut(failure ?? deadline.timedOut("not every shard answered"));
   }
@@ -126,19 +137,20 @@ export class Cuts {
     return this.#features.require(FEATURE_LEVELS.corrections, "a snapshot", limits);
   }
 
-  #ask(limits: RequestScope): Promise<Outcome> {
+  #ask(awaited: number | undefined, limits: RequestScope): Promise<Outcome> {
     const { view } = this.#deps;
     const attempt = async (node: number, left: RequestScope): Promise<Outcome> =>
       node === view.nodeNumber
-        ? this.#coordinate(left)
-        : decode(OUTCOME, await view.peers.call(node, "takeCut", NOTHING, left));
+        ? this.#coordinate(awaited, left)
+        : decode(OUTCOME, await view.peers.call(node, "takeCut", encode(AWAITED, awaited), left));
     const shard = COORDINATING_SHARD;
     return runAttempts(this.#deps, { shard, kind: "write", isRepeatable: true, attempt }, limits);
   }
 
-  async #coordinate({ timeoutMs, signal }: RequestScope): Promise<Outcome> {
-    const result = await this.#coordinator.next({ timeoutMs: timeoutMs * WAIT_SHARE, signal });
-    if (result === undefined) return { type: "pending" };
+  async #coordinate(awaited: number | undefined, limits: RequestScope): Promise<Outcome> {
+    const wait = { timeoutMs: limits.timeoutMs * WAIT_SHARE, signal: limits.signal };
+    const result = await this.#coordinator.next(awaited, wait);
+    if (typeof result === "number") return { type: "pending", id: result };
     if (result instanceof KvError) return { type: "failed", error: result };
     return { type: "taken", cut: result };
   }
