@@ -8,6 +8,7 @@ import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
 import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { addFollowOptions, planFollow, runList, verifyIfFeed } from "./backup-feed.js";
 import { runInDoubt } from "./backup-in-doubt.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
 import {
@@ -33,10 +34,13 @@ export function registerBackup(program: CliCommand): void {
     .description("Backs up a cluster while it is running. `backup verify` needs no cluster.")
     .argument(
       "<path...>",
-      "a new directory, or - for standard output; after verify or in-doubt, backups",
+      "a new directory, or - for standard output; after verify, list or in-doubt, backups",
     )
     .option("--base <path>", "create an incremental backup based on this backup or manifest")
-    .countOption("--keep <count>", "add a dated backup to the directory, and keep this many")
+    .countOption(
+      "--keep <count>",
+      "add a dated backup to the directory, and keep this many; with --follow, this many full ones",
+    )
     .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "encrypt it with the secret in this file")
     .option("--no-access", "omit users and roles")
@@ -45,6 +49,7 @@ export function registerBackup(program: CliCommand): void {
     .option("--stale", "read the surviving replicas without a majority; writes may be missing")
     .option("--allow-missing-shards", "with --stale, skip shards that have no surviving replica")
     .examples(BACKUP_HELP);
+  addFollowOptions(command);
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
     if (first === "verify") {
@@ -57,7 +62,14 @@ export function registerBackup(program: CliCommand): void {
       checkVerifyFlags(command, first);
       return (context) => runInDoubt(context, rest, flags);
     }
+    if (first === "list" && rest.length > 0) {
+      checkVerifyFlags(command, first);
+      if (rest.length > 1) throw new UsageError("name one continuous backup");
+      return (context) => runList(context, rest[0] as string, flags);
+    }
     if (rest.length > 0) throw new UsageError("name one destination");
+    const following = planFollow(command, first);
+    if (following !== undefined) return following;
     if (first === "-" && flags.resume) throw new UsageError("--resume needs a directory");
     if (flags.allowMissingShards && !flags.stale) {
       throw new UsageError("--allow-missing-shards needs --stale");
@@ -77,13 +89,16 @@ export function registerBackup(program: CliCommand): void {
 
 const BACKUP_HELP = `
 It covers all keyspaces, unless --keyspace names some (a,b). --timeout applies to each call, and is 30s
-by default. --json prints the manifest.
+by default. --json prints the manifest. \`backup list\` shows the moments that a continuous backup
+can restore.
 
 Examples:
   titan backup backups/mon
   titan backup backups/tue --base backups/mon
   titan backup backups/nightly --keep 7
   titan backup verify backups/mon backups/tue
+  titan backup backups/live --follow --keep 7
+  titan backup list backups/live
   titan backup rescue --stale && titan backup in-doubt rescue
   titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
 `;
@@ -198,6 +213,8 @@ async function runVerify(context: CommandContext, paths: string[], flags: Backup
   const sources = toSources(paths, context);
   const only = sources.length === 1 ? sources[0] : undefined;
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
+  if (typeof only === "string" && (await verifyIfFeed(context, only, options.encryptionKey)))
+    return;
   const manifest = await withProgress(context, (onProgress) =>
     verifyBackup(only ?? sources, { ...options, onProgress }),
   );

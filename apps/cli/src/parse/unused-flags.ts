@@ -35,9 +35,10 @@ const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   whoami: KEY.slice(1),
   batch: ["keyspace"],
   "backup verify": [],
+  "backup list": [],
   "backup in-doubt": KEY.slice(1),
 };
-const OFFLINE = ["certs", "completion", "backup verify", "backup in-doubt"];
+const OFFLINE = ["certs", "completion", "backup verify", "backup list", "backup in-doubt"];
 const CONNECTION_OPTION = /^(endpoints|server|timeout|token-file|tls-.*)$/;
 
 /** Call before parsing. The returned function gives the warnings for the parsed command line. */
@@ -66,7 +67,8 @@ export function trackFlags(program: Command): () => string[] {
 
 function unusedGlobals(program: Command, command: Command): string[] {
   const action = `${command.name()} ${command.args[0]}`;
-  const name = action in DATA_OPTIONS ? action : command.name();
+  const isDestination = command.name() === "backup" && command.args.length === 1;
+  const name = action in DATA_OPTIONS && !isDestination ? action : command.name();
   const isUnused = (option: string): boolean => {
     if (name === "batch" && command.args.length > 1) return false;
     if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;

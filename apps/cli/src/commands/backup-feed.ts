@@ -1,0 +1,179 @@
+/** `backup --follow`, `backup list`, and `backup verify` of a continuous backup. */
+
+import type { FeedSummary, FollowProgress } from "@titan/client/backup";
+import { counted, formatDuration } from "@titan/platform";
+import { Interrupted, UsageError } from "../errors.js";
+import { formatCount, formatSize, keyCount } from "../output/format.js";
+import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
+import { readKey, type TransferFlags, transferOptions, withProgress } from "./backup-shared.js";
+
+export interface FollowFlags extends TransferFlags {
+  readonly follow?: true;
+  readonly keep?: number;
+  readonly interval?: number;
+  readonly baseInterval?: number;
+  readonly fullInterval?: number;
+  readonly retryFor?: number;
+}
+
+const DURATIONS = ["interval", "baseInterval", "fullInterval", "retryFor"] as const;
+const ALSO_WITH_FOLLOW = ["follow", "keep", "prefix", "encryptionKeyFile", "access"];
+const MIN_DURATION_MS = 100;
+const MAX_INTERVAL_MS = 3_600_000;
+
+export function addFollowOptions(command: CliCommand): void {
+  command
+    .option("--follow", "keep a continuous backup, from which any moment can be restored")
+    .durationOption(
+      "--interval <time>",
+      "with --follow, between cuts (default 1s)",
+      MAX_INTERVAL_MS,
+    )
+    .durationOption("--base-interval <time>", "with --follow, between base backups (default 1h)")
+    .durationOption("--full-interval <time>", "with --follow, between full backups (default 24h)")
+    .durationOption(
+      "--retry-for <time>",
+      "with --follow, give up after failing so long (default 1h)",
+    );
+}
+
+/** @returns undefined without `--follow` */
+export function planFollow(command: CliCommand, path: string): Work | undefined {
+  const flags = command.optsWithGlobals<FollowFlags>();
+  for (const option of command.options) {
+    const name = option.attributeName();
+    if (command.getOptionValueSource(name) !== "cli" || ALSO_WITH_FOLLOW.includes(name)) continue;
+    const duration = DURATIONS.find((one) => one === name);
+    if (duration === undefined) {
+      if (flags.follow) throw new UsageError(`--follow cannot be used with ${option.long}`);
+    } else if (!flags.follow) throw new UsageError(`${option.long} needs --follow`);
+    else if ((flags[duration] ?? 0) < MIN_DURATION_MS) {
+      throw new UsageError(`${option.long} must be at least ${MIN_DURATION_MS}ms`);
+    }
+  }
+  if (!flags.follow) return undefined;
+  if (path === "-") throw new UsageError("--follow needs a directory");
+  return (context) => runFollow(context, path, flags);
+}
+
+async function runFollow(context: CommandContext, path: string, flags: FollowFlags): Ending {
+  const { client, call, ports, print } = context;
+  const { followBackup } = await import("@titan/client/backup");
+  const { resume: _, ...shared } = await transferOptions(flags, context);
+  const terminated = new AbortController();
+  const stopListening = ports.onSignal(() => terminated.abort(new Interrupted()), "SIGTERM");
+  const events = new Events(context);
+  try {
+    const last = await followBackup(client, path, {
+      ...shared,
+      keep: flags.keep,
+      intervalMs: flags.interval,
+      baseIntervalMs: flags.baseInterval,
+      fullIntervalMs: flags.fullInterval,
+      retryForMs: flags.retryFor,
+      signal: AbortSignal.any([call.signal, terminated.signal]),
+      onProgress: (progress) => events.report(progress),
+      onWarning: async (message) => {
+        await print.warn(message);
+        await print.flushWarnings(true);
+      },
+    });
+    const text = last.isRestorable
+      ? `the backup ends at ${isoOf(last.throughMs)}`
+      : "its base backup is unfinished, and starts over at the next run";
+    await print.done(`Stopped; ${text}`, toEvent("stopped", last));
+  } finally {
+    stopListening();
+  }
+}
+
+/** Prints a line when the follower's state changes, and keeps the status line current. */
+class Events {
+  readonly #print: CommandContext["print"];
+  #last: FollowProgress | undefined;
+
+  constructor({ print }: CommandContext) {
+    this.#print = print;
+  }
+
+  async report(progress: FollowProgress): Promise<void> {
+    const { isRestorable, lastBaseMs = 0, location, lagMs, changes, bytes, copying } = progress;
+    const last = this.#last;
+    this.#last = progress;
+    if (last === undefined) {
+      const next = isRestorable ? "" : "; taking a base backup";
+      await this.#event("started", `Following into ${location}${next}`, progress);
+    } else if (lastBaseMs !== (last.lastBaseMs ?? 0)) {
+      const since = isRestorable && !last.isRestorable ? "; later moments can be restored" : "";
+      await this.#event("base", `Saved the base backup of ${isoOf(lastBaseMs)}${since}`, progress);
+    }
+    const base = copying === undefined ? "" : `, base backup at ${keyCount(copying.keys)}`;
+    const saved = `${formatCount(changes)} changes, ${formatSize(bytes)}`;
+    await this.#print.status(`following: ${saved}, lag ${formatDuration(lagMs)}${base}`);
+  }
+
+  async #event(event: string, text: string, progress: FollowProgress): Promise<void> {
+    await this.#print.answer(toEvent(event, progress), () => `${text}\n`);
+    await this.#print.streams.out.flush();
+  }
+}
+
+function toEvent(event: string, progress: FollowProgress): object {
+  const { id, location, throughMs, isRestorable, gaps, lastBaseMs, changes, bytes } = progress;
+  const lastBase = lastBaseMs === undefined ? null : isoOf(lastBaseMs);
+  const through = isoOf(throughMs);
+  return { event, id, location, through, restorable: isRestorable, gaps, lastBase, changes, bytes };
+}
+
+export async function runList(context: CommandContext, path: string, flags: TransferFlags): Ending {
+  const { inspectFeed } = await import("@titan/client/backup");
+  const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
+  const summary = await inspectFeed(path, options);
+  await context.print.answer(summary, () => `${linesOf(summary).join("\n")}\n`);
+}
+
+/** @returns false if the path is not a continuous backup */
+export async function verifyIfFeed(
+  context: CommandContext,
+  path: string,
+  encryptionKey: string | Uint8Array | undefined,
+): Promise<boolean> {
+  const { isFeed, verifyFeed } = await import("@titan/client/backup");
+  const { signal } = context.call;
+  if (!(await isFeed(path, { signal }))) return false;
+  const verified = await withProgress(context, (onProgress) =>
+    verifyFeed(path, { encryptionKey, signal, onProgress }),
+  );
+  const { bases, deltas } = verified;
+  const counts = `${counted(bases.length, "base backup")} and ${counted(deltas, "delta")}`;
+  await context.print.done([`Verified ${counts}`, ...linesOf(verified)].join("\n  "), verified);
+  return true;
+}
+
+function linesOf({ id, clusterId, encrypted, selection, intervals, bases }: FeedSummary): string[] {
+  const lines = [
+    `backup     ${id}, continuous, ${encrypted ? "encrypted" : "not encrypted"}`,
+    `cluster    ${clusterId}`,
+  ];
+  if (selection.keyspaces !== null) lines.push(`keyspaces  ${selection.keyspaces.join(", ")}`);
+  const prefix = Buffer.from(selection.prefix, "hex").toString();
+  if (prefix !== "") lines.push(`prefix     ${JSON.stringify(prefix)}`);
+  const fulls = bases.filter(({ kind }) => kind === "full").length;
+  const newest = bases.length === 0 ? "" : `; the newest of ${bases.at(-1)?.time}`;
+  lines.push(`bases      ${fulls} full, ${bases.length - fulls} incremental${newest}`);
+  for (const [at, { from, to }] of intervals.entries()) {
+    const before = intervals[at - 1];
+    if (before !== undefined) lines.push(`GAP        ${period(before.to, from)}`);
+    lines.push(`restorable ${period(from, to)}`);
+  }
+  if (intervals.length === 0) lines.push("restorable nothing yet: no base backup is finished");
+  return lines;
+}
+
+function period(from: string, to: string): string {
+  return `${from} to ${to} (${formatDuration(Math.abs(Date.parse(to) - Date.parse(from)))})`;
+}
+
+function isoOf(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}

@@ -1,0 +1,81 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { TitanClient } from "@titan/client";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { BINARY, environment, runTitan, Server } from "./process.js";
+
+vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
+
+const directory = mkdtempSync(join(tmpdir(), "titan-cli-follow-"));
+const feed = join(directory, "live");
+const KEY = ["--encryption-key-file", join(directory, "key")];
+let server: Server;
+
+beforeAll(async () => {
+  writeFileSync(join(directory, "key"), "0123456789abcdef0123456789abcdef\n");
+  server = await Server.start();
+});
+afterAll(async () => {
+  await server.stop();
+  rmSync(directory, { recursive: true });
+});
+
+async function titan(...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await runTitan(words, { endpoint: server.endpoint });
+  return `${code}: ${stdout.toString()}${stderr}`;
+}
+
+function follow() {
+  const words = ["backup", feed, "--follow", "--interval", "100ms", "--json", ...KEY];
+  const env = environment(server.endpoint);
+  const child = spawn(process.execPath, [BINARY, ...words], { env, stdio: ["ignore", "pipe", 2] });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const exited = once(child, "exit");
+  const lines = createInterface(child.stdout as NodeJS.ReadableStream)[Symbol.asyncIterator]();
+  const event = async () => JSON.parse((await lines.next()).value as string) as object;
+  return { child, exited, event };
+}
+
+test("a follower continues after kill -9, and saves the last writes on SIGTERM", async () => {
+  await using client = new TitanClient({ endpoints: [server.endpoint], timeoutMs: 60_000 });
+  await client.put("in-the-base", "1");
+  const first = follow();
+  expect(await first.event()).toMatchObject({ event: "started", restorable: false });
+  expect(await first.event()).toMatchObject({ event: "base", restorable: true });
+  first.child.kill("SIGKILL");
+  await first.exited;
+
+  await client.put("while-away", "2");
+  const second = follow();
+  expect(await second.event()).toMatchObject({ event: "started", restorable: true, gaps: 0 });
+  await client.put("last", "3");
+  second.child.kill("SIGTERM");
+  expect(await second.event()).toMatchObject({ event: "stopped", gaps: 0 });
+  expect(await second.exited).toEqual([0, null]);
+
+  const [listed, verified, keyless, restored] = await Promise.all([
+    titan("backup", "list", feed, "--json", ...KEY),
+    titan("backup", "verify", feed, ...KEY),
+    titan("backup", "list", feed),
+    titan("restore", feed, "--keyspace", "default", "--into", "copy", ...KEY),
+  ]);
+  expect(JSON.parse(listed.slice(3))).toMatchObject({ encrypted: true, intervals: [{}] });
+  expect(verified).toMatch(/^0: OK: Verified 1 base backup and \d+ deltas.*restorable \S+ to /s);
+  expect(keyless).toMatch(/^1: .*is encrypted/);
+  expect(restored).toMatch(/^0: /);
+  const values = await client.keyspace("copy").getMany(["in-the-base", "while-away", "last"]);
+  expect(values).toEqual(["1", "2", "3"]);
+});
+
+test.each([
+  [["-", "--follow"], "--follow needs a directory"],
+  [[feed, "--follow", "--stale"], "--follow cannot be used with --stale"],
+  [[feed, "--interval", "5s"], "--interval needs --follow"],
+  [["list", feed, "--keep", "2"], "backup list does not take --keep"],
+])("misuse %# is refused", async (words, message) => {
+  expect(await titan("backup", ...words)).toContain(`2: titan: ${message}`);
+});
