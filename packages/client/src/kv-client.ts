@@ -324,7 +324,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     checkOptions(options, SCAN_OPTIONS, "scan()");
     const toRow = (found: KeyValue) =>
       options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
-    return { [Symbol.asyncIterator]: () => scanRange(this.shared, options, toRow) };
+    const source = ClientSnapshot.sourceOf(options, this.shared.keyspace) ?? this.shared;
+    return { [Symbol.asyncIterator]: () => scanRange(source, options, toRow) };
   }
 
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;

@@ -45,6 +45,8 @@ export interface ScanOptions extends RangeOptions {
   readonly end?: Key | undefined;
   /** Leave the values out. @default false */
   readonly keysOnly?: boolean | undefined;
+  /** Reads from this result of `client.snapshot()`. @default the latest data */
+  readonly snapshot?: { readonly takenAt: Date } | undefined;
 }
 
 /** At least one bound is needed. */
@@ -84,6 +86,7 @@ export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   start: true,
   end: true,
   keysOnly: true,
+  snapshot: true,
 };
 const TAKE_OPTIONS: OptionNames<TakeOptions> = {
   ...BOUNDS,

@@ -1,7 +1,7 @@
 /** `export` writes a range of keys as lines of JSON. */
 
 import { Buffer } from "node:buffer";
-import { StoppedMidway } from "../errors.js";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { formatSize, keyCount } from "../output/format.js";
 import { type ExportedEntry, formatEntryLine } from "../output/json.js";
 import { printable } from "../output/printable.js";
@@ -9,9 +9,11 @@ import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
+import { type Entries, type ExportRange, exportSnapshot } from "./export-snapshot.js";
 import { quorumKeyspace } from "./siblings.js";
 
 interface ExportFlags extends RangeFlags, ReadLevels {
+  readonly snapshot?: boolean;
   readonly output?: string;
   readonly ttl?: "deadline" | "remaining";
 }
@@ -31,6 +33,8 @@ export function registerExport(program: CliCommand): void {
       "write when keys expire (the default), or only the time they have left",
       ["deadline", "remaining"],
     )
+    .option("--snapshot", "fail unless the export shows one instant")
+    .option("--no-snapshot", "read the latest data, which holds no old versions on the servers")
     .examples(HELP)
     .run(run);
 }
@@ -40,9 +44,14 @@ async function run(
   prefix: string | undefined,
   flags: ExportFlags,
 ): Ending {
-  const { client, call, ports, print, encodings } = context;
+  const { call, ports, print, encodings } = context;
   const { streams } = print;
   const range = toRange(prefix, flags, context);
+  const isWeak =
+    flags.r !== undefined || flags.consistency === "stale" || flags.consistency === "one";
+  if (isWeak && flags.snapshot === true) {
+    throw new UsageError("--snapshot cannot be used with --r, or with --consistency stale or one");
+  }
   const path = flags.output === "-" ? undefined : flags.output;
   if (/\.(gz|[ct]sv)$/i.test(path ?? "")) {
     await print.warn("an export is uncompressed JSON lines, whatever the name of the file");
@@ -51,11 +60,8 @@ async function run(
   // On a terminal that shows the lines themselves, progress would be in their way.
   const showsProgress = file !== undefined || !streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
-  const copy = async (levels: ReadLevels): Promise<void> => {
-    const hasDeadlines = flags.ttl !== "remaining";
-    const entries = hasDeadlines
-      ? scanWithDeadlines(context, { ...range, ...levels })
-      : client.scan({ ...call, ...range, ...levels, keysOnly: false });
+  const hasDeadlines = flags.ttl !== "remaining";
+  const write = async (entries: Entries, levels: ReadLevels = {}): Promise<void> => {
     for await (const entry of entries) {
       const values =
         (entry.siblings ?? 1) > 1
@@ -72,7 +78,13 @@ async function run(
     }
   };
   try {
-    await readAtLevel(context, flags, copy);
+    const job = { range, hasDeadlines, isRequired: flags.snapshot === true, write };
+    const rest = isWeak || flags.snapshot === false ? range : await exportSnapshot(context, job);
+    if (rest !== undefined) {
+      await readAtLevel(context, flags, (levels) =>
+        write(scanLatest(context, { ...rest, ...levels }, hasDeadlines), levels),
+      );
+    }
     await file?.commit();
   } catch (error) {
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
@@ -116,10 +128,11 @@ async function siblingsOf(
  * A time to live counts from when the server read the entry, which may then wait in buffers while
  * the output is slow. So deadlines count from the start of the scan, and an old scan is restarted.
  */
-async function* scanWithDeadlines(
+async function* scanLatest(
   { client, call, ports }: CommandContext,
-  range: ReturnType<typeof toRange> & ReadLevels,
-): AsyncGenerator<ExportedEntry & { readonly siblings?: number }> {
+  range: ExportRange & ReadLevels,
+  hasDeadlines: boolean,
+): Entries {
   let start = range.start;
   do {
     const startedAtMs = ports.clock.wallMs();
@@ -129,7 +142,7 @@ async function* scanWithDeadlines(
     for await (const entry of entries) {
       const nowMs = ports.clock.wallMs();
       answeredAtMs ??= nowMs;
-      if (entry.ttlMs === undefined) yield entry;
+      if (entry.ttlMs === undefined || !hasDeadlines) yield entry;
       else if (Math.abs(nowMs - answeredAtMs) <= MAX_SCAN_AGE_MS) {
         yield { ...entry, expiresAtMs: Math.floor(startedAtMs + entry.ttlMs) };
       } else {
@@ -142,8 +155,8 @@ async function* scanWithDeadlines(
 
 const HELP = `
 Lines are {"key":"user:1","value":"Ada","ttlMs":60000,"expiresAtMs":1800000000000}; keys and values that are
-not text are {"base64":"…"}, as all are with --base64 or --hex. An export is not a snapshot: concurrent writes
-may or may not be included. With -o an existing file is replaced only when the new one is complete. --json
+not text are {"base64":"…"}, as all are with --base64 or --hex. An export is a snapshot, unless a warning says
+why it is not, or it reads with --r or --consistency stale or one. With -o an existing file is replaced only when the new one is complete. --json
 prints a summary, to standard error when the lines go to standard output.
 
 Examples:

@@ -13,8 +13,8 @@ import type { DecodeOptions } from "../errors.js";
 import { BOUNDS, checkKeysOption, type Key, keyToBytes } from "../keys.js";
 import { MessageCodec } from "../messages.js";
 import { CALL_OPTIONS } from "../options.js";
-import { type RangeSource, readRange } from "../range-calls.js";
-import type { CallOptions, Entry } from "../requests.js";
+import { type RangeSource, readRange, type ScanOptions } from "../range-calls.js";
+import type { CallOptions, Entry, WithQuorum } from "../requests.js";
 import { type Coding, checkKeyspaceName, VIEW_OPTIONS } from "../view.js";
 import type { Snapshot, SnapshotRangeOptions, SnapshotViewOptions } from "./api.js";
 import type { SnapshotHandle } from "./snapshot-lease.js";
@@ -40,6 +40,17 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     this.#handle = handle;
     this.#coding = coding;
     this.#codec = new MessageCodec(values, keys, maxMessageBytes, keyspace);
+  }
+
+  /** What a client's `scan` reads from, if its options name a snapshot. */
+  static sourceOf(options: WithQuorum<ScanOptions>, keyspace: string): RangeSource | undefined {
+    const { snapshot, consistency, maxStalenessMs, r } = options;
+    if (snapshot === undefined) return undefined;
+    if (!(snapshot instanceof ClientSnapshot)) {
+      throw new TypeError("snapshot must be the result of client.snapshot()");
+    }
+    if ((consistency ?? maxStalenessMs ?? r) === undefined) return snapshot.#source(keyspace);
+    throw new TypeError("a scan of a snapshot takes no consistency, maxStalenessMs or r");
   }
 
   get takenAt(): Date {
@@ -133,12 +144,15 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     toRow: (found: KeyValue) => Row,
   ): AsyncIterableIterator<Row> {
     checkOptions(options, RANGE_OPTIONS, `snapshot.${call}()`);
+    return readRange(this.#source(this.#coding.keyspace), call, options, toRow);
+  }
+
+  #source(keyspace: string): RangeSource {
     const handle = this.#handle;
-    const source: RangeSource = {
-      keyspace: this.#coding.keyspace,
+    return {
+      keyspace,
       caller: { checkCallable: (bounds) => handle.lease.check(bounds) },
       scanner: { pages: (request, bounds) => readPages(handle, request, bounds) },
     };
-    return readRange(source, call, options, toRow);
   }
 }

@@ -34,7 +34,7 @@ export interface QuorumTestFailure extends Omit<TestFailure, "reason"> {
 }
 
 export function isWrite(method: TestMethod): boolean {
-  return CALLS[method].kind !== "read";
+  return CALLS[method].kind !== "read" && CALLS[method].service !== "snapshot";
 }
 
 export interface MetFailure {

@@ -89,6 +89,17 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   getMany,
   take,
   deleteRange,
+  openSnapshot: ({ snapshots }, request) => snapshots.open(request),
+  renewSnapshot({ snapshots }, { snapshotId }) {
+    snapshots.renew(snapshotId);
+    return {};
+  },
+  releaseSnapshot({ snapshots }, { snapshotId }) {
+    snapshots.release(snapshotId);
+    return {};
+  },
+  readSnapshot: ({ snapshots, limits }, request) => snapshots.read(request, limits),
+  scanSnapshot: ({ snapshots }, request) => snapshots.scan(request),
   openSession({ store }, { idleTimeoutMs: askedMs }) {
     if (askedMs > MAX_SESSION_IDLE_MS) {
       const problem = `${askedMs} is more than ${MAX_SESSION_IDLE_MS}`;

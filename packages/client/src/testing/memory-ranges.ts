@@ -21,8 +21,8 @@ const MAX_TAKE_BYTES = 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 32;
 const DELETED_AT_ONCE = 1000;
 /** Pages have the default limits of a node. */
-const PAGE_KEYS = 1000;
-const PAGE_BYTES = 64 * 1024;
+export const PAGE_KEYS = 1000;
+export const PAGE_BYTES = 64 * 1024;
 
 export function take(state: MemoryState, request: TakeRequest): TakeResponse {
   const { store, keyspaces, limits } = state;
@@ -76,18 +76,35 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
   const span = spanOf(request.range);
   if (span === undefined) return { entries: [], cursor: NO_BYTES };
   const rest = restOf(span, cursor, request.reverse);
-  const most = Math.min(limit || PAGE_KEYS, request.pageSize || PAGE_KEYS, PAGE_KEYS);
+  const most = Math.min(limit || PAGE_KEYS, request.pageSize || PAGE_KEYS);
   const nowMs = store.nowMs();
+  return pageOf(
+    store.table(number).within(rest, request.reverse),
+    most,
+    request.keysOnly,
+    (stored) =>
+      stored.siblings
+        ? readVersions(store, number, stored.key, request.quorum)
+        : fromEntry(stored.key, stored, nowMs),
+  );
+}
+
+/** @param pageSize 0 for the default */
+export function pageOf(
+  all: Iterable<StoredEntry>,
+  pageSize: number,
+  keysOnly: boolean,
+  convert: (stored: StoredEntry) => KeyValue,
+): ScanResponse {
+  const most = Math.min(pageSize || PAGE_KEYS, PAGE_KEYS);
   const entries: KeyValue[] = [];
   let bytes = 0;
-  for (const stored of store.table(number).within(rest, request.reverse)) {
+  for (const stored of all) {
     const last = entries.at(-1);
     const isFull = entries.length >= most || bytes >= PAGE_BYTES;
     if (last !== undefined && isFull) return { entries, cursor: last.key };
-    const entry: KeyValue = stored.siblings
-      ? readVersions(store, number, stored.key, request.quorum)
-      : fromEntry(stored.key, stored, nowMs);
-    if (request.keysOnly) entry.value = NO_BYTES;
+    const entry = convert(stored);
+    if (keysOnly) entry.value = NO_BYTES;
     entries.push(entry);
     for (const { value } of entry.versions?.siblings ?? []) bytes += value.length;
     bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
@@ -95,7 +112,7 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
   return { entries, cursor: NO_BYTES };
 }
 
-function restOf(span: KeySpan, cursor: Uint8Array, isReverse: boolean): KeySpan {
+export function restOf(span: KeySpan, cursor: Uint8Array, isReverse: boolean): KeySpan {
   if (cursor.length === 0) return span;
   return isReverse ? { ...span, to: cursor } : { ...span, from: keyAfter(cursor) };
 }

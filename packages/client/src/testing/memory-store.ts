@@ -12,12 +12,14 @@ import type { FaultPlan } from "./fault-plan.js";
 import { KeyTable, type StoredEntry } from "./key-table.js";
 import type { MemoryKeyspaces } from "./memory-keyspaces.js";
 import { MemorySessions } from "./memory-sessions.js";
+import type { MemorySnapshots } from "./memory-snapshots.js";
 import type { RequestLimits } from "./refusal.js";
 
 /** All that the calls of a test server work on. */
 export interface MemoryState {
   readonly store: MemoryStore;
   readonly keyspaces: MemoryKeyspaces;
+  readonly snapshots: MemorySnapshots;
   readonly limits: RequestLimits;
   readonly faults: FaultPlan;
   readonly clock: Clock;

@@ -5,8 +5,10 @@ import { RpcFailure } from "../ports.js";
 import { connectionLost, STATUS_OF_REASON } from "../retry/failure-mapping.js";
 import type { TestServerOptions } from "./test-server.js";
 
+type Reason = ErrorReason | QuorumReason | "QUOTA_EXCEEDED";
+
 /** How long a server asks a client to wait after these reasons. */
-const RETRY_AFTER_MS: Partial<Record<ErrorReason | QuorumReason, number>> = {
+const RETRY_AFTER_MS: Partial<Record<Reason, number>> = {
   OVERLOADED: 50,
   DISK_FULL: 5_000,
   NOT_SERVING: 1_000,
@@ -22,7 +24,7 @@ export class Refusal extends Error {
   override readonly name: string = "Refusal";
 
   constructor(
-    readonly reason: ErrorReason | QuorumReason,
+    readonly reason: Reason,
     message: string,
     readonly metadata: Readonly<Record<string, string>> = {},
     readonly outcome: Outcome = "not-applied",
@@ -39,7 +41,7 @@ export function invalidField(field: string, problem: string): Refusal {
 /** The failure of a call that `writes` also says whether the write happened. */
 export function failureOf(refusal: Refusal, writes: boolean): RpcFailure {
   const { reason, message, metadata, outcome } = refusal;
-  const status = STATUS_OF_REASON[reason];
+  const status = STATUS_OF_REASON[reason === "QUOTA_EXCEEDED" ? "OVERLOADED" : reason];
   const info = { reason, metadata: writes ? { ...metadata, outcome } : { ...metadata } };
   return new RpcFailure({ status, message, info, retryAfterMs: RETRY_AFTER_MS[reason] });
 }

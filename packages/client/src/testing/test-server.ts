@@ -10,6 +10,7 @@ import { FaultPlan, type QuorumTestFailure, type TestFailure } from "./fault-pla
 import { ENDPOINT } from "./memory-cluster.js";
 import { MemoryConnection } from "./memory-connection.js";
 import { MemoryKeyspaces } from "./memory-keyspaces.js";
+import { MemorySnapshots } from "./memory-snapshots.js";
 import { type MemoryState, MemoryStore } from "./memory-store.js";
 import { RUNNING, STOPPED, TestClock } from "./test-clock.js";
 
@@ -67,7 +68,7 @@ export interface TestServer extends AsyncDisposable {
   start(): void;
   /**
    * Deletes all keys, which watches see, and all keyspaces but the default one. It also forgets
-   * sessions, failures and delays. Revisions go on counting.
+   * sessions, snapshots, failures and delays. Revisions go on counting.
    */
   clear(): void;
   /** Stops the server and closes the clients that it made. Idempotent. */
@@ -83,6 +84,7 @@ const DEFAULTS = {
   maxResponseBytes: 4 * 1024 * 1024,
   historyChanges: 16_384,
 };
+const CLOSING_MS = 2_000;
 const MAXIMA: Partial<typeof DEFAULTS> = { shards: 1024, maxKeyBytes: DEFAULTS.maxKeyBytes };
 
 /**
@@ -108,9 +110,11 @@ class MemoryServer implements TestServer {
     this.#clock = new TestClock(clock === "stopped" ? STOPPED : clock);
     const nowMs = () => Math.floor(this.#clock.monotonicMs());
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
+    const keyspaces = new MemoryKeyspaces();
     this.#state = {
       store,
-      keyspaces: new MemoryKeyspaces(),
+      keyspaces,
+      snapshots: new MemorySnapshots(store, keyspaces),
       limits,
       faults: new FaultPlan(),
       clock: this.#clock,
@@ -154,7 +158,8 @@ class MemoryServer implements TestServer {
   }
 
   clear(): void {
-    const { store, keyspaces } = this.#state;
+    const { store, keyspaces, snapshots } = this.#state;
+    snapshots.clear();
     for (const { name, number } of keyspaces.list()) {
       store.drop(number);
       if (name !== "default") keyspaces.drop(name);
@@ -168,7 +173,11 @@ class MemoryServer implements TestServer {
     this.stop();
     const clients = [...this.#clients];
     this.#clients.clear();
-    await Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
+    const closing = Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
+    // They do wait to give back locks and snapshots, for ever if the clock stands still.
+    const isWaiting = (await Promise.race([closing, this.#clock.advance(0)])) === undefined;
+    if (isWaiting) await this.#clock.advance(CLOSING_MS);
+    await closing;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,6 +4,7 @@ import { ONE_STEP } from "./one-step.js";
 import { QUORUM } from "./quorum.js";
 import { RANGES } from "./ranges.js";
 import { REFUSALS } from "./refusals.js";
+import { SNAPSHOTS } from "./snapshots.js";
 import { TOGETHER } from "./together.js";
 import { WATCHES } from "./watches.js";
 
@@ -16,4 +17,5 @@ export const BEHAVIOURS: ReadonlyMap<string, readonly Behaviour[]> = new Map([
   ["refusals", REFUSALS],
   ["quorum keyspaces", QUORUM],
   ["watches and locks", WATCHES],
+  ["snapshots", SNAPSHOTS],
 ]);

@@ -1,0 +1,72 @@
+import { expect, test } from "vitest";
+import { titan } from "./rig.js";
+import { testClient } from "./test-client.js";
+
+const linesOf = (...entries: string[]): string =>
+  entries.map((one) => `{"key":"${one[0]}","value":"${one[1]}"}\n`).join("");
+
+/** Reads one key per page, and runs `meanwhile` after the first. */
+async function changingStore(meanwhile: (client: ReturnType<typeof testClient>) => unknown) {
+  const client = testClient();
+  for (const key of "abc") await client.seed(key, "1");
+  const scan = client.scan.bind(client);
+  let isFirst = true;
+  return Object.assign(client, {
+    async *scan(options: Parameters<typeof scan>[0]) {
+      for await (const entry of scan({ ...options, pageSize: 1 })) {
+        yield entry;
+        if (isFirst) await meanwhile(client);
+        isFirst = false;
+      }
+    },
+  });
+}
+
+test("an export shows one instant, and releases its snapshot", async () => {
+  const client = await changingStore((one) =>
+    Promise.all([one.seed("c", "2"), one.seed("d", "2")]),
+  );
+  const { stdout, stderr } = await titan(["export"], { client });
+  expect([stdout, stderr]).toEqual([linesOf("a1", "b1", "c1"), ""]);
+  expect(client.methods.at(-1)).toBe("releaseSnapshot");
+});
+
+test.each([["--no-snapshot"], ["--consistency", "stale"]])("%s takes none", async (...words) => {
+  const client = await changingStore(() => {});
+  const { stdout, stderr } = await titan(["export", ...words], { client });
+  expect([stdout, stderr]).toEqual([linesOf("a1", "b1", "c1"), ""]);
+  expect(client.methods).not.toContain("openSnapshot");
+});
+
+test("after its snapshot is lost, an export continues with a warning, unless it must be one", async () => {
+  const lose = async (client: ReturnType<typeof testClient>): Promise<void> => {
+    client.server.clear();
+    for (const key of "abc") await client.seed(key, "2");
+  };
+  const lenient = await titan(["export"], { client: await changingStore(lose) });
+  expect([lenient.code, lenient.stdout]).toEqual([0, linesOf("a1", "b2", "c2")]);
+  expect(lenient.stderr).toContain("not a snapshot, because its snapshot ended");
+  const strict = await titan(["export", "--snapshot"], { client: await changingStore(lose) });
+  expect([strict.code === 0, strict.stdout]).toEqual([false, linesOf("a1")]);
+  expect(strict.stderr).toContain("the output is incomplete");
+});
+
+test("an older cluster and a quorum keyspace are exported with a warning", async () => {
+  const client = await changingStore(() => {});
+  client.server.failNext({ method: "openSnapshot", reason: "NOT_IMPLEMENTED" });
+  const old = await titan(["export", "--json"], { client });
+  expect(old.stdout).toBe(linesOf("a1", "b1", "c1"));
+  expect(JSON.parse(old.stderr)).toMatchObject({
+    warnings: ["the export is not a snapshot, because the cluster is below feature level 7"],
+  });
+  await client.other.admin.createKeyspace("carts", { quorum: true });
+  await client.other.keyspace("carts").put("k", Buffer.from("1"));
+  const ports = { openClient: async () => client.other.keyspace("carts") };
+  const quorum = await titan(["export", "--keyspace", "carts"], { client, ports });
+  expect(quorum.stdout).toBe(linesOf("k1"));
+  expect(quorum.stderr).toContain("because a quorum keyspace has none");
+});
+
+test("--snapshot is refused with a stale read", async () => {
+  expect((await titan(["export", "--snapshot", "--consistency", "stale"])).code).toBe(2);
+});

@@ -1,0 +1,158 @@
+/** The test server's snapshots, with the leases and default limits of a node. */
+
+import { randomBytes } from "node:crypto";
+import { fromEntry, fromRead, spanOf } from "@titan/kv-common";
+import type {
+  GetResponse,
+  OpenSnapshotRequest,
+  OpenSnapshotResponse,
+  ReadSnapshotRequest,
+  ReadSnapshotResponse,
+  ScanSnapshotRequest,
+  ScanSnapshotResponse,
+} from "@titan/proto";
+import { NO_BYTES, toLatin1 } from "../keys.js";
+import type { FrozenTable } from "./key-table.js";
+import type { MemoryKeyspace, MemoryKeyspaces } from "./memory-keyspaces.js";
+import { needsConsensus } from "./memory-quorum.js";
+import { PAGE_BYTES, PAGE_KEYS, pageOf, restOf } from "./memory-ranges.js";
+import type { MemoryStore } from "./memory-store.js";
+import { checkKey, Refusal, type RequestLimits } from "./refusal.js";
+
+const LEASE_MS = 30_000;
+const MAX_AGE_MS = 3_600_000;
+/** Snapshots of one instant count as one, up to {@link PER_INSTANT} of them. */
+const MAX_OPEN = 64;
+const PER_INSTANT = 64;
+
+interface Lease {
+  readonly tables: ReadonlyMap<number, FrozenTable>;
+  readonly revisions: readonly number[];
+  readonly takenAtMs: number;
+  renewedMs: number;
+}
+
+export class MemorySnapshots {
+  readonly #store: MemoryStore;
+  readonly #keyspaces: MemoryKeyspaces;
+  readonly #leases = new Map<string, Lease>();
+  /** The number of leases, by the revisions that they show. */
+  readonly #instants = new Map<string, number>();
+
+  constructor(store: MemoryStore, keyspaces: MemoryKeyspaces) {
+    this.#store = store;
+    this.#keyspaces = keyspaces;
+  }
+
+  open({ keyspace }: OpenSnapshotRequest): OpenSnapshotResponse {
+    if (keyspace !== undefined) this.#raftKeyspace(keyspace);
+    for (const [id, lease] of this.#leases) if (this.#whyEnded(lease)) this.#end(id);
+    const revisions = this.#store.shards.map(({ revision }) => revision);
+    const sharing = this.#instants.get(revisions.join()) ?? 0;
+    const open = [...this.#instants.values()].reduce(
+      (sum, n) => sum + Math.ceil(n / PER_INSTANT),
+      0,
+    );
+    if (open >= MAX_OPEN && sharing % PER_INSTANT === 0) {
+      const message = "too many snapshots are open: release those that are no longer read";
+      throw new Refusal("QUOTA_EXCEEDED", message, { snapshot: "limit", limit: String(MAX_OPEN) });
+    }
+    const tables = new Map(
+      this.#keyspaces.list().map(({ number }) => [number, this.#store.table(number).freeze()]),
+    );
+    const snapshotId = randomBytes(16);
+    const takenAtMs = this.#store.nowMs();
+    this.#leases.set(toLatin1(snapshotId), { tables, revisions, takenAtMs, renewedMs: takenAtMs });
+    this.#instants.set(revisions.join(), sharing + 1);
+    return {
+      snapshotId,
+      leaseMs: LEASE_MS,
+      maxAgeMs: MAX_AGE_MS,
+      takenAtMs,
+      revisions: revisions.map((revision, shard) => ({ shard, revision })),
+    };
+  }
+
+  renew(snapshotId: Uint8Array): void {
+    this.#lease(snapshotId).renewedMs = this.#store.nowMs();
+  }
+
+  release(snapshotId: Uint8Array): void {
+    this.#end(toLatin1(snapshotId));
+  }
+
+  clear(): void {
+    for (const id of this.#leases.keys()) this.#end(id);
+  }
+
+  read(request: ReadSnapshotRequest, limits: RequestLimits): ReadSnapshotResponse {
+    const { table, revisions, takenAtMs: nowMs } = this.#tableOf(request);
+    const keys = request.keys.slice(0, PAGE_KEYS);
+    for (const key of keys) checkKey(key, limits);
+    const results: GetResponse[] = [];
+    let bytes = 0;
+    for (const key of keys) {
+      const shard = this.#store.shardOf(key).number;
+      const found = fromRead(table.get(key), {
+        shard,
+        shardRevision: revisions[shard] ?? 0,
+        nowMs,
+      });
+      results.push(request.keysOnly ? { ...found, value: NO_BYTES } : found);
+      bytes += request.keysOnly ? 0 : found.value.length;
+      if (bytes >= PAGE_BYTES) break;
+    }
+    return { results };
+  }
+
+  scan(request: ScanSnapshotRequest): ScanSnapshotResponse {
+    const { cursor, reverse, pageSize, keysOnly } = request;
+    const { table, takenAtMs } = this.#tableOf(request);
+    const span = spanOf(request.range);
+    const stored = span === undefined ? [] : table.within(restOf(span, cursor, reverse), reverse);
+    return pageOf(stored, pageSize, keysOnly, (one) => fromEntry(one.key, one, takenAtMs));
+  }
+
+  #tableOf({ snapshotId, keyspace }: Pick<ReadSnapshotRequest, "snapshotId" | "keyspace">) {
+    const { name, number } = this.#raftKeyspace(keyspace);
+    const lease = this.#lease(snapshotId);
+    const table = lease.tables.get(number);
+    if (table !== undefined) return { ...lease, table };
+    const message = `keyspace "${name}" was created after the snapshot was taken`;
+    throw new Refusal("KEYSPACE_UNKNOWN", message, { keyspace: name });
+  }
+
+  #raftKeyspace(name: string): MemoryKeyspace {
+    const keyspace = this.#keyspaces.get(name);
+    if (keyspace.quorum !== undefined) throw needsConsensus("a snapshot", keyspace);
+    return keyspace;
+  }
+
+  #lease(snapshotId: Uint8Array): Lease {
+    const lease = this.#leases.get(toLatin1(snapshotId));
+    const why = lease === undefined ? "it has ended" : this.#whyEnded(lease);
+    if (lease !== undefined && why === undefined) return lease;
+    this.release(snapshotId);
+    const message = `the snapshot can no longer be read: ${why}; take a new one`;
+    throw new Refusal("CLUSTER_STATE", message, { snapshot: "lost" });
+  }
+
+  #whyEnded({ takenAtMs, renewedMs }: Lease): string | undefined {
+    const nowMs = this.#store.nowMs();
+    if (nowMs - takenAtMs >= MAX_AGE_MS) return "it is older than an hour";
+    return nowMs - renewedMs >= LEASE_MS
+      ? `it was not renewed for ${LEASE_MS / 1_000} s`
+      : undefined;
+  }
+
+  #end(id: string): void {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    this.#leases.delete(id);
+    for (const table of lease.tables.values()) table.release();
+    const instant = lease.revisions.join();
+    const left = (this.#instants.get(instant) ?? 1) - 1;
+    if (left === 0) this.#instants.delete(instant);
+    else this.#instants.set(instant, left);
+  }
+}

@@ -1,0 +1,45 @@
+/** What the test server's snapshots do over time. See also behaviours/snapshots.ts. */
+import { expect, test } from "vitest";
+import { createTestServer } from "../../src/testing/index.js";
+
+const LOST = { metadata: { snapshot: "lost" } };
+
+test("a snapshot renews itself for an hour", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  const snapshot = await server.client().snapshot();
+  await server.advance(3_590_000);
+  expect(await snapshot.get("k")).toBeUndefined();
+  await server.advance(10_000);
+  await expect(snapshot.get("k")).rejects.toMatchObject(LOST);
+});
+
+test("clear() ends snapshots", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  const snapshot = await server.client().snapshot();
+  server.clear();
+  await expect(snapshot.get("k")).rejects.toMatchObject(LOST);
+});
+
+test("snapshots that are not released reach the limit of a node", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  const client = server.client({ retry: { maxAttempts: 1 } });
+  const next = () => client.increment("n").then(() => client.snapshot());
+  const open = [];
+  while (open.length < 64) open.push(await next());
+  await (await client.snapshot()).release();
+  await expect(next()).rejects.toMatchObject({
+    code: "CLIENT_RESOURCE_EXHAUSTED",
+    metadata: { snapshot: "limit", limit: "64" },
+  });
+  await open[0]?.release();
+  expect(await (await next()).get("n")).toBe("66");
+  expect(await open[1]?.get("n")).toBe("2");
+});
+
+test("scan() refuses what is no snapshot, and a consistency beside one", async () => {
+  await using server = createTestServer({ clock: "stopped" });
+  const client = server.client();
+  const snapshot = await client.snapshot();
+  expect(() => client.scan({ snapshot: { takenAt: new Date() } })).toThrow("client.snapshot()");
+  expect(() => client.scan({ snapshot, consistency: "stale" })).toThrow("consistency");
+});
