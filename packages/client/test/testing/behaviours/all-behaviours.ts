@@ -11,11 +11,11 @@ import { WATCHES } from "./watches.js";
 /** All cases, by what they are about. */
 export const BEHAVIOURS: ReadonlyMap<string, readonly Behaviour[]> = new Map([
   ["calls on one key", ONE_KEY],
+  ["snapshots", SNAPSHOTS],
   ["calls on keys together", TOGETHER],
   ["scans", RANGES],
   ["changes in one step", ONE_STEP],
   ["refusals", REFUSALS],
   ["quorum keyspaces", QUORUM],
   ["watches and locks", WATCHES],
-  ["snapshots", SNAPSHOTS],
 ]);
