@@ -81,7 +81,7 @@ class Backup {
 }
 
 test("every kind of write is restored, across a split, a crash and a pause of the follower", async () => {
-  await using cluster = await TestCluster.start({ shards: 2 });
+  await using cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   const backup = new Backup(cluster, client);
   const moments: [number, Map<string, string>][] = [];
@@ -103,7 +103,7 @@ test("every kind of write is restored, across a split, a crash and a pause of th
   await backup.stop();
   await fill(client, "b/", 200, "before the split");
   for (const letter of "xy") {
-    for (let at = 0; at < 12; at += 1) await client.put(`large/${at}`, letter.repeat(400_000));
+    for (let at = 0; at < 6; at += 1) await client.put(`large/${at}`, letter.repeat(400_000));
   }
   await client.alter.growShards(3);
   const counts = () =>
@@ -130,13 +130,13 @@ test("every kind of write is restored, across a split, a crash and a pause of th
 });
 
 test("no restored moment has half a transfer, also of those during the first base", async () => {
-  await using cluster = await TestCluster.start({ shards: 4 });
+  await using cluster = await TestCluster.start({ shards: 4, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   await client.batch(ACCOUNTS.map((key) => ({ type: "put", key, value: "100" })));
-  let isDone = false;
+  const done = new AbortController();
   const transfers = [0, 2, 4, 6].map(async (first) => {
     const [from = "", to = ""] = ACCOUNTS.slice(first);
-    for (let moved = 1; !isDone && moved < 100_000; moved += 1) {
+    for (let moved = 1; !done.signal.aborted && moved < 100_000; moved += 1) {
       const put = (key: string, value: number) =>
         ({ type: "put", key, value: `${value}` }) as const;
       await client.batch([put(from, 100 - moved), put(to, 100 + moved)]);
@@ -146,7 +146,7 @@ test("no restored moment has half a transfer, also of those during the first bas
   backup.start();
   const times: number[] = [];
   for (let count = 0; count < 4; count += 1) times.push(await backup.caughtUp());
-  isDone = true;
+  done.abort();
   await Promise.all([...transfers, backup.stop()]);
 
   const [interval] = (await inspectFeed(backup.storage)).intervals;

@@ -206,7 +206,11 @@ describe("damage", () => {
   const DAMAGE: Record<string, (rig: Rig, name: string, bytes: Uint8Array) => unknown> = {
     missing: (rig, name) => rig.objects.delete(name),
     truncated: (rig, name, bytes) => rig.objects.set(name, bytes.subarray(0, -1)),
-    flipped: (rig, name, bytes) => rig.objects.set(name, bytes.with(-40, (bytes.at(-40) ?? 0) ^ 1)),
+    flipped: (rig, name, bytes) =>
+      rig.objects.set(
+        name,
+        bytes.map((byte, at) => byte ^ Number(at === bytes.length - 40)),
+      ),
     replaced: (rig, name) => rig.objects.set(name, rig.objects.get(deltaName(4)) as Uint8Array),
   };
 

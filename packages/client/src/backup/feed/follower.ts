@@ -87,10 +87,11 @@ export class Follower {
     const { clock } = this.#calls;
     const { signal } = this.#options;
     const { intervalMs, retryForMs } = this.#timing;
-    for (let failures = 0; signal?.aborted !== true; ) {
+    const isStopping = (): boolean => signal?.aborted === true;
+    for (let failures = 0; !isStopping(); ) {
       const startedMs = clock.monotonicMs();
       const failure = await this.#round();
-      if (failure !== undefined && !signal?.aborted) {
+      if (failure !== undefined && !isStopping()) {
         const { error } = failure;
         const isOverdue = clock.monotonicMs() - this.#savedMs >= retryForMs;
         if (this.#rounds === 0 || isOverdue || isFatal(error)) throw error;
@@ -98,7 +99,7 @@ export class Follower {
       }
       if (failure === undefined && failures > 0) await this.#warn("cuts are being saved again");
       failures = failure === undefined ? 0 : failures + 1;
-      if (!signal?.aborted) this.#startTasks();
+      if (!isStopping()) this.#startTasks();
       await this.#options.onProgress?.(this.#progress());
       if (failures > 0) await waitFor(clock, backoffMs(failures, BACKOFF), signal);
       else await this.#pause(startedMs + intervalMs - clock.monotonicMs());
