@@ -3,25 +3,28 @@
  * verified backups that stay can do all that it could.
  */
 
-import { randomUUID } from "node:crypto";
-import { mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
-import { basename, join, resolve } from "node:path";
+import { Buffer } from "node:buffer";
+import { realpath } from "node:fs/promises";
+import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { BackupContents, BackupManifest } from "@titan/client/backup";
-import { NodeFileSystem, posixCode, reasonOf, syncNames } from "@titan/platform";
-import { UsageError } from "../errors.js";
+import { reasonOf } from "@titan/platform";
+import { absolute, child, isGone, isUrl, namesIn, readAt, writeAt } from "./backup-locations.js";
+import { bucketPlace, COMPLETE, datedName, directoryPlace } from "./backup-series-places.js";
 
-const COMPLETE = /^titan-\d{8}T\d{9}Z$/;
-const PARTIAL = /^titan-[\da-f-]{36}\.partial$/;
+type Signal = AbortSignal | undefined;
+
 /** A file in a dated backup, with the path of an incremental backup that builds on it. */
 const DEPENDENT = /^needed-by-[\da-f]{32}$/;
-const TREE = { recursive: true, force: true };
 
 export interface SeriesSteps {
   create(path: string): Promise<unknown>;
   /** Verifies a backup with the current key. */
   inspect(path: string): Promise<BackupContents>;
   warn(text: string): Promise<void>;
+  /** Names a backup in object storage. @default now */
+  readonly nowMs?: number;
+  readonly signal?: Signal;
 }
 
 interface Dated {
@@ -34,38 +37,22 @@ export async function addToSeries(
   keep: number,
   steps: SeriesSteps,
 ): Promise<Dated & { removed: string[] }> {
-  const names = await mkdir(directory, { recursive: true, mode: 0o700 })
-    .then(() => readdir(directory))
-    .catch((cause: unknown) => {
-      throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
-    });
-  const newPartial = (): string => join(directory, `titan-${randomUUID()}.partial`);
-  // Renaming first means that no crash or concurrent run leaves half a backup under a dated name.
-  const remove = async (old: string): Promise<void> => {
-    const doomed = newPartial();
-    await rename(old, doomed);
-    await rm(doomed, TREE);
-  };
-  for (const name of names) if (PARTIAL.test(name)) await remove(join(directory, name));
-  const partial = newPartial();
-  await steps.create(partial);
-  const newest = await steps.inspect(partial);
+  const { nowMs = Date.now(), signal } = steps;
+  const place = await (isUrl(directory)
+    ? bucketPlace(directory, nowMs, signal)
+    : directoryPlace(directory));
+  await steps.create(place.partial);
+  const newest = await steps.inspect(place.partial);
   const { manifest } = newest;
-  const path = datedPath(directory, manifest);
-  await rename(partial, path);
-  await syncNames(new NodeFileSystem(), directory);
+  const path = await place.publish(manifest);
   const others: Dated[] = [];
-  for (const other of names.map((name) => join(directory, name))) {
-    const found = await manifestOf(other);
+  for (const other of place.earlier) {
+    const found = await manifestOf(other, signal);
     if (found !== undefined) others.push({ path: other, manifest: found });
   }
   const removed = await findObsolete(newest, others, keep, steps);
-  for (const old of removed) await remove(old);
+  for (const old of removed) await place.remove(old);
   return { manifest, path, removed };
-}
-
-function datedPath(directory: string, { startedAt }: BackupManifest): string {
-  return join(directory, `titan-${startedAt.replaceAll(/[-:.]/g, "")}`);
 }
 
 /**
@@ -77,23 +64,35 @@ export async function noteDependent(
   base: string,
   id: string,
   path: string | undefined,
+  signal?: Signal,
 ): Promise<void> {
-  for (const directory of await datedBackupsOf(base)) {
-    const note = join(directory, `needed-by-${id}`);
-    await writeFile(note, resolve(path ?? note), { flush: true });
+  for (const directory of await datedBackupsOf(base, signal)) {
+    const note = child(directory, `needed-by-${id}`);
+    // A bucket's series may be pruned from a machine that cannot see this one's files.
+    const isVisible = path !== undefined && (isUrl(path) || !isUrl(directory));
+    await writeAt(note, absolute(isVisible ? path : note), signal);
   }
 }
 
 /** A series may have been copied, and `--keep` may run in either place. */
-async function datedBackupsOf(base: string): Promise<string[]> {
-  const named = (await realpath(base)).replace(/manifest\.json$/, "");
-  const found = COMPLETE.test(basename(named)) ? [named] : [];
-  const manifest = await manifestOf(base);
+async function datedBackupsOf(base: string, signal: Signal): Promise<string[]> {
+  const named = (isUrl(base) ? base : await realpath(base)).replace(/manifest\.json$/, "");
+  const found = COMPLETE.test(basename(named)) ? [absolute(named)] : [];
+  const manifest = await manifestOf(base, signal);
   // The manifests of earlier releases do not name their series.
-  const original = manifest?.series && datedPath(manifest.series, manifest);
-  if (original && (await manifestOf(original))?.id === manifest?.id) found.push(original);
-  if (found.length > 0 || !original || !base.endsWith(".json")) return found;
-  throw new Error(`${original} is not on this machine; keep it, or a copy, with this backup`);
+  const series = manifest?.series;
+  if (manifest === undefined || !series) return found;
+  const original = child(series, datedName(manifest.startedAt));
+  // In a bucket, a backup is named before it starts.
+  const names = isUrl(series) ? await namesIn(series, signal).catch(() => []) : undefined;
+  const dated = names?.filter((name) => COMPLETE.test(name)).map((name) => child(series, name));
+  for (const path of dated?.reverse() ?? [original]) {
+    const candidate = await manifestOf(path, signal);
+    if (candidate?.id === manifest.id) return [...new Set([...found, path])];
+  }
+  if (found.length > 0 || !base.endsWith(".json")) return found;
+  const missing = dated ? `it was not found in ${series}` : `${original} is not on this machine`;
+  throw new Error(`${missing}; keep it, or a copy, with this backup`);
 }
 
 async function findObsolete(
@@ -114,7 +113,8 @@ async function findObsolete(
     if (old === undefined) continue;
     const successors = kept.filter(({ hasAccess }) => hasAccess || !old.hasAccess);
     if (successors.length >= keep) {
-      const need = uniqueContent(old, successors) ?? (await dependentOf(path, old, others));
+      const need =
+        uniqueContent(old, successors) ?? (await dependentOf(path, old, others, steps.signal));
       if (need === undefined) {
         obsolete.push(path);
         continue;
@@ -164,28 +164,30 @@ async function dependentOf(
   path: string,
   { manifest: { id } }: BackupContents,
   others: readonly Dated[],
+  signal: Signal,
 ): Promise<string | undefined> {
   const paths = others.filter(({ manifest }) => manifest.baseId === id).map((one) => one.path);
-  for (const name of (await readdir(path)).filter((one) => DEPENDENT.test(one))) {
-    const dependent = await readFile(join(path, name), "utf8");
-    const isGone = await stat(dependent).then(
-      () => false,
-      (error: unknown) => posixCode(error) === "ENOENT",
-    );
-    if (!isGone) paths.push(dependent);
+  for (const name of (await namesIn(path, signal)).filter((one) => DEPENDENT.test(one))) {
+    const note = await readAt(child(path, name), signal);
+    const dependent = note && Buffer.from(note).toString();
+    if (dependent !== undefined && !(await isGone(dependent, signal))) paths.push(dependent);
   }
   const [first] = paths;
   if (first === undefined) return undefined;
   return DEPENDENT.test(basename(first))
-    ? "an incremental backup that went to standard output builds on it"
+    ? `an incremental backup that went to standard output ${isUrl(path) ? "or to a disk " : ""}builds on it`
     : `the incremental backup ${first} builds on it`;
 }
 
 /** The manifest in a directory, or one that `--manifest` wrote, if it is readable. */
-async function manifestOf(path: string): Promise<BackupManifest | undefined> {
+async function manifestOf(path: string, signal: Signal): Promise<BackupManifest | undefined> {
+  const file = path.endsWith(".json") ? path : child(path, "manifest.json");
+  // A store that fails for a moment must not hide a backup that depends on another.
+  const bytes = await readAt(file, signal).catch((error: unknown) => {
+    if (isUrl(file)) throw error;
+  });
+  if (bytes === undefined) return undefined;
   try {
-    const file = path.endsWith(".json") ? path : join(path, "manifest.json");
-    const bytes = await readFile(file);
     // A copy may have been saved as UTF-16, or with a byte order mark.
     const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
     const manifest = JSON.parse(text) as BackupManifest;

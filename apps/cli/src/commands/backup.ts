@@ -1,6 +1,5 @@
 /** `backup` and `backup verify`. They load the SDK's backup code only when they run. */
 
-import { resolve } from "node:path";
 import type { BackupManifest, BackupProgress } from "@titan/client/backup";
 import { reasonOf } from "@titan/platform";
 import type { Command } from "commander";
@@ -10,6 +9,7 @@ import { formatCount, formatSize, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { addFollowOptions, planFollow, runList, verifyIfFeed } from "./backup-feed.js";
 import { runInDoubt } from "./backup-in-doubt.js";
+import { absolute, isUrl, newObject } from "./backup-locations.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
 import {
   describe,
@@ -34,7 +34,7 @@ export function registerBackup(program: CliCommand): void {
     .description("Backs up a cluster while it is running. `backup verify` needs no cluster.")
     .argument(
       "<path...>",
-      "a new directory, or - for standard output; after verify, list or in-doubt, backups",
+      "a new directory or s3://bucket/path, or - for standard output; after verify, list or in-doubt, backups",
     )
     .option("--base <path>", "create an incremental backup based on this backup or manifest")
     .countOption(
@@ -98,6 +98,7 @@ Examples:
   titan backup backups/nightly --keep 7
   titan backup verify backups/mon backups/tue
   titan backup backups/live --follow --keep 7
+  titan backup s3://bucket/nightly --keep 7
   titan backup list backups/live
   titan backup rescue --stale && titan backup in-doubt rescue
   titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
@@ -125,7 +126,8 @@ async function createBackup(
   const { backup } = await import("@titan/client/backup");
   const { base, stale, allowMissingShards } = flags;
   const options = { ...(await transferOptions(flags, context)), base, stale, allowMissingShards };
-  const file = flags.manifest === undefined ? undefined : await ports.createFile(flags.manifest);
+  const create = (to: string) => (isUrl(to) ? newObject(to, options.signal) : ports.createFile(to));
+  const file = flags.manifest === undefined ? undefined : await create(flags.manifest);
   let keys: number | undefined;
   try {
     const manifest = await withProgress(context, (show) => {
@@ -150,8 +152,9 @@ async function runBackup(context: CommandContext, path: string, flags: BackupFla
   const manifest = await createBackup(context, path, flags);
   const dependent = path === "-" ? flags.manifest : path;
   if (flags.base !== undefined) {
-    await noteDependent(flags.base, manifest.id, dependent).catch((error: unknown) =>
-      print.warn(`--keep may remove the base of this backup: ${reasonOf(error)}`),
+    await noteDependent(flags.base, manifest.id, dependent, context.call.signal).catch(
+      (error: unknown) =>
+        print.warn(`--keep may remove the base of this backup: ${reasonOf(error)}`),
     );
   }
   const text = summarize(manifest);
@@ -168,9 +171,11 @@ async function runSeries(
   const { inspectBackup } = await import("@titan/client/backup");
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
   const { manifest, path, removed } = await addToSeries(directory, keep, {
-    create: (partial) => createBackup(context, partial, flags, resolve(directory)),
+    create: (partial) => createBackup(context, partial, flags, absolute(directory)),
     inspect: (one) => inspectBackup(one, options),
     warn: (text) => context.print.warn(text),
+    nowMs: context.ports.clock.wallMs(),
+    signal: options.signal,
   });
   const lines = [`path       ${path}`, ...removed.map((old) => `removed    ${old}`)];
   await context.print.done([summarize(manifest), ...lines].join("\n  "), manifest);

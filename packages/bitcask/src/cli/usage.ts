@@ -131,6 +131,12 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
   const { values } = parsed;
   const isHelp = values.help === true || command === "help";
   if (!isHelp) check(command, rest, Object.keys(values));
+  // A URL would become a directory named "s3:".
+  if (!isHelp && rest.some((path) => /^(s3|gs|az|https?):\/\//i.test(path))) {
+    throw new UsageError(
+      "bitcask takes paths, not URLs; for object storage, pipe a backup: bitcask backup DIR | aws s3 cp - s3://bucket/name",
+    );
+  }
   return {
     command,
     arguments: rest,

@@ -1,0 +1,96 @@
+/** How dated backups appear in a series and leave it, without ever being there by half. */
+
+import { randomUUID } from "node:crypto";
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { BackupManifest } from "@titan/client/backup";
+import { NodeFileSystem, reasonOf, syncNames } from "@titan/platform";
+import { UsageError } from "../errors.js";
+import { child, namesIn, storageAt } from "./backup-locations.js";
+
+export const COMPLETE = /^titan-\d{8}T\d{9}Z$/;
+const PARTIAL = /^titan-[\da-f-]{36}\.partial$/;
+const MARK = ".partial";
+const TREE = { recursive: true, force: true };
+
+export interface SeriesPlace {
+  /** The paths of what was there at the start, without unfinished backups. */
+  readonly earlier: readonly string[];
+  /** Where the new backup is to be written. */
+  readonly partial: string;
+  /** Adds the new backup, once it is verified. @returns its path */
+  publish(manifest: BackupManifest): Promise<string>;
+  remove(path: string): Promise<void>;
+}
+
+export function datedName(startedAt: string): string {
+  return `titan-${startedAt.replaceAll(/[-:.]/g, "")}`;
+}
+
+export async function directoryPlace(directory: string): Promise<SeriesPlace> {
+  const names = await mkdir(directory, { recursive: true, mode: 0o700 })
+    .then(() => readdir(directory))
+    .catch((cause: unknown) => {
+      throw new UsageError(`cannot keep backups in ${directory}: ${reasonOf(cause)}`, { cause });
+    });
+  const newPartial = (): string => join(directory, `titan-${randomUUID()}.partial`);
+  // Renaming first means that no crash or concurrent run leaves half a backup under a dated name.
+  const remove = async (old: string): Promise<void> => {
+    const doomed = newPartial();
+    await rename(old, doomed);
+    await rm(doomed, TREE);
+  };
+  for (const name of names) if (PARTIAL.test(name)) await remove(join(directory, name));
+  const partial = newPartial();
+  const publish = async ({ startedAt }: BackupManifest): Promise<string> => {
+    const path = join(directory, datedName(startedAt));
+    await rename(partial, path);
+    await syncNames(new NodeFileSystem(), directory);
+    return path;
+  };
+  return { earlier: names.map((name) => join(directory, name)), partial, publish, remove };
+}
+
+/**
+ * Objects cannot be renamed. So an empty `NAME.partial` marks a backup that is being written or
+ * removed. A run removes only what it saw before it began, and only once its own backup is
+ * verified, so concurrent runs cannot remove each other's.
+ */
+export async function bucketPlace(
+  url: string,
+  nowMs: number,
+  signal: AbortSignal | undefined,
+): Promise<SeriesPlace> {
+  const storage = await storageAt(url, signal);
+  const names = await namesIn(url, signal);
+  const mark = (name: string) => storage.write(name + MARK, new Uint8Array(0));
+  const erase = async (name: string): Promise<void> => {
+    const backup = storage.at(name);
+    await backup.delete("manifest.json");
+    // This also aborts the upload of a run that was killed.
+    await (await backup.openWriter("data.titan")).discard();
+    for await (const rest of backup.list()) await backup.delete(rest.name);
+    await storage.delete(name + MARK);
+  };
+  const own = datedName(new Date(nowMs).toISOString());
+  if (names.includes(own)) throw new UsageError(`${child(url, own)} exists already: try again`);
+  await mark(own);
+  const finished = names.filter((name) => !name.endsWith(MARK) && !names.includes(name + MARK));
+  return {
+    earlier: finished.map((name) => child(url, name)),
+    partial: child(url, own),
+    publish: async () => {
+      await storage.delete(own + MARK);
+      for (const still of await namesIn(url, signal)) {
+        const name = still.slice(0, -MARK.length);
+        if (still.endsWith(MARK) && COMPLETE.test(name) && names.includes(still)) await erase(name);
+      }
+      return child(url, own);
+    },
+    remove: async (path) => {
+      const name = path.slice(path.lastIndexOf("/") + 1);
+      await mark(name);
+      await erase(name);
+    },
+  };
+}
