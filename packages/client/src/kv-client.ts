@@ -57,7 +57,6 @@ import type { CallScope } from "./retry/call-scope.js";
 import { parseEndpoint } from "./routing/endpoint-address.js";
 import type { Snapshot } from "./snapshot/api.js";
 import { ClientSnapshot } from "./snapshot/client-snapshot.js";
-import { openSnapshot } from "./snapshot/snapshot-lease.js";
 import { readConsistently } from "./transaction/consistent-read.js";
 import { increment, update } from "./value-changes.js";
 import { type Coding, checkKeyspaceName, type Shared, VIEW_OPTIONS, type View } from "./view.js";
@@ -262,8 +261,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
     checkOptions(options, CALL_OPTIONS, "snapshot()");
-    const { caller, keyspace } = this.shared;
-    return new ClientSnapshot(await openSnapshot(caller, keyspace, options), this.settings);
+    const { snapshots, keyspace } = this.shared;
+    return new ClientSnapshot(await snapshots.open(keyspace, options), this.settings);
   }
 
   async increment(

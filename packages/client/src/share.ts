@@ -8,6 +8,7 @@ import { Caller } from "./call/caller.js";
 import type { ResolvedOptions } from "./options.js";
 import type { ClientPorts } from "./ports.js";
 import { Scanner } from "./scanner.js";
+import { SnapshotOpener } from "./snapshot/snapshot-opener.js";
 import { Transactions } from "./transaction/transactions.js";
 import { Updater } from "./updater.js";
 import type { Shared } from "./view.js";
@@ -18,10 +19,12 @@ export function share(options: ResolvedOptions, ports: ClientPorts): Shared {
   const build = <Part extends object>(create: () => Part): Part =>
     options.isolatesCalls === true ? perTurn(create) : create();
   const scanner = build(() => new Scanner(caller));
+  const snapshots = build(() => new SnapshotOpener(caller));
   return {
     caller,
     scanner,
-    transactions: build(() => new Transactions(caller, scanner)),
+    snapshots,
+    transactions: build(() => new Transactions(caller, scanner, snapshots)),
     updater: build(() => new Updater(caller)),
     watcher: build(() => new Watcher(caller)),
     admin: createClusterAdmin(caller),

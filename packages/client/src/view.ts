@@ -7,6 +7,7 @@ import type { Caller } from "./call/caller.js";
 import type { Key, KeysOption } from "./keys.js";
 import type { MessageCodec } from "./messages.js";
 import type { Scanner } from "./scanner.js";
+import type { SnapshotOpener } from "./snapshot/snapshot-opener.js";
 import type { Transactions } from "./transaction/transactions.js";
 import type { Updater } from "./updater.js";
 import type { Watcher } from "./watch/watcher.js";
@@ -19,6 +20,7 @@ export interface Shared {
   readonly quotas: QuotaAdmin;
   readonly caller: Caller;
   readonly scanner: Scanner;
+  readonly snapshots: SnapshotOpener;
   readonly transactions: Transactions;
   readonly updater: Updater;
   readonly watcher: Watcher;

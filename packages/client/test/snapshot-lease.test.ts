@@ -112,6 +112,24 @@ test("a snapshot that the servers have ended fails with their reason", async () 
   await expect(snapshot.getMany([])).rejects.toMatchObject({ ...LOST, message });
 });
 
+test("a burst of callers shares a later snapshot, which lasts until the last has released it", async () => {
+  const { time, client, count } = rig();
+  const leaving = new AbortController();
+  const burst = Promise.all(Array.from({ length: 100 }, () => client.snapshot()));
+  const aborted = client.snapshot({ signal: leaving.signal });
+  leaving.abort();
+  await expect(aborted).rejects.toMatchObject({ code: "CLIENT_ABORTED" });
+  const snapshots = await burst;
+  const last = snapshots.pop();
+  await Promise.all(snapshots.map((snapshot) => snapshot.release()));
+  expect([count("openSnapshot"), count("releaseSnapshot")]).toEqual([5, 4]);
+  await expect(snapshots.at(-1)?.get("k")).rejects.toMatchObject(LOST);
+  expect(await last?.get("k")).toBe("v");
+  await last?.release();
+  await time.advanceAsync(0);
+  expect(count("releaseSnapshot")).toBe(5);
+});
+
 test("options that mean nothing at a snapshot are refused", async () => {
   const snapshot = await rig().client.snapshot();
   const stale = { consistency: "stale" } as never;

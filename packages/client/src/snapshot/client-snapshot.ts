@@ -58,7 +58,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   }
 
   get isOpen(): boolean {
-    return this.#handle.lease.isOpen;
+    return this.#handle.isOpen;
   }
 
   async get(key: Key, options?: CallOptions): Promise<V | undefined> {
@@ -119,7 +119,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   }
 
   release(): Promise<void> {
-    return this.#handle.lease.release();
+    return this.#handle.release();
   }
 
   [Symbol.dispose](): void {
@@ -151,7 +151,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     const handle = this.#handle;
     return {
       keyspace,
-      caller: { checkCallable: (bounds) => handle.lease.check(bounds) },
+      caller: { checkCallable: (bounds) => handle.check(bounds) },
       scanner: { pages: (request, bounds) => readPages(handle, request, bounds) },
     };
   }

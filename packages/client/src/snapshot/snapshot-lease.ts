@@ -1,4 +1,4 @@
-/** One snapshot on the servers: opens it, renews it in the background, and releases it. */
+/** One snapshot on the servers: it is renewed in the background until its handles are released. */
 
 import { reasonOf } from "@titan/platform";
 import type { OpenSnapshotResponse } from "@titan/proto";
@@ -8,76 +8,33 @@ import { type ClientError, closedError, isClientError, notApplied } from "../err
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { CallOptions } from "../requests.js";
 import { nothing } from "../retry/call-scope.js";
-import type { CallNature } from "../retry/failure-mapping.js";
-import { explainUnsupported } from "../transaction/refusals.js";
 
 type ReadMethod = "readSnapshot" | "scanSnapshot";
+type HandleRef = Pick<WeakRef<SnapshotHandle>, "deref">;
 
-/** All readers of a snapshot refer to this. Once it is garbage, the snapshot is released. */
-export interface SnapshotHandle {
-  readonly lease: SnapshotLease;
-}
-
-/** A second attempt at the same time would open a second snapshot. */
-const OPEN: CallNature = { writes: false, retryUnknown: false };
 const RENEWALS_PER_LEASE = 3;
 const RETRY_MS = 1_000;
 const RELEASE: CallOptions = { timeoutMs: 1_000 };
 
-export async function openSnapshot(
-  caller: Caller,
-  keyspace: string,
-  options: CallOptions | undefined,
-): Promise<SnapshotHandle> {
-  try {
-    // A user may have no rights in the default keyspace, and read others through views.
-    const request = { forBackup: false, keyspace: keyspace || undefined };
-    const { answer } = await caller.call("openSnapshot", request, options, OPEN);
-    return SnapshotLease.start(caller, answer);
-  } catch (error) {
-    throw explainUnsupported(error, "a snapshot", 7);
-  }
-}
-
-export class SnapshotLease implements Holding {
-  readonly caller: Caller;
-  readonly takenAtMs: number;
-  readonly #snapshotId: Uint8Array;
-  readonly #leaseMs: number;
-  #handle: WeakRef<SnapshotHandle> | undefined;
-  #renewedMs: number;
-  #cancelRenewal: (() => void) | undefined;
-  /** Makes the error of each later read. */
-  #ended: (() => ClientError) | undefined;
+/** One caller's use of a lease. All its readers refer to it, so as garbage it counts as released. */
+export class SnapshotHandle {
+  readonly lease: SnapshotLease;
   #released: Promise<void> | undefined;
 
-  private constructor(caller: Caller, { snapshotId, leaseMs, takenAtMs }: OpenSnapshotResponse) {
-    this.caller = caller;
-    this.takenAtMs = takenAtMs;
-    this.#snapshotId = snapshotId;
-    this.#leaseMs = Math.max(leaseMs, RETRY_MS);
-    this.#renewedMs = caller.context.clock.monotonicMs();
-  }
-
-  static start(caller: Caller, opened: OpenSnapshotResponse): SnapshotHandle {
-    if (caller.isClosed) throw closedError();
-    const lease = new SnapshotLease(caller, opened);
-    const handle = { lease };
-    if (typeof WeakRef === "function") lease.#handle = new WeakRef(handle);
-    // An isolated request may vanish with its timers, and would then stay listed for ever.
-    if (caller.options.isolatesCalls !== true) caller.holdings.add(lease);
-    lease.#renewIn(lease.#leaseMs / RENEWALS_PER_LEASE);
-    return handle;
+  constructor(lease: SnapshotLease) {
+    this.lease = lease;
   }
 
   get isOpen(): boolean {
-    return this.#ended === undefined && !this.caller.isClosed;
+    return this.#released === undefined && this.lease.isOpen;
   }
 
   /** Refuses a read that has nothing to send, if a real one would fail. */
   check(options: CallOptions | undefined): void {
-    this.caller.checkCallable(options);
-    if (this.#ended !== undefined) throw this.#ended();
+    this.lease.caller.checkCallable(options);
+    if (this.#released !== undefined) throw lostError("the snapshot was released");
+    const error = this.lease.loss?.();
+    if (error !== undefined) throw error;
   }
 
   async read<M extends ReadMethod>(
@@ -86,17 +43,69 @@ export class SnapshotLease implements Holding {
     options: CallOptions,
   ): Promise<UnaryCalls[M][1]> {
     if (!this.isOpen) this.check(options);
+    const { lease } = this;
     try {
-      const whole = { ...request, snapshotId: this.#snapshotId } as UnaryCalls[M][0];
-      return (await this.caller.call(method, whole, options)).answer;
+      const whole = { ...request, snapshotId: lease.snapshotId } as UnaryCalls[M][0];
+      return (await lease.caller.call(method, whole, options)).answer;
     } catch (error) {
-      if (isLost(error)) void this.#end(() => lostError(error.message, error));
+      if (isLost(error)) void lease.lose(error.message, error);
       throw error;
     }
   }
 
   release(): Promise<void> {
-    return this.#end(() => lostError("the snapshot was released"));
+    this.#released ??= this.lease.drop(this);
+    return this.#released;
+  }
+}
+
+export class SnapshotLease implements Holding {
+  readonly caller: Caller;
+  readonly snapshotId: Uint8Array;
+  readonly takenAtMs: number;
+  /** Once the snapshot is lost, it makes the error of each read. */
+  loss: (() => ClientError) | undefined;
+  readonly #leaseMs: number;
+  readonly #handles = new Set<HandleRef>();
+  readonly #refs = new WeakMap<SnapshotHandle, HandleRef>();
+  #renewedMs: number;
+  #cancelRenewal: (() => void) | undefined;
+  #released: Promise<void> | undefined;
+
+  constructor(caller: Caller, { snapshotId, leaseMs, takenAtMs }: OpenSnapshotResponse) {
+    if (caller.isClosed) throw closedError();
+    this.caller = caller;
+    this.snapshotId = snapshotId;
+    this.takenAtMs = takenAtMs;
+    this.#leaseMs = Math.max(leaseMs, RETRY_MS);
+    this.#renewedMs = caller.context.clock.monotonicMs();
+    // An isolated request may vanish with its timers, and would then stay listed for ever.
+    if (caller.options.isolatesCalls !== true) caller.holdings.add(this);
+    this.#renewIn(this.#leaseMs / RENEWALS_PER_LEASE);
+  }
+
+  get isOpen(): boolean {
+    return this.#released === undefined && !this.caller.isClosed;
+  }
+
+  newHandle(): SnapshotHandle {
+    const handle = new SnapshotHandle(this);
+    const ref = refTo(handle);
+    this.#handles.add(ref);
+    this.#refs.set(handle, ref);
+    return handle;
+  }
+
+  /** Releases the snapshot with its last handle. */
+  async drop(handle: SnapshotHandle): Promise<void> {
+    this.#handles.delete(this.#refs.get(handle) as HandleRef);
+    if (this.#handles.size === 0) await this.#end();
+  }
+
+  /** Other nodes may still hold parts of it, so it is released too. */
+  lose(message: string, cause: unknown): Promise<void> {
+    this.loss ??= () => lostError(message, cause);
+    return this.#end();
   }
 
   /** Also repeats a release that closing the client has cut off. */
@@ -106,15 +115,14 @@ export class SnapshotLease implements Holding {
     return this.#released;
   }
 
-  #end(error: () => ClientError): Promise<void> {
-    this.#ended ??= error;
+  #end(): Promise<void> {
     return this.#released ?? this.giveBack(RELEASE);
   }
 
   async #sendRelease(options: CallOptions): Promise<void> {
     const { caller } = this;
     try {
-      await caller.call("releaseSnapshot", { snapshotId: this.#snapshotId }, options, READ);
+      await caller.call("releaseSnapshot", { snapshotId: this.snapshotId }, options, READ);
     } catch {
       // The lease ends by itself.
     }
@@ -129,12 +137,12 @@ export class SnapshotLease implements Holding {
   }
 
   async #renew(): Promise<void> {
-    if (this.#handle !== undefined && this.#handle.deref() === undefined) return this.release();
+    if ([...this.#handles].every((ref) => ref.deref() === undefined)) return this.#end();
     const { clock } = this.caller.context;
     const startMs = clock.monotonicMs();
     const periodMs = Math.ceil(this.#leaseMs / RENEWALS_PER_LEASE);
     try {
-      const request = { snapshotId: this.#snapshotId };
+      const request = { snapshotId: this.snapshotId };
       await this.caller.call(
         "renewSnapshot",
         request,
@@ -144,12 +152,17 @@ export class SnapshotLease implements Holding {
       this.#renewedMs = startMs;
       this.#renewIn(periodMs);
     } catch (error) {
-      if (isLost(error)) return this.#end(() => lostError(error.message, error));
+      if (isLost(error)) return this.lose(error.message, error);
       if (clock.monotonicMs() - this.#renewedMs < this.#leaseMs) return this.#renewIn(RETRY_MS);
       const message = `the snapshot could not be renewed in time; take a new one (${reasonOf(error)})`;
-      return this.#end(() => lostError(message, error));
+      return this.lose(message, error);
     }
   }
+}
+
+/** Without weak references, only the server's maximum age ends a forgotten snapshot. */
+function refTo(handle: SnapshotHandle): HandleRef {
+  return typeof WeakRef === "function" ? new WeakRef(handle) : { deref: () => handle };
 }
 
 function isLost(error: unknown): error is ClientError {

@@ -21,7 +21,7 @@ export async function readKeys(
   const { keys } = request;
   const { caller } = handle.lease;
   const { clock } = caller.context;
-  handle.lease.check({ timeoutMs, signal });
+  handle.check({ timeoutMs, signal });
   const endMs = clock.monotonicMs() + (timeoutMs ?? caller.options.timeoutMs);
   const readPart = async (part: Uint8Array[]): Promise<GetResponse[]> => {
     const found: GetResponse[] = [];
@@ -29,7 +29,7 @@ export async function readKeys(
       const some = firstKeys(part, found.length);
       const options = { timeoutMs: wholeMs(endMs - clock.monotonicMs()), signal };
       const call = { ...request, keys: some };
-      const { results } = await handle.lease.read("readSnapshot", call, options);
+      const { results } = await handle.read("readSnapshot", call, options);
       if (results.length === 0 || results.length > some.length) {
         throw notApplied("CLIENT_PROTOCOL", "the server did not return one result for each key");
       }
@@ -63,7 +63,7 @@ export async function* readPages(
     const pageSize = Math.min(request.pageSize || Infinity, wanted);
     const page = { keyspace, range, reverse, keysOnly, cursor };
     const size = pageSize < 2 ** 32 ? pageSize : 0;
-    return handle.lease.read("scanSnapshot", { ...page, pageSize: size }, options);
+    return handle.read("scanSnapshot", { ...page, pageSize: size }, options);
   };
   let next = fetchPage(request.cursor);
   for (let isFirst = true; ; isFirst = false) {
@@ -78,7 +78,7 @@ export async function* readPages(
     ahead?.catch(nothing);
     if (entries.length > 0) yield entries;
     if (isLast) return;
-    if (!handle.lease.isOpen) handle.lease.check(options);
+    if (!handle.isOpen) handle.check(options);
     next = ahead ?? fetchPage(cursor);
   }
 }

@@ -1,12 +1,12 @@
 /** The requests of one `transaction()` with `readOnly`. */
 import type { PageRequest, RangePage, SnapshotBackend, TransactionCall } from "@titan/kv-common";
 import type { GetResponse } from "@titan/proto";
-import type { Caller } from "../call/caller.js";
 import { isClientError } from "../errors.js";
 import { NO_BYTES } from "../keys.js";
 import type { CallOptions } from "../requests.js";
 import { wholeMs } from "../retry/call-scope.js";
-import { openSnapshot, type SnapshotHandle } from "../snapshot/snapshot-lease.js";
+import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
+import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { readKeys } from "../snapshot/snapshot-reads.js";
 import { type Read, toRange, toRead } from "./reads.js";
 
@@ -17,19 +17,19 @@ const LATE_MS = 500;
 export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
   /** The time that was left when the cluster turned out to have no snapshots. */
   fallbackMs: number | undefined;
-  readonly #caller: Caller;
+  readonly #opener: SnapshotOpener;
   readonly #keyspace: string;
   #handle: SnapshotHandle | undefined;
   #isReleased = false;
 
-  constructor(caller: Caller, keyspace: string) {
-    this.#caller = caller;
+  constructor(opener: SnapshotOpener, keyspace: string) {
+    this.#opener = opener;
     this.#keyspace = keyspace;
   }
 
   async open(call: TransactionCall): Promise<void> {
     try {
-      this.#handle = await openSnapshot(this.#caller, this.#keyspace, boundsOf(call));
+      this.#handle = await this.#opener.open(this.#keyspace, boundsOf(call));
     } catch (error) {
       if (isClientError(error) && error.code === "CLIENT_UNIMPLEMENTED")
         this.fallbackMs = wholeMs(call.remainingMs());
@@ -53,14 +53,14 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
       keysOnly: false,
       cursor: NO_BYTES,
     };
-    const { lease } = this.#handle as SnapshotHandle;
-    const { entries, cursor } = await lease.read("scanSnapshot", request, boundsOf(call));
+    const handle = this.#handle as SnapshotHandle;
+    const { entries, cursor } = await handle.read("scanSnapshot", request, boundsOf(call));
     return { entries, hasMore: cursor.length > 0 };
   }
 
   release(): void {
     this.#isReleased = true;
-    void this.#handle?.lease.release();
+    void this.#handle?.release();
   }
 }
 

@@ -14,6 +14,7 @@ import { closedError, notApplied } from "../errors.js";
 import { type Key, keyToBytes, toKeyRange } from "../keys.js";
 import type { MessageCodec } from "../messages.js";
 import type { Scanner } from "../scanner.js";
+import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
 import { transactionError } from "./refusals.js";
 import { ClusterSnapshotBackend } from "./snapshot-backend.js";
@@ -23,9 +24,11 @@ const SCAN_SHARE = 0.25;
 
 export class Transactions {
   readonly #deps: BackendDeps;
+  readonly #snapshots: SnapshotOpener;
   readonly #runner: TransactionRunner;
 
-  constructor(caller: Caller, scanner: Scanner) {
+  constructor(caller: Caller, scanner: Scanner, snapshots: SnapshotOpener) {
+    this.#snapshots = snapshots;
     const { clock, random } = caller.context;
     const { timeoutMs, maxConcurrentScans, maxConcurrentCalls, maxQueuedCalls } = caller.options;
     const scans = Math.ceil(SCAN_SHARE * maxConcurrentScans);
@@ -61,7 +64,7 @@ export class Transactions {
     };
     const run = (): Promise<T> => {
       if (options?.readOnly !== true) return validated(options);
-      const backend = new ClusterSnapshotBackend(caller, keyspace);
+      const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
       return this.#runner
         .runReadOnly(backend, coding, callback, options)
         .catch((error: unknown) => {
