@@ -135,9 +135,9 @@ describe("when each shard is on one of three nodes", () => {
   test("read-only transactions run once and see the bank's total during transfers", async () => {
     const accounts = names("bank/", 8);
     await fill(client, accounts, "100");
-    let isDone = false;
+    const done = new AbortController();
     const transfer = async (from: number): Promise<void> => {
-      for (let at = 1; !isDone && at < 10_000; at += 1) {
+      for (let at = 1; !done.signal.aborted && at < 10_000; at += 1) {
         const keys = [from, (from + 1 + (at % 7)) % 8].map((one) => accounts[one] as string);
         await client.transaction(async (tx) => {
           const balances = await tx.getMany(keys);
@@ -163,7 +163,7 @@ describe("when each shard is on one of three nodes", () => {
         ]);
       }
     } finally {
-      isDone = true;
+      done.abort();
       await transfers;
     }
   });

@@ -279,10 +279,8 @@ export class ClusterSnapshots {
   }
 }
 
-function holdFailure(results: readonly PromiseSettledResult<void>[]): unknown {
-  const errors = results.flatMap((one): unknown[] =>
-    one.status === "rejected" ? [one.reason] : [],
-  );
+function holdFailure(results: readonly PromiseSettledResult<void>[]): Error {
+  const errors = results.flatMap((one) => (one.status === "rejected" ? [one.reason as Error] : []));
   const message = "a shard has no replica that can hold the snapshot; try again";
   return (
     errors.find((error) => !(error instanceof KvError) || "snapshot" in error.metadata) ??
