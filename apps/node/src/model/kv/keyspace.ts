@@ -38,3 +38,5 @@ export function toMapKey(bytes: Uint8Array): string {
   if (bytes instanceof Buffer) return bytes.toString("latin1");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
+
+export const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;

@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../kv/keyspace.js";
+import { DEFAULT_KEYSPACE, KEYSPACE_NAME, MAX_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import { shownName } from "../kv/kv-error.js";
 import { alterKeyspace, checkLevels, setReplicationFactor } from "./alter.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
@@ -37,8 +37,8 @@ import {
   withShard,
 } from "./map-command.js";
 import { beginSplit, cancelSplit, finishSplit, growShards, setAutoSplit } from "./splits.js";
+import { changeStandby } from "./standby.js";
 
-const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 const MAX_KEYSPACES = 1024;
 /** An unfinished restore keeps its progress in such a keyspace. One of them does not count. */
 const RESTORE_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
@@ -129,6 +129,10 @@ function change(
       return finishSplit(map, command);
     case "cancel-split":
       return cancelSplit(map, command);
+    case "claim-standby":
+    case "update-standby":
+    case "promote-standby":
+      return changeStandby(map, command);
     case "pause-balancer":
       if (map.isBalancerPaused === command.isPaused) return done(map);
       return changed(map, { isBalancerPaused: command.isPaused });

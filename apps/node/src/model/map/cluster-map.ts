@@ -137,6 +137,32 @@ const keyspaceSchema = record({
 });
 export type MapKeyspace = z.output<typeof keyspaceSchema>;
 
+/** See `standby.ts`. */
+const standbySchema = record({
+  /** Grows with each restorer or promotion that takes over. */
+  term: z.int().min(0),
+  /** Who holds the term; "" for nobody. */
+  holder: z.string().max(64),
+  /** The last update of the term that was applied to the map. */
+  sequence: z.int().min(0),
+  isPromoting: z.boolean(),
+  /** Whether reads are refused, because a base backup is being loaded. */
+  isLoading: z.boolean(),
+  /** The primary's number of each keyspace, by its number here. */
+  sources: z.record(z.string(), count),
+  /** The users and roles that came from the primary. All others are the standby's own. */
+  users: z.array(text),
+  roles: z.array(text),
+});
+export type Standby = z.output<typeof standbySchema>;
+
+/** `momentMs` is the primary's moment that the standby had reached. */
+export const promotionSchema = record({
+  atMs: z.int().min(0),
+  momentMs: count.optional(),
+  isPartial: z.boolean(),
+});
+
 export const mapSchema = record({
   clusterId: text,
   /** Grows by one with every change. */
@@ -172,6 +198,9 @@ export const mapSchema = record({
   quorumFence: count.optional(),
   /** Authenticates the contexts that clients receive. */
   quorumSecret: text.optional(),
+  /** Present from the founding of a standby until its promotion. It needs feature level 7. */
+  standby: standbySchema.optional(),
+  promotion: promotionSchema.optional(),
 });
 export type ClusterMap = z.output<typeof mapSchema>;
 

@@ -4,6 +4,7 @@ import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../kv/keyspace.js";
 import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
 import type { NodeFacts } from "./map-command.js";
 import { formatToken, layoutOf } from "./shard-layout.js";
+import { NEW_STANDBY } from "./standby.js";
 
 export const DEFAULT_SHARDS = 16;
 
@@ -16,6 +17,7 @@ export interface ClusterShape {
 /** With `auto`, a cluster begins with one shard and splits it as needed. */
 export interface FoundingShape extends Omit<ClusterShape, "shards"> {
   readonly shards: number | "auto";
+  readonly standby?: boolean | undefined;
 }
 
 /** A node as it describes itself, before it has a number in a map. */
@@ -54,6 +56,7 @@ export function genesisMap(
     nextKeyspaceNumber: DEFAULT_KEYSPACE_NUMBER + 1,
     isBalancerPaused: false,
     ...(founding.shards === "auto" && { isAutoSplit: true }),
+    ...(founding.standby === true && NEW_STANDBY),
   };
 }
 

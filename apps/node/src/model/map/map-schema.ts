@@ -4,7 +4,8 @@
  */
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../json.js";
-import { accessChangeSchema } from "./access-state.js";
+import { KEYSPACE_NAME } from "../kv/keyspace.js";
+import { accessChangeSchema, accessSchema } from "./access-state.js";
 import {
   type ClusterMap,
   claimSchema,
@@ -13,6 +14,7 @@ import {
   moveSchema,
   nodeFacts,
   nodeState,
+  promotionSchema,
   quorumLevel,
   quorumSchema,
   quotaSchema,
@@ -35,6 +37,23 @@ const replicas = z.array(count).min(1).readonly();
 export const setQuotaSchema = quotaSchema
   .partial()
   .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
+
+/** What a standby takes over from its primary. */
+export const catalogSchema = z.object({
+  keyspaces: z.array(
+    z.object({
+      source: count,
+      name: z.string().regex(KEYSPACE_NAME),
+      defaultTtlMs: z.int().min(0),
+      quorum: quorumSchema.optional(),
+      quota: quotaSchema.optional(),
+    }),
+  ),
+  /** For the first quorum keyspace. */
+  secret: text,
+  /** `keptUser` stays as it is, with its roles, whatever the primary has done to it. */
+  access: accessSchema.extend({ keptUser: text.optional() }).optional(),
+});
 
 export const mapCommandSchema = z.discriminatedUnion("type", [
   // Brings in the first map, and does nothing once there is one of the same cluster.
@@ -106,6 +125,15 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   }),
   // Only one of `finish-split` and `cancel-split` succeeds for an intent.
   command("cancel-split", { shard: ofShard.shard, epoch: count, failure: z.string().optional() }),
+  // Only a standby has the next three. It is founded at feature level 7.
+  command("claim-standby", { term: count, holder: z.string().max(64), isPromoting: z.boolean() }),
+  command("update-standby", {
+    term: count,
+    sequence: count,
+    isLoading: z.boolean(),
+    catalog: catalogSchema.optional(),
+  }),
+  command("promote-standby", { term: count, promotion: promotionSchema }),
   command("pause-balancer", { isPaused: z.boolean() }),
   // Every node in the map of that epoch knows this level.
   command("raise-feature-level", { level: count, ifEpoch: count }),

@@ -94,6 +94,11 @@ const CLUSTER_SETTINGS = {
     "",
     "Manage the membership of a node with a fixed ID and address, such as a pod of a StatefulSet. With an empty --data-dir, it joins the cluster of any node in --peers or --join and replaces its own previous member, or creates a cluster if all nodes of --peers are empty. After leaving, its next start deletes its data and joins again.",
   ),
+  standby: setting(
+    yesOrNo().default(false),
+    "",
+    "Create the cluster as a standby, which follows the continuous backup of another cluster (titan restore --follow) and refuses writes until titan promote. Give it to all initial members. It has no effect on an existing cluster.",
+  ),
   zone: setting(
     zoneName().default(""),
     "NAME",

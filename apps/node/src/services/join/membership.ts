@@ -125,6 +125,9 @@ export function foundingMap(others: readonly Greeting[], deps: MembershipDeps): 
     ({ answer }) => (answer?.featureLevel ?? 0) < FEATURE_LEVELS.corrections,
   );
   let { shape } = deps;
+  if (shape.standby === true && older !== undefined) {
+    throw refused(`node ${older.peer.id} runs a release that has no --standby: upgrade it first`);
+  }
   if (shape.shards === "auto" && older !== undefined) {
     shape = { ...shape, shards: DEFAULT_SHARDS };
     deps.logger.warn(

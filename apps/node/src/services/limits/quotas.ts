@@ -244,9 +244,11 @@ export class Quotas {
   }
 
   #followMap(): void {
-    const all = this.#deps.map.current.keyspaces.flatMap((keyspace): Limited[] => {
+    const { keyspaces, standby } = this.#deps.map.current;
+    const all = keyspaces.flatMap((keyspace): Limited[] => {
       const { number, quota } = keyspace;
-      if (quota === undefined) return [];
+      // A standby must take whatever its primary has admitted.
+      if (quota === undefined || standby !== undefined) return [];
       const limited = this.#byNumber.get(number) ?? this.#createLimited(keyspace, quota);
       limited.quota = quota;
       return [limited];

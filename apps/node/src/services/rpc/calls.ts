@@ -78,6 +78,8 @@ export interface Caller {
    * @param code "OK", with the answer as `result`, or a reason, with the `FailureStatus`
    */
   audit(method: MethodName, request: unknown, code: string, result?: unknown): void;
+  /** Changes how an allowed call is served. */
+  adapt?<Served>(method: MethodName, work: Served): Served;
 }
 
 export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
@@ -359,6 +361,7 @@ export class Calls {
       checkForm(request);
       const verdict = caller.authorize(method, request);
       if (verdict !== undefined) await verdict;
+      if (caller.adapt !== undefined) work = caller.adapt(method, work);
       const client = clientOf(caller);
       const bytes = work.weigh?.(request);
       if (bytes === undefined) this.#admission.check();

@@ -1,0 +1,150 @@
+/** StandbyService. Reading the continuous backup is the client's business: `@titan/client/backup`. */
+
+import type {
+  ClaimStandbyRequest,
+  PromoteStandbyRequest,
+  RestoreStep,
+  UpdateStandbyRequest,
+} from "@titan/proto";
+import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import type { AccessState } from "../../model/map/access-state.js";
+import type { Standby } from "../../model/map/cluster-map.js";
+import { SUPERSEDED, termProblem } from "../../model/map/standby.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Router } from "../../routing/router.js";
+import { PROMOTED_REVISION } from "../../shard/shard-clock.js";
+import type { AccessControl } from "../access/access-control.js";
+import type { ClusterParts } from "../admin/cluster.js";
+import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
+import type { Calls, ServiceHandlers } from "../rpc/calls.js";
+import { standbyRefusal } from "./standby-caller.js";
+import { toCatalog } from "./standby-catalog.js";
+import {
+  PROGRESS_RESTORE,
+  readProgress,
+  STANDBY_RESTORE,
+  toPromotion,
+  toStatus,
+  writeProgress,
+} from "./standby-progress.js";
+
+type Parts = ClusterParts & { readonly router: Router };
+
+const MAX_HOLDER_LENGTH = 64;
+const MAX_POSITION_BYTES = 4096;
+const MAX_REVISION_FLOOR = 8e15;
+
+export function createStandbyService(
+  parts: () => Parts,
+  access: Pick<AccessControl, "adminIn">,
+  calls: Calls,
+): ServiceHandlers<"standby"> {
+  return {
+    getStandby: calls.read(() => describe(parts())),
+    claimStandby: calls.write((request) => claim(parts(), request)),
+    updateStandby: calls.write((request, context) =>
+      update(parts(), request, (rules) => access.adminIn(rules, context)),
+    ),
+    promoteStandby: calls.write((request) => promote(parts(), request)),
+  };
+}
+
+/**
+ * Admits a stepped write: on a standby only the restorer's, and the restorer's only there.
+ * @param isUnordered whether no shard checks its step, so that this node's map must be current
+ * @throws KvError `CLUSTER_STATE`
+ */
+export async function admitStep(
+  parts: Pick<Parts, "map" | "meta">,
+  { restoreId, run }: RestoreStep,
+  isUnordered: boolean,
+  { timeoutMs }: RequestScope,
+): Promise<void> {
+  if (restoreId !== STANDBY_RESTORE) {
+    if (parts.map.current.standby !== undefined) throw standbyRefusal("write");
+    return;
+  }
+  if (isUnordered) await parts.meta.refresh({ timeoutMs });
+  await requireTerm(parts, run, { timeoutMs });
+}
+
+async function requireTerm(
+  { map, meta }: Pick<Parts, "map" | "meta">,
+  term: number,
+  limits: RequestScope,
+): Promise<Standby> {
+  if (term < 1) throw invalidField("term", "must be at least 1");
+  if (termProblem(map.current, term) !== undefined) await meta.refresh(limits);
+  const { standby } = map.current;
+  const message = termProblem(map.current, term);
+  if (standby !== undefined && message === undefined) return standby;
+  throw new KvError({ code: "CLUSTER_STATE", message: message ?? "", metadata: SUPERSEDED });
+}
+
+async function describe({ map, meta, router, clusterClock }: Parts) {
+  await meta.refresh(ADMIN_CHANGE);
+  const { standby } = map.current;
+  if (standby === undefined) return { promotion: toPromotion(map.current) };
+  const progress = await readProgress(router, ADMIN_CHANGE);
+  const { term, holder } = standby;
+  return { standby: toStatus(standby, progress, clusterClock.nowMs()), term, holder, progress };
+}
+
+async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequest) {
+  if (term < 1) throw invalidField("term", "must be at least 1");
+  if (holder.length > MAX_HOLDER_LENGTH)
+    throw invalidField("holder", `has at most ${MAX_HOLDER_LENGTH} characters`);
+  // The older releases in another cluster may not know the command.
+  if (parts.map.current.standby === undefined) await requireTerm(parts, term, ADMIN_CHANGE);
+  await changeEverywhere(parts, { type: "claim-standby", term, holder, isPromoting: promoting });
+  await fence(parts, term, 0);
+  return { progress: await readProgress(parts.router, ADMIN_CHANGE) };
+}
+
+async function fence({ router }: Parts, run: number, step: number): Promise<void> {
+  for (const restoreId of [STANDBY_RESTORE, PROGRESS_RESTORE])
+    await router.restores.fence({ restoreId, run, step }, ADMIN_CHANGE);
+}
+
+/** The progress comes first: it announces a change of keyspaces, and completes a load. */
+async function update(
+  parts: Parts,
+  request: UpdateStandbyRequest,
+  adminIn: (rules: AccessState) => string | undefined,
+) {
+  const { term, sequence, progress } = request;
+  if (sequence < 1) throw invalidField("sequence", "must be at least 1");
+  if (progress === undefined || Buffer.byteLength(progress.position) > MAX_POSITION_BYTES)
+    throw invalidField("progress", `needs a position of at most ${MAX_POSITION_BYTES} bytes`);
+  const isLoading = progress.partial && progress.momentMs === 0;
+  // This node may have missed a change of `isLoading`, or of the users.
+  await parts.meta.refresh(ADMIN_CHANGE);
+  const standby = await requireTerm(parts, term, ADMIN_CHANGE);
+  const context = { map: parts.map.current, standby, adminIn };
+  const { catalog, warnings = [] } = request.catalog
+    ? toCatalog(request.catalog, { ...context, secret: parts.quorum.newSecret() })
+    : {};
+  await writeProgress(parts.router, request, progress, ADMIN_CHANGE);
+  if (catalog !== undefined || isLoading !== standby.isLoading)
+    await changeEverywhere(parts, { type: "update-standby", term, sequence, isLoading, catalog });
+  return { warnings };
+}
+
+async function promote(parts: Parts, request: PromoteStandbyRequest) {
+  const { map, meta, router, clusterClock } = parts;
+  const { term, acceptPartial, revisionFloor } = request;
+  if (revisionFloor > MAX_REVISION_FLOOR)
+    throw invalidField("revision_floor", `must be at most ${MAX_REVISION_FLOOR}`);
+  await meta.refresh(ADMIN_CHANGE);
+  if (map.current.promotion !== undefined) return { promotion: toPromotion(map.current) };
+  const { isPromoting } = await requireTerm(parts, term, ADMIN_CHANGE);
+  if (!isPromoting) throw invalidField("term", "was not claimed for a promotion");
+  await fence(parts, term, Number.MAX_SAFE_INTEGER);
+  const { momentMs = 0, partial = false } = (await readProgress(router, ADMIN_CHANGE)) ?? {};
+  if (partial && !acceptPartial) throw standbyRefusal(momentMs === 0 ? "loading" : "applying");
+  await router.raiseRevisions(Math.max(revisionFloor, PROMOTED_REVISION), ADMIN_CHANGE);
+  const atMs = clusterClock.nowMs();
+  const promotion = { atMs, isPartial: partial, ...(momentMs > 0 && { momentMs }) };
+  await changeEverywhere(parts, { type: "promote-standby", term, promotion });
+  return { promotion: toPromotion(map.current) };
+}
