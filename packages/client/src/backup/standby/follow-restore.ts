@@ -1,0 +1,254 @@
+/** Keeps a standby up to date with a continuous backup. */
+
+import { backoffMs, checkOptions, onTimeoutOrAbort, reasonOf } from "@titan/platform";
+import type { GetStandbyResponse } from "@titan/proto";
+import { type ClientErrorCode, isClientError } from "../../errors.js";
+import { ClusterCalls } from "../cluster-calls.js";
+import { isBackupError, mismatch } from "../errors.js";
+import { type Feed, openFeed } from "../feed/feed.js";
+import type { BackupClient, TransferOptions } from "../options.js";
+import { isSuperseded } from "../stepped-writer.js";
+import type { BackupStorage } from "../storage/storage.js";
+import { isDamage, StandbyLoader } from "./standby-loader.js";
+import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
+
+export interface StandbyOptions
+  extends Pick<TransferOptions, "encryptionKey" | "signal" | "timeoutMs" | "onWarning"> {
+  /**
+   * With `false`, the primary's users, roles and access mode are left out, even if that makes
+   * protected keys readable. @default true
+   */
+  readonly access?: boolean | undefined;
+}
+
+export interface FollowRestoreOptions extends StandbyOptions {
+  /** How often to look for new changes. @default 200 */
+  readonly pollMs?: number | undefined;
+  /** Called when the phase or the moment changes. The work waits for a promise that it returns. */
+  readonly onProgress?: ((progress: FollowRestoreProgress) => unknown) | undefined;
+}
+
+export interface FollowRestoreProgress {
+  /** It is `waiting` for a base backup, for the end of a failure, or for a promotion. */
+  readonly phase: "waiting" | "loading" | "following";
+  /** The last moment of the primary that the standby has applied completely, in ISO 8601. */
+  readonly moment: string | undefined;
+  /** How long ago that was, by this machine's clock. */
+  readonly lagMs: number | undefined;
+}
+
+export const STANDBY_OPTIONS = {
+  encryptionKey: true,
+  signal: true,
+  timeoutMs: true,
+  onWarning: true,
+  access: true,
+} as const;
+
+const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
+const DEFAULT_POLL_MS = 200;
+const MAX_POLL_MS = 60_000;
+const BACKOFF = { baseMs: 250, maxMs: 10_000 };
+/** While it catches up, it pauses after this much work, so that consistent reads get a turn. */
+const TURN = { workMs: 1_000, pauseMs: 250 };
+/** How often it looks for a new copy of the quorum keyspaces. */
+const UPKEEP_MS = 10_000;
+const CHECK_MS = 1_000;
+const REPEAT_WARNING_MS = 60_000;
+const MAX_REMEMBERED_WARNINGS = 64;
+const TRANSIENT: readonly ClientErrorCode[] = [
+  "CLIENT_UNAVAILABLE",
+  "CLIENT_TIMEOUT",
+  "CLIENT_OVERLOADED",
+  "CLIENT_RESOURCE_EXHAUSTED",
+];
+
+/**
+ * Loads a continuous backup into a standby cluster and applies its changes as they arrive. It continues
+ * where any earlier call has stopped, and takes over from one that is still running. Once it has begun,
+ * it waits out failures of the cluster and the storage, and reports them to `onWarning`.
+ * @param location a directory, an `s3://` URL or a storage
+ * @returns "stopped" when `signal` aborts, or "promoted" once the cluster is no longer a standby
+ * @throws BackupError, also `BACKUP_MISMATCH` when another restorer takes over; ClientError
+ */
+export async function followRestore(
+  client: BackupClient,
+  location: string | BackupStorage,
+  options: FollowRestoreOptions = {},
+): Promise<"stopped" | "promoted"> {
+  checkOptions(options, OPTIONS, "followRestore()");
+  const { pollMs = DEFAULT_POLL_MS, signal } = options;
+  if (!Number.isInteger(pollMs) || pollMs < 1 || pollMs > MAX_POLL_MS)
+    throw new RangeError(`pollMs must be an integer from 1 to ${MAX_POLL_MS}`);
+  const restorer = new Restorer(new ClusterCalls(client, options), location, options, pollMs);
+  try {
+    return await restorer.run();
+  } catch (error) {
+    if (signal?.aborted === true) return "stopped";
+    throw error;
+  }
+}
+
+/** Resolves after `delayMs`. @throws the signal's reason */
+export async function pause({ clock, options }: ClusterCalls, delayMs: number): Promise<void> {
+  let cancel = (): void => {};
+  await new Promise<void>((resolve) => {
+    cancel = onTimeoutOrAbort(clock, delayMs, options.signal, resolve);
+  });
+  cancel();
+  options.signal?.throwIfAborted();
+}
+
+export function toIso(timeMs: number | undefined): string | undefined {
+  return timeMs ? new Date(timeMs).toISOString() : undefined;
+}
+
+class Restorer {
+  readonly #calls: ClusterCalls;
+  readonly #location: string | BackupStorage;
+  readonly #options: FollowRestoreOptions;
+  readonly #pollMs: number;
+  readonly #warnedMs = new Map<string, number>();
+  #reported = "";
+  #momentMs = 0;
+
+  constructor(
+    calls: ClusterCalls,
+    location: string | BackupStorage,
+    options: FollowRestoreOptions,
+    pollMs: number,
+  ) {
+    this.#calls = calls;
+    this.#location = location;
+    this.#options = options;
+    this.#pollMs = pollMs;
+  }
+
+  async run(): Promise<"promoted"> {
+    const calls = this.#calls;
+    let state = await readStandby(calls);
+    if (state.promotion !== undefined) return "promoted";
+    const feed = await this.#openFeed();
+    checkPrimary(state.progress, feed.identity);
+    for (let mayTakeOver = true; state.promotion === undefined; mayTakeOver = false) {
+      this.#momentMs = state.progress?.momentMs ?? 0;
+      if (state.standby?.state === "promoting") {
+        await this.#report("waiting");
+        await this.#warn("the standby is being promoted: repeat titan promote if it was interrupted");
+        await pause(calls, this.#pollMs);
+      } else if (mayTakeOver || state.holder === "") await this.#hold(state, feed);
+      else throw mismatch("another restorer has taken over this standby: run only one");
+      state = await this.#persist(() => readStandby(calls));
+    }
+    return "promoted";
+  }
+
+  /** Follows the backup until somebody else claims the standby. */
+  async #hold(seen: GetStandbyResponse, feed: Feed): Promise<void> {
+    let loader: StandbyLoader | undefined;
+    try {
+      const claim = StandbyTerm.claimer(this.#calls, seen, false);
+      loader = new StandbyLoader(await this.#persist(claim), feed, {
+        access: this.#options.access,
+        warn: (message) => this.#warn(message),
+        onLoading: () => {
+          this.#momentMs = 0;
+          return this.#report("loading");
+        },
+      });
+      await this.#follow(loader, seen.term + 1);
+    } catch (error) {
+      if (!isSuperseded(error)) throw error;
+    } finally {
+      await loader?.stopCopying();
+    }
+  }
+
+  async #follow(loader: StandbyLoader, term: number): Promise<void> {
+    const { clock } = this.#calls;
+    let restedMs = clock.monotonicMs();
+    let checkedMs = restedMs;
+    let upkeepMs = restedMs;
+    const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
+    for (let blocked = 0; ; ) {
+      const result = await this.#persist(async (failures) => {
+        if (failures + blocked > 0) {
+          // A promotion must also end the waiting for a storage that is lost.
+          if (await isReplaced()) return undefined;
+          loader.use(await this.#openFeed());
+        }
+        return loader.advance();
+      });
+      if (result === undefined) return;
+      this.#momentMs = loader.progress?.momentMs ?? 0;
+      const phase = this.#momentMs === 0 ? "loading" : "following";
+      await this.#report(result === "blocked" ? "waiting" : phase);
+      blocked = result === "blocked" ? blocked + 1 : 0;
+      if (blocked > 0 && this.#momentMs > 0)
+        await this.#warn("the backup has a gap after the standby's moment: waiting for a new base");
+      if (clock.monotonicMs() >= checkedMs + CHECK_MS) {
+        // With nothing to write, it would never learn that it has been replaced.
+        if (await this.#persist(isReplaced)) return;
+        checkedMs = clock.monotonicMs();
+      }
+      if (clock.monotonicMs() >= upkeepMs) {
+        upkeepMs = clock.monotonicMs() + UPKEEP_MS;
+        await this.#persist(() => loader.retryAccessMode());
+        loader.copyQuorumKeyspaces().catch((error: unknown) => this.#warnOfCopy(error));
+      }
+      if (result === "behind" && clock.monotonicMs() - restedMs < TURN.workMs) continue;
+      const idleMs = blocked > 0 ? Math.min(blocked, 10) * this.#pollMs : this.#pollMs;
+      await pause(this.#calls, result === "behind" ? TURN.pauseMs : idleMs);
+      restedMs = clock.monotonicMs();
+    }
+  }
+
+  /** Repeats `work` while it fails for a reason that may pass. */
+  async #persist<Result>(work: (failures: number) => Promise<Result>): Promise<Result> {
+    for (let failures = 0; ; failures += 1) {
+      try {
+        return await work(failures);
+      } catch (error) {
+        if (!isTransient(error) || this.#options.signal?.aborted === true) throw error;
+        await this.#warn(`trying again after a failure: ${reasonOf(error)}`);
+        await this.#report("waiting");
+      }
+      await pause(this.#calls, backoffMs(failures + 1, BACKOFF));
+    }
+  }
+
+  #openFeed(): Promise<Feed> {
+    const { encryptionKey, signal } = this.#options;
+    return openFeed(this.#location, { encryptionKey, signal });
+  }
+
+  async #report(phase: FollowRestoreProgress["phase"]): Promise<void> {
+    const moment = toIso(this.#momentMs);
+    if (this.#reported === `${phase} ${moment}`) return;
+    this.#reported = `${phase} ${moment}`;
+    const lagMs = moment === undefined ? undefined : Math.max(0, this.#calls.wallMs() - this.#momentMs);
+    await this.#options.onProgress?.({ phase, moment, lagMs });
+  }
+
+  async #warn(message: string): Promise<void> {
+    const nowMs = this.#calls.clock.monotonicMs();
+    if (nowMs < (this.#warnedMs.get(message) ?? -Infinity) + REPEAT_WARNING_MS) return;
+    if (this.#warnedMs.size >= MAX_REMEMBERED_WARNINGS) this.#warnedMs.clear();
+    this.#warnedMs.set(message, nowMs);
+    await this.#options.onWarning?.(message);
+  }
+
+  /** The next upkeep tries again. It never rejects. */
+  async #warnOfCopy(error: unknown): Promise<void> {
+    if (isSuperseded(error) || this.#options.signal?.aborted === true) return;
+    await this.#warn(`the quorum keyspaces were not updated: ${reasonOf(error)}`).catch(() => {});
+  }
+}
+
+/** A backup that has vanished may be on a volume that is not mounted. */
+function isTransient(error: unknown): boolean {
+  if (isClientError(error)) return TRANSIENT.includes(error.code);
+  return (
+    isDamage(error) || (isBackupError(error) && ["BACKUP_IO", "BACKUP_FORMAT"].includes(error.code))
+  );
+}

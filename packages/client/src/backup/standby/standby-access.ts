@@ -1,0 +1,57 @@
+/** Gives a standby the access mode of its primary, unless that would lock the restorer out. */
+
+import type { StandbyCatalog } from "@titan/proto";
+import { type ClusterCalls, hasReason } from "../cluster-calls.js";
+import type { FeedCatalog } from "../feed/types.js";
+import { planAccess, protectionWarnings } from "../restore-protection.js";
+
+export function toStandbyCatalog(
+  { keyspaces, settings }: FeedCatalog,
+  withAccess: boolean,
+): StandbyCatalog {
+  return {
+    keyspaces: [...keyspaces],
+    quotas: [...settings.quotas],
+    accessRules: withAccess ? Buffer.from(settings.access, "base64") : undefined,
+  };
+}
+
+/**
+ * For the first load. It changes nothing.
+ * @returns warnings
+ * @throws BackupError `BACKUP_MISMATCH` if protected keys would be exposed
+ */
+export async function checkProtection(
+  calls: ClusterCalls,
+  { settings }: FeedCatalog,
+  access: boolean | undefined,
+): Promise<string[]> {
+  const status = await calls.read("getStatus", {});
+  await planAccess(calls, settings, status, {
+    access,
+    isWholeCluster: true,
+    mayBeUnconfirmed: false,
+  });
+  return protectionWarnings(settings, status);
+}
+
+/** It never lowers the mode. @returns a warning if the standby stays open */
+export async function followAccessMode(
+  calls: ClusterCalls,
+  { settings }: FeedCatalog,
+  withAccess: boolean,
+): Promise<string | undefined> {
+  const mode = settings.protection?.accessMode;
+  if (mode !== "on" && mode !== "permissive") return undefined;
+  const { accessMode } = await calls.read("getStatus", {});
+  if (accessMode === "on" || accessMode === mode) return undefined;
+  const open = "access control is on in the primary, and anybody can read this standby";
+  if (!withAccess) return mode === "on" ? `${open}: run titan access enable` : undefined;
+  try {
+    await calls.write("setAccessMode", { mode, adminToken: "", force: false });
+    return undefined;
+  } catch (error) {
+    if (!hasReason(error, "CLUSTER_STATE")) throw error;
+    return `${open}: run the restorer with an administrator's credentials, while all nodes are up`;
+  }
+}
