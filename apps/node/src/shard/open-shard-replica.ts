@@ -23,7 +23,7 @@ import { LockedReads } from "./locked-reads.js";
 import { ReadBarrier } from "./read-barrier.js";
 import { assertRunning, damageOf, isDamage, toShardError } from "./replica-errors.js";
 import type { ShardChecksum } from "./shard-checksums.js";
-import { ShardClock } from "./shard-clock.js";
+import { PROMOTED_REVISION, ShardClock } from "./shard-clock.js";
 import { nextUpkeepMs } from "./shard-expiry.js";
 import { ShardMachine, type ShardMachineDeps } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
@@ -60,6 +60,7 @@ interface ShardReplicaInit
   readonly successors?: () => readonly number[];
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
+  readonly isStandby?: () => boolean;
   readonly onReclaimFailed?: (error: unknown) => void;
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
@@ -135,7 +136,8 @@ export class OpenShardReplica implements ShardReplica {
     this.#host = host;
     this.#init = init;
     this.#machine = machine;
-    this.#clock = new ShardClock(init.time, machine.nowMs);
+    const isDetached = () => init.isStandby?.() === true && machine.revision < PROMOTED_REVISION;
+    this.#clock = new ShardClock(init.time, machine.nowMs, isDetached);
     this.#barrier = new ReadBarrier(group, machine, init.ports.clock);
     this.#waits = new LockWaits(machine, init.ports.clock);
     this.#lockedReads = new LockedReads(group, machine, this.#waits);

@@ -9,8 +9,12 @@ import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { UNCONFIRMED_TIME } from "../model/time/expiry-clock.js";
 import { startsTimer } from "./commands/command-codec.js";
 
+/** A promotion raises every revision to at least this, before any client can write. */
+export const PROMOTED_REVISION = 2 ** 40;
+
 export class ShardClock {
   readonly #time: ClusterTime;
+  readonly #isDetached: () => boolean;
   /** The shard's time less the steady time. */
   #offsetMs: number;
   /** What the offset would be by the cluster's pace alone, without what was heard from the log. */
@@ -19,9 +23,14 @@ export class ShardClock {
   /** Whether the time in which the replica was closed has been counted. */
   #isCurrent = false;
 
-  /** @param logMs the latest time in the replica's state; 0 when it has seen no command */
-  constructor(time: ClusterTime, logMs: number) {
+  /**
+   * @param logMs the latest time in the replica's state; 0 when it has seen no command
+   * @param isDetached true on a standby, whose shards count from 0 and ignore the cluster's time. Their
+   *   timers work, but no key expires, since the primary may have extended it.
+   */
+  constructor(time: ClusterTime, logMs: number, isDetached: () => boolean = () => false) {
     this.#time = time;
+    this.#isDetached = isDetached;
     this.#offsetMs = logMs - time.steadyMs();
     this.#pacedOffsetMs = this.#offsetMs;
     this.#driftMs = time.driftMs ?? 0;
@@ -35,6 +44,7 @@ export class ShardClock {
 
   /** In whole milliseconds. It goes back only by corrections of drift. */
   nowMs(): number {
+    if (!this.#isCurrent && this.#isDetached()) return Math.floor(this.#elapsedMs());
     // A guess never counts, since one machine's wrong clock would expire keys early.
     if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
       this.hear(this.#time.nowMs());
@@ -47,12 +57,13 @@ export class ShardClock {
   /** As `nowMs`, but includes the time for which the machine may have been off. */
   latestMs(): number {
     const nowMs = this.nowMs();
-    return this.#time.isGuess ? Math.max(nowMs, this.#time.nowMs()) : nowMs;
+    return this.#time.isGuess && !this.#isDetached() ? Math.max(nowMs, this.#time.nowMs()) : nowMs;
   }
 
   /** For a key that a stale read is about to return. @throws KvError `TOO_STALE` */
   assertUnexpired(expiresAtMs: number | undefined): void {
     if (expiresAtMs === undefined || this.#time.expiry?.isInDoubt(expiresAtMs) !== true) return;
+    if (this.#isDetached()) return;
     const message = `a key may have expired, and ${UNCONFIRMED_TIME}`;
     throw new KvError({ code: "TOO_STALE", message });
   }

@@ -122,6 +122,7 @@ function replicaInit(
     time: clusterClock,
     directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
     droppedKeyspaces: () => map.current.droppedKeyspaces,
+    isStandby: () => map.current.standby !== undefined,
     successors: () => campaignOrder(map.current, shard, settings.leaderPlacement),
     isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
     syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),

@@ -37,15 +37,25 @@ export async function raiseRevisions(
   { nodeTimeMs, minToken, revision: reached = 0 }: Floors,
 ): Promise<string | undefined> {
   const highest = Math.max(reached, ...shards.map(({ revision }) => revision));
+  const saved = { highest, savedAtMs: Date.parse(startedAt) };
   const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
+  const { revisionFloor, warning } = revisionFloorOf(saved, nowMs, minToken);
+  const answer = await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
+  if (answer.revisionsRaised === true) return warning;
+  return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
+}
+
+/** @param saved the highest revision that the original cluster had at a time */
+export function revisionFloorOf(
+  { highest, savedAtMs }: { readonly highest: number; readonly savedAtMs: number },
+  nowMs: number,
+  minToken: number | undefined,
+): { readonly revisionFloor: number; readonly warning?: string } {
   const byClock = nowMs * REVISIONS_PER_MS;
   const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;
   const revisionFloor = Math.max(estimate, (minToken ?? 0) + 1);
-  const answer = await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
-  if (answer.revisionsRaised !== true) {
-    return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
-  }
-  const isBehind = byClock <= highest || nowMs + TOLERANCE_MS < Date.parse(startedAt);
-  if (!isBehind || minToken !== undefined) return undefined;
-  return `every clock is behind that of the backup or of an earlier restore: if this cluster's data was restored before, fencing tokens may repeat, so ${ADVICE}`;
+  const isBehind = byClock <= highest || nowMs + TOLERANCE_MS < savedAtMs;
+  if (!isBehind || minToken !== undefined) return { revisionFloor };
+  const warning = `every clock is behind that of the backup or of an earlier restore: if this cluster's data was restored before, fencing tokens may repeat, so ${ADVICE}`;
+  return { revisionFloor, warning };
 }

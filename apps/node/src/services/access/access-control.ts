@@ -1,6 +1,7 @@
 /** A node's access control, put together. See docs/operate/access-control.md. */
 
 import { backoffMs } from "@titan/platform";
+import type { AccessState } from "../../model/map/access-state.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import type { ClusterDialer } from "../join/cluster-dialer.js";
@@ -55,6 +56,13 @@ export class AccessControl {
 
   identityOf(context: RequestContext): Identity | undefined {
     return new CheckedCaller(this.#authorizer, context).authenticate();
+  }
+
+  /** The caller's user, if it would be an administrator by these rules. */
+  adminIn(rules: AccessState, context: RequestContext): string | undefined {
+    const policy = this.#authorizer.policyOf(rules);
+    const identity = new CheckedCaller(this.#authorizer, context).authenticate(policy);
+    return identity?.rights().isAdmin === true ? identity.user : undefined;
   }
 
   service(calls: Calls): ServiceHandlers<"access"> {

@@ -143,7 +143,7 @@ function encodeRules({ users, roles }: AccessState): Uint8Array {
   return Buffer.from(isEmpty ? "" : JSON.stringify({ version: EXPORT_VERSION, users, roles }));
 }
 
-function decodeRules(rules: Uint8Array): AccessState {
+export function decodeRules(rules: Uint8Array): AccessState {
   try {
     return decodeJson(exportSchema, rules);
   } catch {

@@ -8,9 +8,10 @@ import type { Router } from "../../routing/router.js";
 import type { RestoreStep } from "../../shard/state/restore-steps.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
+import { admitStep } from "../standby/standby-service.js";
 import { restoreSiblings } from "./quorum-entries.js";
 
-type Parts = Pick<Cluster, "map" | "clusterClock"> & { router: Router };
+type Parts = Pick<Cluster, "map" | "meta" | "clusterClock"> & { router: Router };
 
 export function createRestoreService(
   parts: () => Parts,
@@ -20,9 +21,10 @@ export function createRestoreService(
   const write = async (request: WriteStepRequest, scope: RequestScope) => ({
     kept: await writeStep(parts(), request, scope),
   });
-  const fence = async (request: FenceStepsRequest, scope: RequestScope) => ({
-    highestRun: await parts().router.restores.fence(stepOf(request), scope),
-  });
+  const fence = async (request: FenceStepsRequest, scope: RequestScope) => {
+    await admitStep(parts(), stepOf(request), false, scope);
+    return { highestRun: await parts().router.restores.fence(stepOf(request), scope) };
+  };
   return {
     writeStep: calls.unary({ kind: "write", weigh: bytesOf, serve: write }, timeoutMs),
     fenceSteps: calls.unary({ kind: "write", weigh: () => 0, serve: fence }, timeoutMs),
@@ -39,6 +41,7 @@ async function writeStep(parts: Parts, request: WriteStepRequest, scope: Request
   const { keys, onlyAbsent } = request;
   const at = stepOf(request);
   const keyspace = router.keyspace(request.keyspace);
+  await admitStep(parts, at, keyspace.quorum !== undefined, scope);
   if (keyspace.quorum !== undefined) {
     const limits = await router.restores.requireLevel(scope);
     const entries = keys.map((one) => toSiblings(one, clusterClock.nowMs()));

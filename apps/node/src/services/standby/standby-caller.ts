@@ -57,6 +57,7 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   writeStep: "allowed",
   fenceSteps: "allowed",
   getStandby: "allowed",
+  listStandbyKeys: "allowed",
   claimStandby: "allowed",
   updateStandby: "allowed",
   promoteStandby: "allowed",

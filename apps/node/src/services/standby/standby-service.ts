@@ -2,6 +2,7 @@
 
 import type {
   ClaimStandbyRequest,
+  ListStandbyKeysRequest,
   PromoteStandbyRequest,
   RestoreStep,
   UpdateStandbyRequest,
@@ -30,6 +31,11 @@ import {
 
 type Parts = ClusterParts & { readonly router: Router };
 
+const NOTHING = new Uint8Array(0);
+const ALL_KEYS = {
+  prefix: NOTHING, start: NOTHING, end: NOTHING,
+  reverse: false, limit: 0, keysOnly: true, pageSize: 0,
+};
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;
 const MAX_REVISION_FLOOR = 8e15;
@@ -40,6 +46,7 @@ export function createStandbyService(
   calls: Calls,
 ): ServiceHandlers<"standby"> {
   return {
+    listStandbyKeys: calls.read((request) => listKeys(parts(), request)),
     getStandby: calls.read(() => describe(parts())),
     claimStandby: calls.write((request) => claim(parts(), request)),
     updateStandby: calls.write((request, context) =>
@@ -81,13 +88,23 @@ async function requireTerm(
   throw new KvError({ code: "CLUSTER_STATE", message: message ?? "", metadata: SUPERSEDED });
 }
 
-async function describe({ map, meta, router, clusterClock }: Parts) {
+async function listKeys({ router }: Parts, { keyspace, cursor }: ListStandbyKeysRequest) {
+  const { number } = router.keyspace(keyspace);
+  const request = { ...ALL_KEYS, keyspace: number, cursor };
+  const level = { consistency: "linearizable", maxStalenessMs: 0, atLeast: new Map() } as const;
+  for await (const page of router.scan(request, level, { ...ADMIN_CHANGE, isOnePage: true }))
+    return { keys: page.entries.map(({ key }) => key), cursor: page.cursor };
+  return {};
+}
+
+async function describe({ map, meta, router, clock, clusterClock }: Parts) {
   await meta.refresh(ADMIN_CHANGE);
   const { standby } = map.current;
   if (standby === undefined) return { promotion: toPromotion(map.current) };
   const progress = await readProgress(router, ADMIN_CHANGE);
   const { term, holder } = standby;
-  return { standby: toStatus(standby, progress, clusterClock.nowMs()), term, holder, progress };
+  const status = toStatus(standby, progress, clusterClock.nowMs());
+  return { standby: status, term, holder, progress, wallMs: Math.floor(clock.wallMs()) };
 }
 
 async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequest) {

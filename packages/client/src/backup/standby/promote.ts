@@ -7,7 +7,7 @@ import { BackupError, isBackupError, mismatch } from "../errors.js";
 import { type Feed, openFeed, toStorage } from "../feed/feed.js";
 import { DELTAS, IDLE_FILE } from "../feed/names.js";
 import type { BackupClient } from "../options.js";
-import { checkMinToken, latestNodeTime, revisionFloorOf } from "../restore-revisions.js";
+import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore-revisions.js";
 import { isSuperseded } from "../stepped-writer.js";
 import { type BackupStorage, readObject } from "../storage/storage.js";
 import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
@@ -60,7 +60,9 @@ export async function promote(
   options: PromoteOptions = {},
 ): Promise<PromoteResult> {
   checkOptions(options, OPTIONS, "promote()");
-  checkMinToken(options.minToken);
+  const { minToken = 0 } = options;
+  if (!Number.isInteger(minToken) || minToken < 0 || minToken > MAX_MIN_TOKEN)
+    throw new RangeError(`minToken must be an integer from 0 to ${MAX_MIN_TOKEN}`);
   for (const name of ["force", "acceptPartial"] as const) {
     if (![undefined, true, false].includes(options[name]))
       throw new TypeError(`${name} must be true or false`);
