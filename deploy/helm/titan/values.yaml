@@ -35,7 +35,7 @@ settings: {}
 env: []
 # CPU and memory of a node.
 resources: {"requests": {"cpu": "500m", "memory": "2Gi"}, "limits": {"memory": "2Gi"}}
-# CPU and memory of the backup, scale-down and test pods.
+# CPU and memory of the backup, restorer, scale-down and test pods.
 jobResources: {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "1Gi"}}
 # User, group and volume group of all pods. `false` leaves them to the platform, as OpenShift requires.
 # @schema {"type": ["integer", "boolean"], "minimum": 1, "not": {"const": true}}
@@ -160,6 +160,41 @@ backup:
   volume: {}
   # Secret whose key `key` encrypts the backups.
   encryptionSecret: ""
+
+continuousBackup:
+  # Run `titan backup --follow`. Requires either `continuousBackup.volume` or `continuousBackup.url`.
+  enabled: false
+  # Destination, such as `{persistentVolumeClaim: {claimName: feed}}`.
+  volume: {}
+  # Destination in object storage, as `s3://BUCKET/PATH`.
+  # @schema {"pattern": "^(s3://.+)?$"}
+  url: ""
+  # Secret whose keys become environment variables: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and so on.
+  storageSecret: ""
+  # Secret whose key `key` encrypts the backup.
+  encryptionSecret: ""
+  # Number of daily full backups to keep, each with the changes after it.
+  # @schema {"minimum": 1}
+  keep: 7
+  # Further arguments, such as `["--base-interval=30m"]`.
+  args: []
+
+standby:
+  # Create the cluster as a standby, and run `titan restore --follow`. It has no effect on an existing cluster.
+  enabled: false
+  # Volume with the primary's continuous backup. Requires `standby.path`.
+  volume: {}
+  # Directory of the backup in that volume. The chart's follower uses `NAME.NAMESPACE-continuous`.
+  path: ""
+  # The primary's continuous backup in object storage, as `s3://BUCKET/PATH`.
+  # @schema {"pattern": "^(s3://.+)?$"}
+  url: ""
+  # Secret whose keys become environment variables: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and so on.
+  storageSecret: ""
+  # Secret whose key `key` the backup is encrypted with.
+  encryptionSecret: ""
+  # Further arguments, such as `["--no-access"]`.
+  args: []
 
 # Changes to any resource, by its name in the manual, such as `{statefulSet: {spec: …}}`.
 patches: {}

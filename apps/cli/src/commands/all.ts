@@ -30,6 +30,7 @@ import { registerRestore } from "./restore.js";
 import { registerScaleDown } from "./scale-down.js";
 import { registerSettings } from "./settings.js";
 import { registerShards } from "./shards.js";
+import { registerPromote } from "./standby.js";
 import { registerStatus } from "./status.js";
 
 export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
@@ -44,6 +45,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerImport,
   registerBackup,
   registerRestore,
+  registerPromote,
   registerCas,
   registerIncrement,
   registerExpiry,

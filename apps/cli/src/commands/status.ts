@@ -243,6 +243,7 @@ function leadersText({ nodes, leaderPlacement }: ClusterStatus): string {
 function clusterRows(cluster: ClusterStatus): Row[] {
   const { nodes, balancer, divergent } = cluster;
   const rows: Row[] = [["cluster", `${cluster.clusterId}, epoch ${cluster.epoch}`]];
+  rows.push(...standbyRows(cluster));
   if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
   rows.push(["shards", shardsText(cluster)]);
   if (pendingShards(cluster) > 0) rows.push(["replicas", progressText(cluster)]);
@@ -260,6 +261,20 @@ function clusterRows(cluster: ClusterStatus): Row[] {
   for (const { nodeId, troubles = [] } of nodes) {
     for (const trouble of troubles) rows.push(["TROUBLE", `${nodeId}: ${trouble}`]);
   }
+  return rows;
+}
+
+function standbyRows({ standby, promotion }: ClusterStatus): Row[] {
+  if (promotion !== undefined) {
+    const { at, moment, isPartial } = promotion;
+    const from = moment === undefined ? "" : `, with the primary's moment ${moment}`;
+    return [["promoted", `at ${at}${from}${isPartial ? "; PARTIAL" : ""}`]];
+  }
+  if (standby === undefined) return [];
+  const { state, primaryClusterId, moment, lagMs = 0 } = standby;
+  const of = primaryClusterId === undefined ? "" : ` of cluster ${primaryClusterId}`;
+  const rows: Row[] = [["standby", `${state}; read-only copy${of}`]];
+  if (moment !== undefined) rows.push(["moment", `${moment}, ${formatDuration(lagMs)} ago`]);
   return rows;
 }
 

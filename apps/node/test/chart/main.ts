@@ -9,6 +9,8 @@ import { CHART, MANIFESTS, REPOSITORY, requirePrograms, run } from "../support/p
 const { values: flags } = parseArgs({ options: { update: { type: "boolean", default: false } } });
 
 const UPDATE = "node apps/node/scripts/suite.mjs chart --update";
+const VOLUME = { persistentVolumeClaim: { claimName: "feed" } };
+const IN_BUCKET = { enabled: true, url: "s3://bucket/titan", storageSecret: "aws" };
 const EVERYTHING = {
   tls: { certManager: { issuerRef: { name: "ca" } } },
   access: { existingSecret: "root" },
@@ -30,6 +32,13 @@ const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ settings: { tlsClientAuth: "RequireAndVerifyClientCert" } }, /tls.clientSecret/],
   [{ fullnameOverride: "a".repeat(46) }, /at most 45/],
   [{ backup: { enabled: true } }, /requires backup.volume/],
+  [{ continuousBackup: { enabled: true } }, /either continuousBackup.volume or/],
+  [{ continuousBackup: { ...IN_BUCKET, volume: VOLUME } }, /either continuousBackup.volume or/],
+  [{ continuousBackup: { enabled: true, url: "https://bucket" } }, /url/],
+  [{ standby: { enabled: true } }, /either standby.volume or/],
+  [{ standby: { enabled: true, volume: VOLUME } }, /requires standby.path/],
+  [{ standby: IN_BUCKET, continuousBackup: IN_BUCKET }, /standby cannot be backed up/],
+  [{ standby: IN_BUCKET, backup: EVERYTHING.backup }, /standby cannot be backed up/],
   [{ tls: { ...EVERYTHING.tls, existingSecret: "tls" } }, /mutually exclusive/],
   [{ tls: { clientSecret: "client" } }, /TLS requires/],
   [{ patches: { statefulset: {} } }, /expected one of .*statefulSet/],
@@ -88,6 +97,26 @@ async function checkSettings(): Promise<void> {
   assert.match(resource(await render({ patches }), "StatefulSet"), /titan\/settings: '{"own":1}'/);
 }
 
+async function checkFollowers(): Promise<void> {
+  const podOf = async (values: object) => resource(await render(values), "Deployment");
+  const bucket = await podOf({
+    access: { existingSecret: "root" },
+    continuousBackup: { ...IN_BUCKET, encryptionSecret: "key", args: ["--interval=2s"] },
+  });
+  assert.match(bucket, /backup\s+- s3:\/\/bucket\/titan\s+- --follow\s+- --keep\s+- "7"/);
+  assert.match(bucket, /--interval=2s\s+- --encryption-key-file.*secretName: key/s);
+  assert.match(bucket, /type: Recreate.*TITAN_TOKEN_FILE.*secretRef:\s+name: aws.*Policy: Always/s);
+  assert.doesNotMatch(bucket, /\/backups|component: node/);
+  const volume = await podOf({ continuousBackup: { enabled: true, volume: VOLUME } });
+  assert.match(volume, /\/backups\/titan\.titan-continuous.*claimName: feed/s);
+  assert.doesNotMatch(volume, /envFrom/);
+  const standby = await render({ standby: { enabled: true, volume: VOLUME, path: "primary" } });
+  assert.match(resource(standby, "StatefulSet"), /"standby": true/);
+  assert.match(resource(standby, "Deployment"), /restore\s+- \/backups\/primary\s+- --follow/);
+  assert.match(await podOf({ standby: IN_BUCKET }), /titan-restorer.*s3:.*name: aws/s);
+  assert.doesNotMatch(await render({ standby: null, continuousBackup: null }), /Deployment|standby/);
+}
+
 async function checkPatches(): Promise<void> {
   const env = [
     { name: "TITAN_ZONE", $patch: "delete" },
@@ -107,6 +136,7 @@ await runSuite({ success: "The chart renders as expected." }, async () => {
   await checkPlainManifests();
   await checkOptions();
   await checkSettings();
+  await checkFollowers();
   await checkPatches();
   for (const [values, message] of MISTAKES) await assert.rejects(render(values), message);
   return [];

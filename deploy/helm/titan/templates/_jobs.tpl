@@ -1,4 +1,4 @@
-{{/* The spec of a pod that runs the CLI. Takes root, args and optionally backup. */}}
+{{/* The spec of a pod that runs the CLI. Takes root, args and optionally backup, restartPolicy and command. */}}
 {{- define "titan.cliPod" -}}
 {{- $values := .root.Values }}
 {{- $secrets := dict "ca" (include "titan.tlsSecret" .root) "client" $values.tls.clientSecret "access" $values.access.existingSecret "backup-key" (.backup).encryptionSecret }}
@@ -10,13 +10,16 @@
   {{- $endpoints = append $endpoints (printf "%s-%d.%s:7420" (include "titan.name" $.root) . (include "titan.peerDomain" $.root)) }}
 {{- end }}
 {{ include "titan.commonPod" .root }}
-restartPolicy: Never
+restartPolicy: {{ .restartPolicy | default "Never" }}
 containers:
   - name: titan
     {{- include "titan.commonContainer" .root | nindent 4 }}
     resources: {{ toJson $values.jobResources }}
-    command: [titan]
+    command: {{ .command | default (list "titan") | toJson }}
     args: {{ toStrings .args | toJson }}
+    {{- with (.backup).storageSecret }}
+    envFrom: [{secretRef: {name: {{ quote . }}}}]
+    {{- end }}
     env:
       - {name: TITAN_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
       {{- if $secrets.ca }}
@@ -34,14 +37,14 @@ containers:
       {{- end }}
     volumeMounts:
       - {name: tmp, mountPath: /tmp}
-      {{- if .backup }}
+      {{- if (.backup).volume }}
       - {name: backups, mountPath: /backups}
       {{- end }}
       {{- include "titan.secretMounts" $secrets | nindent 6 }}
 volumes:
   - {name: tmp, emptyDir: {}}
-  {{- with .backup }}
-  - {{ merge (dict "name" "backups") .volume | toJson }}
+  {{- with (.backup).volume }}
+  - {{ merge (dict "name" "backups") . | toJson }}
   {{- end }}
   {{- include "titan.secretVolumes" $secrets | nindent 2 }}
 {{- end }}
@@ -69,6 +72,9 @@ spec:
 
 {{- define "titan.backupCronJob" -}}
 {{- $backup := .Values.backup }}
+{{- if include "titan.isStandby" . }}
+  {{- fail "a standby cannot be backed up: promote it and set standby.enabled to false first" }}
+{{- end }}
 {{- if not $backup.volume }}{{ fail "backup.enabled requires backup.volume" }}{{ end }}
 {{- $args := list "backup" (printf "/backups/%s.%s" (include "titan.name" .) .Release.Namespace) "--keep" (int $backup.keep) }}
 {{- if $backup.encryptionSecret }}{{ $args = append $args "--encryption-key-file=/etc/titan/backup-key/key" }}{{ end }}

@@ -15,6 +15,9 @@ dataDir: /data/titan
 grpcAddr: "{{ .Values.listenHost }}:7420"
 raftAddr: "{{ .Values.listenHost }}:7421"
 httpAddr: "{{ .Values.listenHost }}:7480"
+{{- if include "titan.isStandby" . }}
+standby: true
+{{- end }}
 {{- with .Values.index }}
 index: {{ . }}
 {{- end }}

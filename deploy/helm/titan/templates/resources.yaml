@@ -14,6 +14,8 @@
   "scaleDownJob" $values.scaleDown.enabled
   "recreateHook" (and (ne (toString $values.recreateWhenDown) "false") (include "titan.isDown" .))
   "backupCronJob" $values.backup.enabled
+  "follower" ($values.continuousBackup).enabled
+  "restorer" (include "titan.isStandby" .)
   "certificate" $values.tls.certManager.issuerRef
   "networkPolicy" $values.networkPolicy.enabled
   "serviceMonitor" $values.monitoring.serviceMonitor

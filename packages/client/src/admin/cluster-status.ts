@@ -126,6 +126,18 @@ export interface ClusterStatus {
    * automatic growth: `"size"`, `"keys"`, `"nodes"` or `"load"`.
    */
   readonly growth?: { readonly target: number; readonly reason: string };
+  /** Present while the cluster is a standby, which refuses writes. */
+  readonly standby?: {
+    /** `"empty"`, `"loading"`, `"applying"`, `"following"`, `"promoting"` or `"unknown"`. */
+    readonly state: string;
+    readonly primaryClusterId?: string;
+    /** The last moment of the primary that it has applied completely, in ISO 8601. */
+    readonly moment?: string;
+    /** How long ago that was. */
+    readonly lagMs?: number;
+  };
+  /** Present if the cluster was a standby. Times are in ISO 8601. */
+  readonly promotion?: { readonly at: string; readonly moment?: string; readonly isPartial: boolean };
   /** How far the cluster's time is ahead of the answering node's clock. */
   readonly clockCorrectionMs: number;
   /** All nodes that have not left, in the order of joining. */
@@ -273,6 +285,19 @@ function callsOf(message: CallMessage): CallActivity {
   };
 }
 
+function standbyOf({ standby, promotion }: StatusMessage): Partial<ClusterStatus> {
+  const { momentMs } = standby ?? promotion ?? {};
+  const reached = momentMs !== undefined && { moment: new Date(momentMs).toISOString() };
+  if (promotion !== undefined) {
+    const at = new Date(promotion.atMs).toISOString();
+    return { promotion: { at, ...reached, isPartial: promotion.partial } };
+  }
+  if (standby === undefined) return {};
+  const { state, primaryClusterId, lagMs } = standby;
+  const primary = primaryClusterId !== "" && { primaryClusterId };
+  return { standby: { state, ...primary, ...reached, ...(lagMs !== undefined && { lagMs }) } };
+}
+
 function clusterStatus(message: StatusMessage): ClusterStatus {
   const names = new Map(message.nodes.map(({ node }) => [node?.number, node?.nodeId]));
   const nameOf = (number: number): string => names.get(number) ?? `#${number}`;
@@ -287,6 +312,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     ...(message.leaderPlacement !== undefined && { leaderPlacement: message.leaderPlacement }),
     ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
     ...(message.growth && { growth: { ...message.growth } }),
+    ...standbyOf(message),
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),
     shards: message.shards.map((shard) => shardOf(shard, nameOf, optionalNameOf)),
