@@ -5,12 +5,12 @@ import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/prot
 import { ClusterCalls } from "../cluster-calls.js";
 import { BackupError, isBackupError, mismatch } from "../errors.js";
 import { type Feed, openFeed, toStorage } from "../feed/feed.js";
-import { DELTAS, IDLE_FILE } from "../feed/names.js";
 import type { BackupClient } from "../options.js";
 import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore-revisions.js";
 import { isSuperseded } from "../stepped-writer.js";
-import { type BackupStorage, readObject } from "../storage/storage.js";
+import type { BackupStorage } from "../storage/storage.js";
 import { pause, STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
+import { checkStopped } from "./primary-liveness.js";
 import { positionOf, StandbyLoader } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm } from "./standby-term.js";
 
@@ -41,8 +41,8 @@ interface Job {
 }
 
 const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken: true } as const;
-/** A follower may still be storing its last cut, so what it writes at first does not count. */
-const WATCH = { settleMs: 1_000, quietMs: 3_000, pollMs: 250 };
+/** A promotion warns of a moment that is older than this. */
+const STALE_MS = 60_000;
 /** How long a running restorer gets to finish its delta, when there is no backup to finish it from. */
 const FINISH = { withinMs: 3_000, pollMs: 50 };
 const CLAIMS = 3;
@@ -120,13 +120,16 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
     throw error;
   }
   const { revision = 0, copy } = positionOf(progress) ?? {};
+  const { momentMs = 0 } = progress ?? {};
+  if (momentMs > 0 && calls.wallMs() > momentMs + STALE_MS)
+    await warn(`the standby is at ${toIso(momentMs)}: whatever the primary wrote later is lost`);
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const quorum = keyspaces.flatMap((one) => (one.quorum ? one.name : []));
   if (quorum.length > 0 && copy !== undefined)
     await warn(`the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`);
   const status = await calls.read("getStatus", {});
   const { revisionFloor, warning } = revisionFloorOf(
-    { highest: revision, savedAtMs: progress?.momentMs ?? 0 },
+    { highest: revision, savedAtMs: momentMs },
     Math.max(calls.wallMs(), latestNodeTime(status, (await readStandby(calls)).wallMs)),
     options.minToken,
   );
@@ -142,30 +145,8 @@ async function inspect(job: Job, location: string | BackupStorage, state: GetSta
   const storage = toStorage(location, signal);
   const feed = await openFeed(storage, { encryptionKey, signal });
   checkPrimary(state.progress, feed.identity);
-  if (force !== true && (await isGrowing(job.calls, storage))) {
-    throw mismatch(
-      "the backup is still growing, so the primary is running, and both clusters would accept writes: " +
-        "stop the primary and its follower first, or use --force",
-    );
-  }
+  if (force !== true) await checkStopped(job.calls, feed, storage);
   return feed;
-}
-
-/** It compares no clocks, since those of two sites may differ. */
-async function isGrowing(calls: ClusterCalls, storage: BackupStorage): Promise<boolean> {
-  let after: string | undefined;
-  const look = async (): Promise<string> => {
-    for await (const { name } of storage.list({ prefix: DELTAS, after })) after = name;
-    const idle = await readObject(storage, IDLE_FILE);
-    return `${after} ${idle && Buffer.from(idle).toString("hex")}`;
-  };
-  await pause(calls, WATCH.settleMs);
-  const before = await look();
-  for (let waitedMs = 0; waitedMs < WATCH.quietMs; waitedMs += WATCH.pollMs) {
-    await pause(calls, WATCH.pollMs);
-    if ((await look()) !== before) return true;
-  }
-  return false;
 }
 
 /** Applies all closed deltas and the newest copy of the quorum keyspaces. */
