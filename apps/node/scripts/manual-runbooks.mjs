@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "no
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
-import { readBackup } from "@titan/client/backup";
+import { isFeed, readBackup } from "@titan/client/backup";
 import { installRelease } from "../test/releases/install-release.mjs";
 import {
   allServing,
@@ -17,6 +17,7 @@ import {
   nodes,
   start,
   startNode,
+  stopBackground,
   stopNodes,
   until,
   untilSaid,
@@ -25,6 +26,7 @@ import {
 const MIB = 1024 * 1024;
 const MACHINES = [1, 2, 3].map((number) => NETWORK + number);
 const [FIRST] = MACHINES;
+const STANDBY = `${NETWORK}4`;
 const SMALL_DISKS = MACHINES.slice(0, 2);
 const CA_FILE = join(folder, "certs", "ca.crt");
 
@@ -152,6 +154,27 @@ async function assertRescued() {
   for (const name of ["rescue", "rescue-2"]) await assertComplete(readBackup(join(folder, name)));
 }
 
+async function untilCaughtUp(standby) {
+  await writeMore();
+  const writtenMs = Date.now();
+  const root = { tokenFile: join(folder, "root.token") };
+  await until(async () => {
+    const { cluster } = await ask(standby, (client) => client.status(), root);
+    return Date.parse(cluster.standby.moment) > writtenMs + 1_000;
+  });
+}
+
+/** The follower and the restorer die too, since the promotion must not depend on them. */
+async function loseSite() {
+  await Promise.all([...MACHINES.map(destroy), stopBackground()]);
+}
+
+async function assertPromoted() {
+  await ask(STANDBY, (client) => assertComplete(client.scan()));
+  const anonymous = ask(STANDBY, (client) => client.get("greeting"), { tokenFile: undefined });
+  await assert.rejects(anonymous, { reason: "UNAUTHENTICATED" });
+}
+
 /** The first release does not take the addresses to listen on from `--peers`. */
 function oldNode(machine) {
   return `"${oldServer}" --grpc-addr ${machine}:7420 --raft-addr ${machine}:7421`;
@@ -189,6 +212,9 @@ export function prepareRunbooks(nodeProfile) {
       [/^# the nodes on (\S+) and (\S+) are lost for good$/, loseMajority],
       [/^# the disks of (\S+) and (\S+) have filled up$/, fillDisks],
       [/^# the disks have room again$/, freeDisks],
+      [/^# the backup (\S+) has begun$/, (name) => until(() => isFeed(join(folder, name)))],
+      [/^# the standby on (\S+) has caught up$/, untilCaughtUp],
+      [/^# the site of .* is lost$/, loseSite],
       [/^# .* run a cluster of release 0\.0\.1$/, () => startRelease("e77ed7d", nodeProfile)],
     ],
     outcomes: new Map([
@@ -198,6 +224,7 @@ export function prepareRunbooks(nodeProfile) {
       ["Certificates", assertRenewed],
       ["Lost majority", assertRescued],
       ["Restore", assertServingUsersOnly],
+      ["Lost site", assertPromoted],
       ["Upgrade", assertUpgraded],
     ]),
     skipped: new Map(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
