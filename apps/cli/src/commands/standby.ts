@@ -43,7 +43,7 @@ async function runFollow(context: CommandContext, path: string, flags: TransferF
   const { client, call, ports, print } = context;
   const { followRestore } = await import("@titan/client/backup");
   const terminated = new AbortController();
-  const stopListening = ports.onSignal(() => terminated.abort());
+  const stopListening = ports.onSignal(() => terminated.abort(), "SIGTERM");
   let last: FollowRestoreProgress | undefined;
   const onProgress = async (progress: FollowRestoreProgress): Promise<void> => {
     const { phase, moment = null, lagMs = 0 } = progress;
