@@ -20,7 +20,10 @@ const MAX_TRANSFERS = 100_000;
 const PATIENT = { timeout: 120_000, interval: 50 };
 
 function start(args: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
-  const child = spawn(process.execPath, args, { env, stdio: ["ignore", "ignore", "ignore", "ipc"] });
+  const child = spawn(process.execPath, args, {
+    env,
+    stdio: ["ignore", "ignore", "ignore", "ipc"],
+  });
   onTestFinished(() => kill(child));
   return child;
 }
@@ -60,7 +63,9 @@ class Bank {
 
   constructor(client: TitanClient) {
     this.#client = client;
-    this.ended = this.#run().catch((error: unknown) => (this.#stop.signal.aborted ? undefined : error));
+    this.ended = this.#run().catch((error: unknown) =>
+      this.#stop.signal.aborted ? undefined : error,
+    );
   }
 
   stop(): Promise<unknown> {

@@ -149,3 +149,8 @@ function verdictLines({ verdict, transactions, keys, ranges, reason }: BackupRes
     ...(reason === undefined ? [] : [`UNPROVED   any transaction may be partial: ${reason}`]),
   ];
 }
+
+export function parseToken(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) < 8e15) return Number(text);
+  throw new UsageError(`--min-token takes a fencing token, a whole number, not '${text}'`);
+}

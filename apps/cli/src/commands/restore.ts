@@ -7,11 +7,13 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { parseMoment } from "../parse/moment.js";
 import {
   describe,
+  parseToken,
   type TransferFlags,
   toSources,
   transferOptions,
   withProgress,
 } from "./backup-shared.js";
+import { planFollowRestore } from "./standby.js";
 
 interface RestoreFlags extends TransferFlags {
   readonly ttl?: "deadline" | "remaining";
@@ -51,6 +53,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--accept-in-doubt", "restore a --stale backup that lists transactions in doubt")
     .option("--resume", "continue an interrupted restore")
+    .option("--follow", "keep a standby cluster up to date with a continuous backup")
     .examples(RESTORE_HELP);
   command.plan((paths: string[]) => {
     const flags = command.optsWithGlobals<RestoreFlags>();
@@ -60,13 +63,8 @@ export function registerRestore(program: CliCommand): void {
     if (flags.replace && flags.prefix === "") {
       throw new UsageError("--prefix is empty: omit it if you mean to replace the whole keyspace");
     }
-    return (context) => runRestore(context, paths, flags);
+    return planFollowRestore(command, paths) ?? ((context) => runRestore(context, paths, flags));
   });
-}
-
-function parseToken(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) < 8e15) return Number(text);
-  throw new UsageError(`--min-token takes a fencing token, a whole number, not '${text}'`);
 }
 
 const RESTORE_HELP = `
@@ -82,6 +80,7 @@ Examples:
   titan restore backups/feed --at 2026-01-31T14:05:00Z
   titan restore backups/feed --at 10m --keyspace shop --prefix orders/ --only-missing --dry-run
   titan restore backups/mon --keyspace shop --into shop-monday
+  titan restore s3://backups/titan --follow --endpoint standby:7420
   ssh vault cat mon.titan | titan restore - --encryption-key-file backup.key
 `;
 

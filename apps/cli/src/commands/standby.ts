@@ -54,7 +54,9 @@ async function runFollow(context: CommandContext, path: string, flags: TransferF
       await print.answer({ event: phase, moment }, () => `${PHASES[phase]}${reached}\n`);
       await print.streams.out.flush();
     }
-    await print.status(moment === null ? phase : `${phase}${reached}, lag ${formatDuration(lagMs)}`);
+    await print.status(
+      moment === null ? phase : `${phase}${reached}, lag ${formatDuration(lagMs)}`,
+    );
   };
   try {
     const event = await followRestore(client, path, {
@@ -118,7 +120,8 @@ async function runPromote(
   const onWarning = (message: string) => print.warn(message);
   const result = await promote(client, path, { ...options, signal: call.signal, onWarning }).catch(
     (error: unknown) => {
-      if ((error as { outcome?: string }).outcome !== "unknown" && !call.signal.aborted) throw error;
+      if ((error as { outcome?: string }).outcome !== "unknown" && !call.signal.aborted)
+        throw error;
       throw new StoppedMidway(error, {
         text: "the promotion may be unfinished",
         counts: { unknown: 1 },
@@ -140,7 +143,8 @@ function promotionText(result: PromoteResult, nowMs: number): string {
     `moment     ${moment === undefined ? "none" : `${moment}, ${age} ago`}`,
   ];
   if (isPartial) {
-    const damage = moment === undefined ? "any key may be missing" : "later transactions may be partial";
+    const damage =
+      moment === undefined ? "any key may be missing" : "later transactions may be partial";
     lines.push(`PARTIAL    ${damage}`);
   }
   return lines.join("\n  ");

@@ -59,6 +59,9 @@ import { createQuotaService } from "../services/rpc/quota-service.js";
 import { RecentCalls } from "../services/rpc/recent-calls.js";
 import { RpcErrors } from "../services/rpc/rpc-error.js";
 import { createSnapshotService } from "../services/snapshots/snapshot-service.js";
+import { guardingStandby } from "../services/standby/standby-caller.js";
+import { standbyStatus } from "../services/standby/standby-progress.js";
+import { createStandbyService } from "../services/standby/standby-service.js";
 import type { NodeTls } from "../services/tls/node-tls.js";
 import type { CallPath, NodeExtension } from "./node-extension.js";
 import { type CallBudgets, createBudgets } from "./node-memory.js";
@@ -296,7 +299,10 @@ export class GrpcFrontEnd {
 
   async status(): Promise<GetStatusResponse> {
     const cluster = this.#open;
-    return { ...(await this.#ownStatus()), cluster: cluster && (await toClusterStatus(cluster)) };
+    const own = await this.#ownStatus();
+    if (cluster === undefined) return own;
+    const [status, standby] = await Promise.all([toClusterStatus(cluster), standbyStatus(cluster)]);
+    return { ...own, cluster: { ...status, ...standby } };
   }
 
   /** What the node has served since it started. */
@@ -364,8 +370,9 @@ export class GrpcFrontEnd {
       logger: loggerOf(logger, "grpc"),
       nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
     });
-    const calls = new Calls(this.#admission, errors, access.callerOf, monitor, this.#recent);
-    const adminCalls = new Calls(this.#adminAdmission, errors, access.callerOf, monitor);
+    const callerOf = guardingStandby(access.callerOf, () => this.#open);
+    const calls = new Calls(this.#admission, errors, callerOf, monitor, this.#recent);
+    const adminCalls = new Calls(this.#adminAdmission, errors, callerOf, monitor);
     const opened = () => started(this.#open);
     const kvCalls = new KvCalls(opened);
     let pipelined: PipelinedShards | undefined;
@@ -386,6 +393,7 @@ export class GrpcFrontEnd {
       ...createFeedService(opened, calls, requestTimeout),
       ...createSnapshotService(opened, calls, this.#settings, toKvLimits(this.#settings)),
       ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
+      ...createStandbyService(opened, access, adminCalls),
       ...createQuotaService(opened, adminCalls),
       ...createMonitoringService(opened, adminCalls),
       ...access.service(adminCalls),

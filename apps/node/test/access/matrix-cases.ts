@@ -165,6 +165,11 @@ export const CASES: {
   restoreEntries: ADMIN,
   writeStep: ADMIN,
   fenceSteps: ADMIN,
+  getStandby: ADMIN,
+  claimStandby: ADMIN,
+  updateStandby: ADMIN,
+  listStandbyKeys: ADMIN,
+  promoteStandby: ADMIN,
   takeCut: ADMIN,
   listChanges: ADMIN,
 

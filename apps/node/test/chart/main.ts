@@ -114,7 +114,10 @@ async function checkFollowers(): Promise<void> {
   assert.match(resource(standby, "StatefulSet"), /"standby": true/);
   assert.match(resource(standby, "Deployment"), /restore\s+- \/backups\/primary\s+- --follow/);
   assert.match(await podOf({ standby: IN_BUCKET }), /titan-restorer.*s3:.*name: aws/s);
-  assert.doesNotMatch(await render({ standby: null, continuousBackup: null }), /Deployment|standby/);
+  assert.doesNotMatch(
+    await render({ standby: null, continuousBackup: null }),
+    /Deployment|standby/,
+  );
 }
 
 async function checkPatches(): Promise<void> {

@@ -33,6 +33,7 @@ async function crashWithinDelta(sites: Sites): Promise<void> {
     Promise.all([from.put("a", value), from.view({ keyspace: "other" }).put("a", value)]);
   await write("1");
   sites.follow();
+  await sites.saved();
   const first = sites.restore();
   await sites.shipped();
   await first.stop();
@@ -50,34 +51,36 @@ test("a standby refuses every write of a client, and can still be operated", asy
   await from.admin.createKeyspace("carts", { quorum: {} });
   await from.put("a", "1");
   sites.follow();
+  await sites.saved();
   sites.restore();
   await sites.shipped();
   const saved = memoryStorage();
   await backup(from, saved);
   const put = { type: "put", key: "a", value: "2" } as const;
-  const writes = [to, sites.connect(sites.standby, { pipeline: false, exactlyOnce: false })].flatMap(
-    (client) => [
-      () => client.put("a", "2"),
-      () => client.delete("a"),
-      () => client.increment("n"),
-      () => client.expire("a", 1_000),
-      () => client.cas("a", { expected: { value: "1" }, value: "2" }),
-      () => client.batch([put]),
-      () => client.txn({ if: [], then: [put] }),
-      () => client.transaction((tx) => tx.put("a", "2")),
-      () => client.take({ prefix: "a" }),
-      () => client.deleteRange({ prefix: "a" }),
-      () => client.lock("lock"),
-      () => client.view({ keyspace: "carts" }).put("a", "2"),
-      () => client.admin.createKeyspace("new"),
-      () => client.admin.createKeyspace("new", { quorum: {} }),
-      () => client.admin.dropKeyspace("carts"),
-      () => client.alter.keyspace("default", { defaultTtlMs: 1_000 }),
-      () => client.quotas.set("default", { maxKeys: 1 }),
-      () => restore(client, saved),
-      () => restore(client, saved, { keyspaces: ["default"], existing: "replace" }),
-    ],
-  );
+  const writes = [
+    to,
+    sites.connect(sites.standby, { pipelining: false, exactlyOnce: false }),
+  ].flatMap((client) => [
+    () => client.put("a", "2"),
+    () => client.delete("a"),
+    () => client.increment("n"),
+    () => client.expire("a", 1_000),
+    () => client.cas("a", { expected: { value: "1" }, value: "2" }),
+    () => client.batch([put]),
+    () => client.txn({ if: [], then: [put] }),
+    () => client.transaction((tx) => tx.put("a", "2")),
+    () => client.take({ prefix: "a" }),
+    () => client.deleteRange({ prefix: "a" }),
+    () => client.lock("lock"),
+    () => client.view({ keyspace: "carts" }).put("a", "2"),
+    () => client.admin.createKeyspace("new"),
+    () => client.admin.createKeyspace("new", { quorum: {} }),
+    () => client.admin.dropKeyspace("carts"),
+    () => client.alter.keyspace("default", { defaultTtlMs: 1_000 }),
+    () => client.quotas.set("default", { maxKeys: 1 }),
+    () => restore(client, saved),
+    () => restore(client, saved, { keyspaces: ["default"], existing: "replace" }),
+  ]);
   for (const write of writes) {
     await expect(write(), String(write)).rejects.toMatchObject({
       ...refusal("write"),
@@ -90,17 +93,19 @@ test("a standby refuses every write of a client, and can still be operated", asy
   expect([refused.ok, await refused.text()]).toEqual([false, expect.stringContaining("standby")]);
   expect(await (await fetch(url)).text()).toBe("1");
 
-  const watch = to.watch({ prefix: "w" });
-  await watch.ready;
+  await using watch = to.watch({ prefix: "w" });
+  let event: unknown;
+  void watch.next().then(({ value }) => (event = value));
   await to.alter.growShards(4);
   await sites.standby.until("the split", async () => {
     return (await to.status()).cluster?.shards.length === 4;
   });
-  await from.put("w", "seen");
-  for await (const event of watch) {
-    expect(event).toMatchObject({ key: "w", value: "seen" });
-    break;
-  }
+  await sites.standby.until("an event", async () => {
+    await from.put("w", "seen");
+    await sites.shipped();
+    return event;
+  });
+  expect(event).toMatchObject({ key: "w", value: "seen" });
   expect(await contents(to)).toEqual({ a: "1", w: "seen" });
 });
 
@@ -109,6 +114,7 @@ test("consistent reads keep the bank's total while restorers replace each other"
   const { from, to } = sites;
   await openAccounts(from);
   sites.follow();
+  await sites.saved();
   let restorer = sites.restore();
   await sites.shipped();
   const seen = new Set<string>();
@@ -170,6 +176,7 @@ test("a promotion that dies after any call is completed by the next", async () =
   await from.quotas.set("default", { maxKeys: 1_000 });
   await from.put("a", "1");
   const follower = sites.follow();
+  await sites.saved();
   const first = sites.restore();
   await sites.shipped();
   await expect(promote(to, storage)).rejects.toThrow(/primary is running/);
@@ -239,6 +246,7 @@ test("it follows keyspaces and quorum copies, and reloads when deltas are gone",
   await from.admin.createKeyspace("carts", { quorum: {} });
   await Promise.all([from.put("gone", "1"), shop.put("old", "1"), carts.put("old", "1")]);
   let follower = sites.follow();
+  await sites.saved();
   const restorer = sites.restore();
   await sites.shipped();
   await from.admin.dropKeyspace("shop");
@@ -270,7 +278,10 @@ test("it follows keyspaces and quorum copies, and reloads when deltas are gone",
     await next();
   };
   const reloader = sites.restore({}, sites.connect(standby, { interceptors: [probe] }));
-  await standby.until("the reload", async () => reads.length > 0 && (await stateOf(to)) === "following");
+  await standby.until(
+    "the reload",
+    async () => reads.length > 0 && (await stateOf(to)) === "following",
+  );
   expect(reads[0]).toMatchObject(refusal("loading"));
   expect(await contents(to)).toEqual({ kept: "1" });
   await reloader.stop();
@@ -318,6 +329,7 @@ test("the backup of another cluster is refused, and changes nothing", async () =
   await using other = await Sites.start();
   await sites.from.put("a", "1");
   for (const one of [sites, other]) one.follow();
+  await sites.saved();
   sites.restore();
   await Promise.all([sites.shipped(), other.saved()]);
   await expect(followRestore(sites.to, other.storage)).rejects.toThrow(/follows cluster/);

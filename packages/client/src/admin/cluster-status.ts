@@ -137,7 +137,11 @@ export interface ClusterStatus {
     readonly lagMs?: number;
   };
   /** Present if the cluster was a standby. Times are in ISO 8601. */
-  readonly promotion?: { readonly at: string; readonly moment?: string; readonly isPartial: boolean };
+  readonly promotion?: {
+    readonly at: string;
+    readonly moment?: string;
+    readonly isPartial: boolean;
+  };
   /** How far the cluster's time is ahead of the answering node's clock. */
   readonly clockCorrectionMs: number;
   /** All nodes that have not left, in the order of joining. */

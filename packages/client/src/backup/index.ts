@@ -29,6 +29,13 @@ export type {
   VerifyOptions,
 } from "./options.js";
 export { restore } from "./restore.js";
+export {
+  type FollowRestoreOptions,
+  type FollowRestoreProgress,
+  followRestore,
+  type StandbyOptions,
+} from "./standby/follow-restore.js";
+export { type PromoteOptions, type PromoteResult, promote } from "./standby/promote.js";
 export { type MemoryStorageOptions, memoryStorage } from "./storage/memory-storage.js";
 export { openStorage, type StorageOptions } from "./storage/open-storage.js";
 export type {

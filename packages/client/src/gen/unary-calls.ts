@@ -59,4 +59,9 @@ export interface UnaryCalls {
   releaseSnapshot: [proto.ReleaseSnapshotRequest, proto.ReleaseSnapshotResponse];
   readSnapshot: [proto.ReadSnapshotRequest, proto.ReadSnapshotResponse];
   scanSnapshot: [proto.ScanSnapshotRequest, proto.ScanSnapshotResponse];
+  getStandby: [proto.GetStandbyRequest, proto.GetStandbyResponse];
+  claimStandby: [proto.ClaimStandbyRequest, proto.ClaimStandbyResponse];
+  updateStandby: [proto.UpdateStandbyRequest, proto.UpdateStandbyResponse];
+  listStandbyKeys: [proto.ListStandbyKeysRequest, proto.ListStandbyKeysResponse];
+  promoteStandby: [proto.PromoteStandbyRequest, proto.PromoteStandbyResponse];
 }

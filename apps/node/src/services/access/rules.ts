@@ -180,6 +180,11 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   restoreEntries: ADMIN_STEP,
   writeStep: ADMIN_STEP,
   fenceSteps: ADMIN_STEP,
+  getStandby: ADMIN_STEP,
+  claimStandby: ADMIN,
+  updateStandby: ADMIN_STEP,
+  listStandbyKeys: ADMIN_STEP,
+  promoteStandby: ADMIN,
   takeCut: ADMIN_STEP,
   listChanges: ADMIN_STEP,
 

@@ -22,6 +22,7 @@ const UNLISTED = new Set([
   "titan.v1.RescueService",
   "titan.v1.RestoreService",
   "titan.v1.SnapshotService",
+  "titan.v1.StandbyService",
   "titan.v1.WatchService",
 ]);
 

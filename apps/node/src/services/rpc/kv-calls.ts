@@ -61,6 +61,7 @@ type KeyServices = Omit<
   | "snapshot"
   | "rescue"
   | "restore"
+  | "standby"
 >;
 type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
 export type KvMethod = Exclude<

@@ -3,13 +3,11 @@
  * page of a stream, so the rules here cover them all.
  */
 
-import type { BasicClock } from "@titan/platform";
-import { KvError } from "../../model/kv/kv-error.js";
-import { Deadline, type RequestScope } from "../../model/request-scope.js";
-import { sleep } from "../../model/waiting.js";
-import type { Caller, MethodName, RequestOf, ResponseOf } from "../rpc/calls.js";
+import type { RequestScope } from "../../model/request-scope.js";
+import type { Caller, MethodName, RequestContext, RequestOf, ResponseOf } from "../rpc/calls.js";
 import type { KvCall } from "../rpc/kv-calls.js";
-import { readProgress, type StandbyParts } from "./standby-progress.js";
+import { type ReadParts, readBetweenDeltas, snapshotBetweenDeltas } from "./between-deltas.js";
+import { standbyRefusal } from "./standby-refusal.js";
 
 /** A `consistent` read sees several keys at one instant, which must lie between two deltas. */
 type Kind = "allowed" | "read" | "consistent" | "write" | "backup";
@@ -53,6 +51,9 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   pinShards: "backup",
   renewPins: "backup",
   readPin: "backup",
+  reconcilePins: "backup",
+  takeCut: "backup",
+  listChanges: "backup",
   // These check the caller's term.
   writeStep: "allowed",
   fenceSteps: "allowed",
@@ -91,44 +92,28 @@ const KINDS: { readonly [Name in MethodName]: Kind | ((request: RequestOf<Name>)
   importAccess: "allowed",
 };
 
-const REFUSALS = {
-  write:
-    "this cluster is a standby and refuses writes: send them to the primary, or promote this cluster with titan promote",
-  backup: "this cluster is a standby and cannot be backed up: back up its primary",
-  loading:
-    "this standby is loading a backup of its primary, and refuses reads until that is complete; see titan status",
-  applying:
-    "this standby holds a part of its primary's changes, so it has no consistent state to read: " +
-    "try again, and check that titan restore --follow is running",
-} as const;
-
-const POLL_MS = 20;
-
-export function standbyRefusal(reason: keyof typeof REFUSALS): KvError {
-  const metadata = { standby: reason };
-  return new KvError({ code: "CLUSTER_STATE", message: REFUSALS[reason], metadata });
-}
-
-interface Parts extends StandbyParts {
-  readonly clock: BasicClock;
-  readonly snapshots: { release(id: ResponseOf<"openSnapshot">["snapshotId"]): unknown };
-}
+type Opened = ResponseOf<"openSnapshot">;
 
 /** @param parts undefined until the node is part of a cluster */
-export function onStandby(caller: Caller, parts: () => Parts | undefined): Caller {
-  const known = parts();
-  // No cluster becomes a standby after its founding.
-  const isOrdinary = known !== undefined && known.map.current.standby === undefined;
-  return isOrdinary ? caller : new StandbyCaller(caller, parts);
+export function guardingStandby(
+  callerOf: (context: RequestContext) => Caller,
+  parts: () => ReadParts | undefined,
+): (context: RequestContext) => Caller {
+  return (context) => {
+    const known = parts();
+    // No cluster becomes a standby after its founding.
+    const isOrdinary = known !== undefined && known.map.current.standby === undefined;
+    return isOrdinary ? callerOf(context) : new StandbyCaller(callerOf(context), parts);
+  };
 }
 
 class StandbyCaller implements Caller {
   readonly address: string;
   readonly metadata: Caller["metadata"];
   readonly #caller: Caller;
-  readonly #parts: () => Parts | undefined;
+  readonly #parts: () => ReadParts | undefined;
 
-  constructor(caller: Caller, parts: () => Parts | undefined) {
+  constructor(caller: Caller, parts: () => ReadParts | undefined) {
     this.address = caller.address;
     this.metadata = caller.metadata;
     this.#caller = caller;
@@ -141,7 +126,7 @@ class StandbyCaller implements Caller {
 
   authorize(method: MethodName, request: unknown): Promise<void> | undefined {
     const verdict = this.#caller.authorize(method, request);
-    if (verdict !== undefined) return verdict.then(() => this.#check(method, request));
+    if (verdict !== undefined) return verdict.then(() => void this.#check(method, request));
     this.#check(method, request);
     return undefined;
   }
@@ -162,13 +147,12 @@ class StandbyCaller implements Caller {
       const parts = this.#parts();
       if (this.#check(method, request) !== "consistent" || parts === undefined)
         return call.serve(request, limits);
-      return betweenDeltas(parts, limits, {
-        read: (left) => call.serve(request, left),
-        discard: async (answer) => {
-          if (method !== "openSnapshot") return;
-          await parts.snapshots.release((answer as ResponseOf<"openSnapshot">).snapshotId);
-        },
-      });
+      // With its write ID, a repeated read would get its first result.
+      const read = (left: RequestScope) =>
+        call.serve({ ...(request as object), writeId: undefined }, left);
+      return method === "openSnapshot"
+        ? snapshotBetweenDeltas(parts, limits, read as (left: RequestScope) => Promise<Opened>)
+        : readBetweenDeltas(parts, limits, read);
     };
     return { ...work, serve };
   }
@@ -183,42 +167,4 @@ class StandbyCaller implements Caller {
     if (kind !== "allowed" && standby.isLoading) throw standbyRefusal("loading");
     return kind;
   }
-}
-
-interface Reading<Answer> {
-  read(limits: RequestScope): Promise<Answer>;
-  discard(answer: Answer): Promise<void>;
-}
-
-/**
- * Repeats a linearizable read until the progress was complete before it and is the same after it, like
- * the reader of a sequence lock. The restorer marks its progress as partial before it changes a key.
- */
-async function betweenDeltas<Answer>(
-  { router, clock, map }: Parts,
-  limits: RequestScope,
-  reading: Reading<Answer>,
-): Promise<Answer> {
-  const deadline = new Deadline(clock, limits);
-  const left = (): RequestScope => ({ ...limits, timeoutMs: deadline.limits().timeoutMs });
-  // The refusal, which says why, must reach the client before its own timeout.
-  while (left().timeoutMs > limits.timeoutMs / 4) {
-    if (map.current.standby === undefined) return reading.read(left());
-    const before = await readProgress(router, left());
-    if (before?.partial === true) {
-      if (before.momentMs === 0) throw standbyRefusal("loading");
-      await sleep(clock, POLL_MS);
-      continue;
-    }
-    const answer = await reading.read(left());
-    let isWhole = false;
-    try {
-      const after = await readProgress(router, left());
-      isWhole = after?.partial !== true && after?.position === before?.position;
-    } finally {
-      if (!isWhole) reading.discard(answer).catch(() => undefined);
-    }
-    if (isWhole) return answer;
-  }
-  throw standbyRefusal("applying");
 }

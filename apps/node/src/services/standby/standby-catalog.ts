@@ -28,11 +28,17 @@ export function toCatalog(
   const warnings: string[] = [];
   const replicas = Math.min(...context.map.shards.map((shard) => shard.replicas.length));
   const keyspaces = given.map(({ id, name, defaultTtlMs, quorum }) => {
-    const { maxBytes = 0, maxKeys = 0, maxRate = 0 } = quotas.find((one) => one.keyspace === name) ?? {};
+    const {
+      maxBytes = 0,
+      maxKeys = 0,
+      maxRate = 0,
+    } = quotas.find((one) => one.keyspace === name) ?? {};
     const quota = maxBytes + maxKeys + maxRate > 0 ? { maxBytes, maxKeys, maxRate } : undefined;
     if (quorum === undefined) return { source: id, name, defaultTtlMs, quota };
     if (Math.max(quorum.r, quorum.w) > replicas) {
-      warnings.push(`the R and W of keyspace "${name}" are limited to this standby's ${replicas} replicas`);
+      warnings.push(
+        `the R and W of keyspace "${name}" are limited to this standby's ${replicas} replicas`,
+      );
     }
     const [r, w] = [quorum.r, quorum.w].map((level) => Math.min(level, replicas) || "quorum");
     const levels = { r, w, sloppy: quorum.sloppy, savedRules: quorum.savedRules };
@@ -71,7 +77,12 @@ function toAccess(
   return { users, roles, keptUser };
 }
 
-function differing(given: readonly { name: string }[], kept: readonly { name: string }[]): string[] {
+function differing(
+  given: readonly { name: string }[],
+  kept: readonly { name: string }[],
+): string[] {
   const byName = new Map(kept.map((one) => [one.name, one]));
-  return given.filter((one) => !isDeepStrictEqual(one, byName.get(one.name))).map(({ name }) => name);
+  return given
+    .filter((one) => !isDeepStrictEqual(one, byName.get(one.name)))
+    .map(({ name }) => name);
 }

@@ -10,6 +10,7 @@ import { PROGRESS_KEYSPACE } from "../../model/map/standby.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
+import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
 
 export type StandbyParts = Pick<Cluster, "map" | "clusterClock"> & { readonly router: Router };
 
@@ -19,6 +20,7 @@ export const PROGRESS_RESTORE = "standby-progress";
 
 const KEYSPACE = { name: "", number: PROGRESS_KEYSPACE, defaultTtlMs: 0 };
 const KEY = Buffer.from("progress");
+const MAX_BYTES = 8192;
 const STATUS_LIMITS = { timeoutMs: 500 };
 
 export async function readProgress(
@@ -29,6 +31,22 @@ export async function readProgress(
   const level = { consistency, maxStalenessMs: 0, atLeast: new Map<number, number>() };
   const { entry } = await router.get(KEYSPACE, KEY, level, { timeoutMs: limits.timeoutMs });
   return entry && StandbyProgress.decode(entry.value);
+}
+
+export async function progressIn(
+  snapshots: Pick<ClusterSnapshots, "read">,
+  id: Uint8Array,
+  { timeoutMs }: RequestScope,
+): Promise<StandbyProgress | undefined> {
+  const call = {
+    id,
+    keyspace: PROGRESS_KEYSPACE,
+    keys: [KEY],
+    keysOnly: false,
+    maxBytes: MAX_BYTES,
+  };
+  const [read] = await snapshots.read(call, { timeoutMs });
+  return read?.entry && StandbyProgress.decode(read.entry.value);
 }
 
 /** Fails if a later term or sequence has been written. */

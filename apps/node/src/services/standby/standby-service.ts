@@ -18,7 +18,6 @@ import type { AccessControl } from "../access/access-control.js";
 import type { ClusterParts } from "../admin/cluster.js";
 import { ADMIN_CHANGE, changeEverywhere } from "../admin/cluster-admin.js";
 import type { Calls, ServiceHandlers } from "../rpc/calls.js";
-import { standbyRefusal } from "./standby-caller.js";
 import { toCatalog } from "./standby-catalog.js";
 import {
   PROGRESS_RESTORE,
@@ -28,13 +27,19 @@ import {
   toStatus,
   writeProgress,
 } from "./standby-progress.js";
+import { standbyRefusal } from "./standby-refusal.js";
 
 type Parts = ClusterParts & { readonly router: Router };
 
 const NOTHING = new Uint8Array(0);
 const ALL_KEYS = {
-  prefix: NOTHING, start: NOTHING, end: NOTHING,
-  reverse: false, limit: 0, keysOnly: true, pageSize: 0,
+  prefix: NOTHING,
+  start: NOTHING,
+  end: NOTHING,
+  reverse: false,
+  limit: 0,
+  keysOnly: true,
+  pageSize: 0,
 };
 const MAX_HOLDER_LENGTH = 64;
 const MAX_POSITION_BYTES = 4096;

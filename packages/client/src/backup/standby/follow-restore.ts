@@ -6,6 +6,7 @@ import { type ClientErrorCode, isClientError } from "../../errors.js";
 import { ClusterCalls } from "../cluster-calls.js";
 import { isBackupError, mismatch } from "../errors.js";
 import { type Feed, openFeed } from "../feed/feed.js";
+import { isFeed } from "../feed/location.js";
 import type { BackupClient, TransferOptions } from "../options.js";
 import { isSuperseded } from "../stepped-writer.js";
 import type { BackupStorage } from "../storage/storage.js";
@@ -49,10 +50,11 @@ const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
 const DEFAULT_POLL_MS = 200;
 const MAX_POLL_MS = 60_000;
 const BACKOFF = { baseMs: 250, maxMs: 10_000 };
-/** While it catches up, it pauses after this much work, so that consistent reads get a turn. */
-const TURN = { workMs: 1_000, pauseMs: 250 };
+/** It pauses for a share of the time that it has worked, so that consistent reads get a turn. */
+const TURN = { workMs: 1_000, share: 0.25, maxMs: 1_000 };
 /** How often it looks for a new copy of the quorum keyspaces. */
 const UPKEEP_MS = 10_000;
+const APPEAR_MS = 3_000;
 const CHECK_MS = 1_000;
 const REPEAT_WARNING_MS = 60_000;
 const MAX_REMEMBERED_WARNINGS = 64;
@@ -80,7 +82,8 @@ export async function followRestore(
   const { pollMs = DEFAULT_POLL_MS, signal } = options;
   if (!Number.isInteger(pollMs) || pollMs < 1 || pollMs > MAX_POLL_MS)
     throw new RangeError(`pollMs must be an integer from 1 to ${MAX_POLL_MS}`);
-  const restorer = new Restorer(new ClusterCalls(client, options), location, options, pollMs);
+  const calls = new ClusterCalls(client, { timeoutMs: options.timeoutMs, signal });
+  const restorer = new Restorer(calls, location, options, pollMs);
   try {
     return await restorer.run();
   } catch (error) {
@@ -128,13 +131,15 @@ class Restorer {
     const calls = this.#calls;
     let state = await readStandby(calls);
     if (state.promotion !== undefined) return "promoted";
-    const feed = await this.#openFeed();
+    const feed = await this.#awaitFeed();
     checkPrimary(state.progress, feed.identity);
     for (let mayTakeOver = true; state.promotion === undefined; mayTakeOver = false) {
       this.#momentMs = state.progress?.momentMs ?? 0;
       if (state.standby?.state === "promoting") {
         await this.#report("waiting");
-        await this.#warn("the standby is being promoted: repeat titan promote if it was interrupted");
+        await this.#warn(
+          "the standby is being promoted: repeat titan promote if it was interrupted",
+        );
         await pause(calls, this.#pollMs);
       } else if (mayTakeOver || state.holder === "") await this.#hold(state, feed);
       else throw mismatch("another restorer has taken over this standby: run only one");
@@ -196,9 +201,10 @@ class Restorer {
         await this.#persist(() => loader.retryAccessMode());
         loader.copyQuorumKeyspaces().catch((error: unknown) => this.#warnOfCopy(error));
       }
-      if (result === "behind" && clock.monotonicMs() - restedMs < TURN.workMs) continue;
-      const idleMs = blocked > 0 ? Math.min(blocked, 10) * this.#pollMs : this.#pollMs;
-      await pause(this.#calls, result === "behind" ? TURN.pauseMs : idleMs);
+      const workedMs = clock.monotonicMs() - restedMs;
+      if (result === "behind" && (phase === "loading" || workedMs < TURN.workMs)) continue;
+      const idleMs = result === "behind" ? 0 : Math.min(blocked + 1, 10) * this.#pollMs;
+      await pause(this.#calls, Math.max(idleMs, Math.min(TURN.share * workedMs, TURN.maxMs)));
       restedMs = clock.monotonicMs();
     }
   }
@@ -217,6 +223,18 @@ class Restorer {
     }
   }
 
+  /** Its follower may have been started at the same time. A wrong location still fails soon. */
+  async #awaitFeed(): Promise<Feed> {
+    const { clock, options } = this.#calls;
+    const endMs = clock.monotonicMs() + APPEAR_MS;
+    while (
+      clock.monotonicMs() < endMs &&
+      !(await isFeed(this.#location, { signal: options.signal }))
+    )
+      await pause(this.#calls, this.#pollMs);
+    return this.#openFeed();
+  }
+
   #openFeed(): Promise<Feed> {
     const { encryptionKey, signal } = this.#options;
     return openFeed(this.#location, { encryptionKey, signal });
@@ -226,7 +244,8 @@ class Restorer {
     const moment = toIso(this.#momentMs);
     if (this.#reported === `${phase} ${moment}`) return;
     this.#reported = `${phase} ${moment}`;
-    const lagMs = moment === undefined ? undefined : Math.max(0, this.#calls.wallMs() - this.#momentMs);
+    const lagMs =
+      moment === undefined ? undefined : Math.max(0, this.#calls.wallMs() - this.#momentMs);
     await this.#options.onProgress?.({ phase, moment, lagMs });
   }
 

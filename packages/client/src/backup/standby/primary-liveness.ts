@@ -30,9 +30,11 @@ export async function checkStopped(
   const isWatchable = quietMs <= QUIET.maxMs;
   if (plan !== undefined && !isWatchable && calls.wallMs() < plan.throughMs + quietMs) {
     const time = new Date(plan.throughMs).toISOString();
-    throw mismatch(`the primary was running at ${time}, and its next cut is not overdue: ${ADVICE}`);
+    throw mismatch(
+      `the primary was running at ${time}, and its next cut is not overdue: ${ADVICE}`,
+    );
   }
-  let after = plan && deltaName(plan.cut.sequence);
+  let after = plan === undefined ? undefined : deltaName(plan.cut.sequence);
   const look = async (): Promise<string> => {
     for await (const { name } of storage.list({ prefix: DELTAS, after })) after = name;
     const idle = await readObject(storage, IDLE_FILE);

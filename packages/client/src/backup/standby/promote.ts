@@ -4,7 +4,8 @@ import { checkOptions } from "@titan/platform";
 import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/proto";
 import { ClusterCalls } from "../cluster-calls.js";
 import { BackupError, isBackupError, mismatch } from "../errors.js";
-import { type Feed, openFeed, toStorage } from "../feed/feed.js";
+import { type Feed, openFeed } from "../feed/feed.js";
+import { toStorage } from "../feed/location.js";
 import type { BackupClient } from "../options.js";
 import { latestNodeTime, MAX_MIN_TOKEN, revisionFloorOf } from "../restore-revisions.js";
 import { isSuperseded } from "../stepped-writer.js";
@@ -126,7 +127,9 @@ async function promoteIn(term: StandbyTerm, feed: Feed | undefined, job: Job): P
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const quorum = keyspaces.flatMap((one) => (one.quorum ? one.name : []));
   if (quorum.length > 0 && copy !== undefined)
-    await warn(`the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`);
+    await warn(
+      `the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`,
+    );
   const status = await calls.read("getStatus", {});
   const { revisionFloor, warning } = revisionFloorOf(
     { highest: revision, savedAtMs: momentMs },

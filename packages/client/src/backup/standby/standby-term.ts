@@ -86,7 +86,9 @@ export class StandbyTerm {
     let cursor: Uint8Array = new Uint8Array(0);
     do {
       const request = { keyspace, cursor };
-      const page = await this.calls.onNewKeyspace(() => this.calls.read("listStandbyKeys", request));
+      const page = await this.calls.onNewKeyspace(() =>
+        this.calls.read("listStandbyKeys", request),
+      );
       yield { keyspace, keys: page.keys.filter(isDeleted).map((key) => ({ key, values: [] })) };
       cursor = page.cursor;
     } while (cursor.length > 0);

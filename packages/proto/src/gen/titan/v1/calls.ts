@@ -19,6 +19,7 @@ export const SERVICES = {
   rescue: codec.RescueServiceDefinition,
   restore: codec.RestoreServiceDefinition,
   snapshot: codec.SnapshotServiceDefinition,
+  standby: codec.StandbyServiceDefinition,
   watch: codec.WatchServiceDefinition,
 } as const;
 
@@ -85,6 +86,11 @@ export type Methods = {
   readonly releaseSnapshot: codec.SnapshotServiceDefinition["methods"]["releaseSnapshot"];
   readonly readSnapshot: codec.SnapshotServiceDefinition["methods"]["readSnapshot"];
   readonly scanSnapshot: codec.SnapshotServiceDefinition["methods"]["scanSnapshot"];
+  readonly getStandby: codec.StandbyServiceDefinition["methods"]["getStandby"];
+  readonly claimStandby: codec.StandbyServiceDefinition["methods"]["claimStandby"];
+  readonly updateStandby: codec.StandbyServiceDefinition["methods"]["updateStandby"];
+  readonly listStandbyKeys: codec.StandbyServiceDefinition["methods"]["listStandbyKeys"];
+  readonly promoteStandby: codec.StandbyServiceDefinition["methods"]["promoteStandby"];
   readonly watchMany: codec.WatchServiceDefinition["methods"]["watchMany"];
 };
 
@@ -105,6 +111,7 @@ export const METHODS: Methods = {
   ...codec.RescueServiceDefinition.methods,
   ...codec.RestoreServiceDefinition.methods,
   ...codec.SnapshotServiceDefinition.methods,
+  ...codec.StandbyServiceDefinition.methods,
   ...codec.WatchServiceDefinition.methods,
 };
 
@@ -729,6 +736,56 @@ export const CALLS = {
     isPipelined: false,
     keyOf: undefined,
     rangeOf: (request: codec.ScanSnapshotRequest) => request.range,
+  },
+  getStandby: {
+    service: "standby",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  claimStandby: {
+    service: "standby",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  updateStandby: {
+    service: "standby",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  listStandbyKeys: {
+    service: "standby",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  promoteStandby: {
+    service: "standby",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
   },
   watchMany: {
     service: "watch",

@@ -225,7 +225,46 @@ export interface ClusterStatus {
     | boolean
     | undefined;
   /** Set while shards are being split. */
-  growth?: ShardGrowth | undefined;
+  growth?:
+    | ShardGrowth
+    | undefined;
+  /** Set while the cluster is a standby. */
+  standby?:
+    | StandbyStatus
+    | undefined;
+  /** Set if it was a standby and has been promoted. */
+  promotion?: Promotion | undefined;
+}
+
+/** A cluster that follows the continuous backup of another one, and refuses writes. */
+export interface StandbyStatus {
+  /**
+   * "empty", "loading" (a base backup), "applying" (later changes), "following" or "promoting".
+   * "unknown" if the shard with the progress cannot be read.
+   */
+  state: string;
+  /** The last moment of the primary that was applied completely, in milliseconds since the Unix epoch. */
+  momentMs?:
+    | number
+    | undefined;
+  /** How long ago that was. */
+  lagMs?:
+    | number
+    | undefined;
+  /** The ID of the primary cluster; empty until a restorer has run. */
+  primaryClusterId: string;
+}
+
+/** How a standby became an ordinary cluster. */
+export interface Promotion {
+  /** When, in milliseconds since the Unix epoch. */
+  atMs: number;
+  /** The moment of the primary that it had reached, if any. */
+  momentMs?:
+    | number
+    | undefined;
+  /** Whether it also held a part of later changes, or only a part of a base backup. */
+  partial: boolean;
 }
 
 /** A rise of the number of shards that is in progress. */

@@ -16,6 +16,7 @@ import type * as quota from "./quota.js";
 import type * as rescue from "./rescue.js";
 import type * as restore from "./restore.js";
 import type * as snapshot from "./snapshot.js";
+import type * as standby from "./standby.js";
 import type * as watch from "./watch.js";
 
 function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
@@ -1896,6 +1897,8 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.leaderPlacement != null) { $w.string(122, $m.leaderPlacement); }
   if ($m.autoSplit != null) { $w.bool(128, $m.autoSplit); }
   if ($m.growth != null) { $w.open(138); writeShardGrowth($w, $m.growth); $w.close(); }
+  if ($m.standby != null) { $w.open(242); writeStandbyStatus($w, $m.standby); $w.close(); }
+  if ($m.promotion != null) { $w.open(250); writePromotion($w, $m.promotion); $w.close(); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -1913,6 +1916,8 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let leaderPlacement: cluster.ClusterStatus["leaderPlacement"] = undefined;
   let autoSplit: cluster.ClusterStatus["autoSplit"] = undefined;
   let growth: cluster.ClusterStatus["growth"] = undefined;
+  let standby: cluster.ClusterStatus["standby"] = undefined;
+  let promotion: cluster.ClusterStatus["promotion"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1958,12 +1963,18 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 138:
         growth = readShardGrowth($r, $r.nestedEnd());
         break;
+      case 242:
+        standby = readStandbyStatus($r, $r.nestedEnd());
+        break;
+      case 250:
+        promotion = readPromotion($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, standby, promotion };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1982,6 +1993,8 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     leaderPlacement: $m.leaderPlacement ?? undefined,
     autoSplit: $m.autoSplit ?? undefined,
     growth: $m.growth == null ? undefined : completeShardGrowth($m.growth),
+    standby: $m.standby == null ? undefined : completeStandbyStatus($m.standby),
+    promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
   };
 }
 
@@ -1990,6 +2003,102 @@ export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, 
   completeClusterStatus,
   writeClusterStatus,
   readClusterStatus,
+);
+
+function writeStandbyStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StandbyStatus>): void {
+  if ($m.state != null && !($m.state === "")) $w.string(10, $m.state);
+  if ($m.momentMs != null) { $w.uint64(16, $m.momentMs); }
+  if ($m.lagMs != null) { $w.uint64(24, $m.lagMs); }
+  if ($m.primaryClusterId != null && !($m.primaryClusterId === "")) $w.string(34, $m.primaryClusterId);
+}
+
+function readStandbyStatus($r: WireReader, $end: number): cluster.StandbyStatus {
+  let state: cluster.StandbyStatus["state"] = "";
+  let momentMs: cluster.StandbyStatus["momentMs"] = undefined;
+  let lagMs: cluster.StandbyStatus["lagMs"] = undefined;
+  let primaryClusterId: cluster.StandbyStatus["primaryClusterId"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        state = $r.stringVerify();
+        break;
+      case 16:
+        momentMs = $r.safeUint64();
+        break;
+      case 24:
+        lagMs = $r.safeUint64();
+        break;
+      case 34:
+        primaryClusterId = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { state, momentMs, lagMs, primaryClusterId };
+}
+
+function completeStandbyStatus($m: cluster.DeepPartial<cluster.StandbyStatus>): cluster.StandbyStatus {
+  return {
+    state: $m.state ?? "",
+    momentMs: $m.momentMs ?? undefined,
+    lagMs: $m.lagMs ?? undefined,
+    primaryClusterId: $m.primaryClusterId ?? "",
+  };
+}
+
+export type StandbyStatus = cluster.StandbyStatus;
+export const StandbyStatus = /* @__PURE__ */ messageType<cluster.StandbyStatus, cluster.DeepPartial<cluster.StandbyStatus>>(
+  completeStandbyStatus,
+  writeStandbyStatus,
+  readStandbyStatus,
+);
+
+function writePromotion($w: WireWriter, $m: cluster.DeepPartial<cluster.Promotion>): void {
+  if ($m.atMs != null && !($m.atMs === 0)) $w.uint64(8, $m.atMs);
+  if ($m.momentMs != null) { $w.uint64(16, $m.momentMs); }
+  if ($m.partial != null && !($m.partial === false)) $w.bool(24, $m.partial);
+}
+
+function readPromotion($r: WireReader, $end: number): cluster.Promotion {
+  let atMs: cluster.Promotion["atMs"] = 0;
+  let momentMs: cluster.Promotion["momentMs"] = undefined;
+  let partial: cluster.Promotion["partial"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        atMs = $r.safeUint64();
+        break;
+      case 16:
+        momentMs = $r.safeUint64();
+        break;
+      case 24:
+        partial = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { atMs, momentMs, partial };
+}
+
+function completePromotion($m: cluster.DeepPartial<cluster.Promotion>): cluster.Promotion {
+  return {
+    atMs: $m.atMs ?? 0,
+    momentMs: $m.momentMs ?? undefined,
+    partial: $m.partial ?? false,
+  };
+}
+
+export type Promotion = cluster.Promotion;
+export const Promotion = /* @__PURE__ */ messageType<cluster.Promotion, cluster.DeepPartial<cluster.Promotion>>(
+  completePromotion,
+  writePromotion,
+  readPromotion,
 );
 
 function writeShardGrowth($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardGrowth>): void {
@@ -9604,6 +9713,522 @@ export const ScanSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ScanSna
   readScanSnapshotResponse,
 );
 
+function writeStandbyProgress($w: WireWriter, $m: standby.DeepPartial<standby.StandbyProgress>): void {
+  if ($m.primaryClusterId != null && !($m.primaryClusterId === "")) $w.string(10, $m.primaryClusterId);
+  if ($m.momentMs != null && !($m.momentMs === 0)) $w.uint64(16, $m.momentMs);
+  if ($m.partial != null && !($m.partial === false)) $w.bool(24, $m.partial);
+  if ($m.position != null && !($m.position === "")) $w.string(34, $m.position);
+}
+
+function readStandbyProgress($r: WireReader, $end: number): standby.StandbyProgress {
+  let primaryClusterId: standby.StandbyProgress["primaryClusterId"] = "";
+  let momentMs: standby.StandbyProgress["momentMs"] = 0;
+  let partial: standby.StandbyProgress["partial"] = false;
+  let position: standby.StandbyProgress["position"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        primaryClusterId = $r.stringVerify();
+        break;
+      case 16:
+        momentMs = $r.safeUint64();
+        break;
+      case 24:
+        partial = $r.bool();
+        break;
+      case 34:
+        position = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { primaryClusterId, momentMs, partial, position };
+}
+
+function completeStandbyProgress($m: standby.DeepPartial<standby.StandbyProgress>): standby.StandbyProgress {
+  return {
+    primaryClusterId: $m.primaryClusterId ?? "",
+    momentMs: $m.momentMs ?? 0,
+    partial: $m.partial ?? false,
+    position: $m.position ?? "",
+  };
+}
+
+export type StandbyProgress = standby.StandbyProgress;
+export const StandbyProgress = /* @__PURE__ */ messageType<standby.StandbyProgress, standby.DeepPartial<standby.StandbyProgress>>(
+  completeStandbyProgress,
+  writeStandbyProgress,
+  readStandbyProgress,
+);
+
+function writeGetStandbyRequest(_$w: WireWriter, _$m: standby.DeepPartial<standby.GetStandbyRequest>): void {
+}
+
+function readGetStandbyRequest($r: WireReader, $end: number): standby.GetStandbyRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGetStandbyRequest(_$m: standby.DeepPartial<standby.GetStandbyRequest>): standby.GetStandbyRequest {
+  return {
+  };
+}
+
+export type GetStandbyRequest = standby.GetStandbyRequest;
+export const GetStandbyRequest = /* @__PURE__ */ messageType<standby.GetStandbyRequest, standby.DeepPartial<standby.GetStandbyRequest>>(
+  completeGetStandbyRequest,
+  writeGetStandbyRequest,
+  readGetStandbyRequest,
+);
+
+function writeGetStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby.GetStandbyResponse>): void {
+  if ($m.standby != null) { $w.open(10); writeStandbyStatus($w, $m.standby); $w.close(); }
+  if ($m.promotion != null) { $w.open(18); writePromotion($w, $m.promotion); $w.close(); }
+  if ($m.term != null && !($m.term === 0)) $w.uint64(24, $m.term);
+  if ($m.holder != null && !($m.holder === "")) $w.string(34, $m.holder);
+  if ($m.progress != null) { $w.open(42); writeStandbyProgress($w, $m.progress); $w.close(); }
+  if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(48, $m.wallMs);
+}
+
+function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandbyResponse {
+  let standby: standby.GetStandbyResponse["standby"] = undefined;
+  let promotion: standby.GetStandbyResponse["promotion"] = undefined;
+  let term: standby.GetStandbyResponse["term"] = 0;
+  let holder: standby.GetStandbyResponse["holder"] = "";
+  let progress: standby.GetStandbyResponse["progress"] = undefined;
+  let wallMs: standby.GetStandbyResponse["wallMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        standby = readStandbyStatus($r, $r.nestedEnd());
+        break;
+      case 18:
+        promotion = readPromotion($r, $r.nestedEnd());
+        break;
+      case 24:
+        term = $r.safeUint64();
+        break;
+      case 34:
+        holder = $r.stringVerify();
+        break;
+      case 42:
+        progress = readStandbyProgress($r, $r.nestedEnd());
+        break;
+      case 48:
+        wallMs = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { standby, promotion, term, holder, progress, wallMs };
+}
+
+function completeGetStandbyResponse($m: standby.DeepPartial<standby.GetStandbyResponse>): standby.GetStandbyResponse {
+  return {
+    standby: $m.standby == null ? undefined : completeStandbyStatus($m.standby),
+    promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
+    term: $m.term ?? 0,
+    holder: $m.holder ?? "",
+    progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
+    wallMs: $m.wallMs ?? 0,
+  };
+}
+
+export type GetStandbyResponse = standby.GetStandbyResponse;
+export const GetStandbyResponse = /* @__PURE__ */ messageType<standby.GetStandbyResponse, standby.DeepPartial<standby.GetStandbyResponse>>(
+  completeGetStandbyResponse,
+  writeGetStandbyResponse,
+  readGetStandbyResponse,
+);
+
+function writeClaimStandbyRequest($w: WireWriter, $m: standby.DeepPartial<standby.ClaimStandbyRequest>): void {
+  if ($m.term != null && !($m.term === 0)) $w.uint64(8, $m.term);
+  if ($m.holder != null && !($m.holder === "")) $w.string(18, $m.holder);
+  if ($m.promoting != null && !($m.promoting === false)) $w.bool(24, $m.promoting);
+}
+
+function readClaimStandbyRequest($r: WireReader, $end: number): standby.ClaimStandbyRequest {
+  let term: standby.ClaimStandbyRequest["term"] = 0;
+  let holder: standby.ClaimStandbyRequest["holder"] = "";
+  let promoting: standby.ClaimStandbyRequest["promoting"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        term = $r.safeUint64();
+        break;
+      case 18:
+        holder = $r.stringVerify();
+        break;
+      case 24:
+        promoting = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { term, holder, promoting };
+}
+
+function completeClaimStandbyRequest($m: standby.DeepPartial<standby.ClaimStandbyRequest>): standby.ClaimStandbyRequest {
+  return {
+    term: $m.term ?? 0,
+    holder: $m.holder ?? "",
+    promoting: $m.promoting ?? false,
+  };
+}
+
+export type ClaimStandbyRequest = standby.ClaimStandbyRequest;
+export const ClaimStandbyRequest = /* @__PURE__ */ messageType<standby.ClaimStandbyRequest, standby.DeepPartial<standby.ClaimStandbyRequest>>(
+  completeClaimStandbyRequest,
+  writeClaimStandbyRequest,
+  readClaimStandbyRequest,
+);
+
+function writeClaimStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby.ClaimStandbyResponse>): void {
+  if ($m.progress != null) { $w.open(10); writeStandbyProgress($w, $m.progress); $w.close(); }
+}
+
+function readClaimStandbyResponse($r: WireReader, $end: number): standby.ClaimStandbyResponse {
+  let progress: standby.ClaimStandbyResponse["progress"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        progress = readStandbyProgress($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { progress };
+}
+
+function completeClaimStandbyResponse($m: standby.DeepPartial<standby.ClaimStandbyResponse>): standby.ClaimStandbyResponse {
+  return {
+    progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
+  };
+}
+
+export type ClaimStandbyResponse = standby.ClaimStandbyResponse;
+export const ClaimStandbyResponse = /* @__PURE__ */ messageType<standby.ClaimStandbyResponse, standby.DeepPartial<standby.ClaimStandbyResponse>>(
+  completeClaimStandbyResponse,
+  writeClaimStandbyResponse,
+  readClaimStandbyResponse,
+);
+
+function writeStandbyCatalog($w: WireWriter, $m: standby.DeepPartial<standby.StandbyCatalog>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { $w.open(10); writePinnedKeyspace($w, $element); $w.close(); }
+  }
+  if ($m.quotas != null) {
+    checkCount($m.quotas);
+    for (const $element of $m.quotas) { $w.open(18); writeSetQuotaRequest($w, $element); $w.close(); }
+  }
+  if ($m.accessRules != null) { $w.bytes(26, $m.accessRules); }
+}
+
+function readStandbyCatalog($r: WireReader, $end: number): standby.StandbyCatalog {
+  let keyspaces: standby.StandbyCatalog["keyspaces"] = [];
+  let quotas: standby.StandbyCatalog["quotas"] = [];
+  let accessRules: standby.StandbyCatalog["accessRules"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(quotas, readSetQuotaRequest($r, $r.nestedEnd()));
+        break;
+      case 26:
+        accessRules = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces, quotas, accessRules };
+}
+
+function completeStandbyCatalog($m: standby.DeepPartial<standby.StandbyCatalog>): standby.StandbyCatalog {
+  return {
+    keyspaces: $m.keyspaces?.map(completePinnedKeyspace) ?? [],
+    quotas: $m.quotas?.map(completeSetQuotaRequest) ?? [],
+    accessRules: $m.accessRules ?? undefined,
+  };
+}
+
+export type StandbyCatalog = standby.StandbyCatalog;
+export const StandbyCatalog = /* @__PURE__ */ messageType<standby.StandbyCatalog, standby.DeepPartial<standby.StandbyCatalog>>(
+  completeStandbyCatalog,
+  writeStandbyCatalog,
+  readStandbyCatalog,
+);
+
+function writeUpdateStandbyRequest($w: WireWriter, $m: standby.DeepPartial<standby.UpdateStandbyRequest>): void {
+  if ($m.term != null && !($m.term === 0)) $w.uint64(8, $m.term);
+  if ($m.sequence != null && !($m.sequence === 0)) $w.uint64(16, $m.sequence);
+  if ($m.progress != null) { $w.open(26); writeStandbyProgress($w, $m.progress); $w.close(); }
+  if ($m.catalog != null) { $w.open(34); writeStandbyCatalog($w, $m.catalog); $w.close(); }
+}
+
+function readUpdateStandbyRequest($r: WireReader, $end: number): standby.UpdateStandbyRequest {
+  let term: standby.UpdateStandbyRequest["term"] = 0;
+  let sequence: standby.UpdateStandbyRequest["sequence"] = 0;
+  let progress: standby.UpdateStandbyRequest["progress"] = undefined;
+  let catalog: standby.UpdateStandbyRequest["catalog"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        term = $r.safeUint64();
+        break;
+      case 16:
+        sequence = $r.safeUint64();
+        break;
+      case 26:
+        progress = readStandbyProgress($r, $r.nestedEnd());
+        break;
+      case 34:
+        catalog = readStandbyCatalog($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { term, sequence, progress, catalog };
+}
+
+function completeUpdateStandbyRequest($m: standby.DeepPartial<standby.UpdateStandbyRequest>): standby.UpdateStandbyRequest {
+  return {
+    term: $m.term ?? 0,
+    sequence: $m.sequence ?? 0,
+    progress: $m.progress == null ? undefined : completeStandbyProgress($m.progress),
+    catalog: $m.catalog == null ? undefined : completeStandbyCatalog($m.catalog),
+  };
+}
+
+export type UpdateStandbyRequest = standby.UpdateStandbyRequest;
+export const UpdateStandbyRequest = /* @__PURE__ */ messageType<standby.UpdateStandbyRequest, standby.DeepPartial<standby.UpdateStandbyRequest>>(
+  completeUpdateStandbyRequest,
+  writeUpdateStandbyRequest,
+  readUpdateStandbyRequest,
+);
+
+function writeUpdateStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby.UpdateStandbyResponse>): void {
+  if ($m.warnings != null) {
+    checkCount($m.warnings);
+    for (const $element of $m.warnings) { $w.string(10, $element); }
+  }
+}
+
+function readUpdateStandbyResponse($r: WireReader, $end: number): standby.UpdateStandbyResponse {
+  let warnings: standby.UpdateStandbyResponse["warnings"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(warnings, $r.stringVerify());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { warnings };
+}
+
+function completeUpdateStandbyResponse($m: standby.DeepPartial<standby.UpdateStandbyResponse>): standby.UpdateStandbyResponse {
+  return {
+    warnings: $m.warnings?.slice() ?? [],
+  };
+}
+
+export type UpdateStandbyResponse = standby.UpdateStandbyResponse;
+export const UpdateStandbyResponse = /* @__PURE__ */ messageType<standby.UpdateStandbyResponse, standby.DeepPartial<standby.UpdateStandbyResponse>>(
+  completeUpdateStandbyResponse,
+  writeUpdateStandbyResponse,
+  readUpdateStandbyResponse,
+);
+
+function writeListStandbyKeysRequest($w: WireWriter, $m: standby.DeepPartial<standby.ListStandbyKeysRequest>): void {
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readListStandbyKeysRequest($r: WireReader, $end: number): standby.ListStandbyKeysRequest {
+  let keyspace: standby.ListStandbyKeysRequest["keyspace"] = "";
+  let cursor: standby.ListStandbyKeysRequest["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        keyspace = $r.stringVerify();
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace, cursor };
+}
+
+function completeListStandbyKeysRequest($m: standby.DeepPartial<standby.ListStandbyKeysRequest>): standby.ListStandbyKeysRequest {
+  return {
+    keyspace: $m.keyspace ?? "",
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type ListStandbyKeysRequest = standby.ListStandbyKeysRequest;
+export const ListStandbyKeysRequest = /* @__PURE__ */ messageType<standby.ListStandbyKeysRequest, standby.DeepPartial<standby.ListStandbyKeysRequest>>(
+  completeListStandbyKeysRequest,
+  writeListStandbyKeysRequest,
+  readListStandbyKeysRequest,
+);
+
+function writeListStandbyKeysResponse($w: WireWriter, $m: standby.DeepPartial<standby.ListStandbyKeysResponse>): void {
+  if ($m.keys != null) {
+    checkCount($m.keys);
+    for (const $element of $m.keys) { $w.bytes(10, $element); }
+  }
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readListStandbyKeysResponse($r: WireReader, $end: number): standby.ListStandbyKeysResponse {
+  let keys: standby.ListStandbyKeysResponse["keys"] = [];
+  let cursor: standby.ListStandbyKeysResponse["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keys, $r.bytes());
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keys, cursor };
+}
+
+function completeListStandbyKeysResponse($m: standby.DeepPartial<standby.ListStandbyKeysResponse>): standby.ListStandbyKeysResponse {
+  return {
+    keys: $m.keys?.slice() ?? [],
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type ListStandbyKeysResponse = standby.ListStandbyKeysResponse;
+export const ListStandbyKeysResponse = /* @__PURE__ */ messageType<standby.ListStandbyKeysResponse, standby.DeepPartial<standby.ListStandbyKeysResponse>>(
+  completeListStandbyKeysResponse,
+  writeListStandbyKeysResponse,
+  readListStandbyKeysResponse,
+);
+
+function writePromoteStandbyRequest($w: WireWriter, $m: standby.DeepPartial<standby.PromoteStandbyRequest>): void {
+  if ($m.term != null && !($m.term === 0)) $w.uint64(8, $m.term);
+  if ($m.acceptPartial != null && !($m.acceptPartial === false)) $w.bool(16, $m.acceptPartial);
+  if ($m.revisionFloor != null && !($m.revisionFloor === 0)) $w.uint64(24, $m.revisionFloor);
+}
+
+function readPromoteStandbyRequest($r: WireReader, $end: number): standby.PromoteStandbyRequest {
+  let term: standby.PromoteStandbyRequest["term"] = 0;
+  let acceptPartial: standby.PromoteStandbyRequest["acceptPartial"] = false;
+  let revisionFloor: standby.PromoteStandbyRequest["revisionFloor"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        term = $r.safeUint64();
+        break;
+      case 16:
+        acceptPartial = $r.bool();
+        break;
+      case 24:
+        revisionFloor = $r.safeUint64();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { term, acceptPartial, revisionFloor };
+}
+
+function completePromoteStandbyRequest($m: standby.DeepPartial<standby.PromoteStandbyRequest>): standby.PromoteStandbyRequest {
+  return {
+    term: $m.term ?? 0,
+    acceptPartial: $m.acceptPartial ?? false,
+    revisionFloor: $m.revisionFloor ?? 0,
+  };
+}
+
+export type PromoteStandbyRequest = standby.PromoteStandbyRequest;
+export const PromoteStandbyRequest = /* @__PURE__ */ messageType<standby.PromoteStandbyRequest, standby.DeepPartial<standby.PromoteStandbyRequest>>(
+  completePromoteStandbyRequest,
+  writePromoteStandbyRequest,
+  readPromoteStandbyRequest,
+);
+
+function writePromoteStandbyResponse($w: WireWriter, $m: standby.DeepPartial<standby.PromoteStandbyResponse>): void {
+  if ($m.promotion != null) { $w.open(10); writePromotion($w, $m.promotion); $w.close(); }
+}
+
+function readPromoteStandbyResponse($r: WireReader, $end: number): standby.PromoteStandbyResponse {
+  let promotion: standby.PromoteStandbyResponse["promotion"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        promotion = readPromotion($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { promotion };
+}
+
+function completePromoteStandbyResponse($m: standby.DeepPartial<standby.PromoteStandbyResponse>): standby.PromoteStandbyResponse {
+  return {
+    promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
+  };
+}
+
+export type PromoteStandbyResponse = standby.PromoteStandbyResponse;
+export const PromoteStandbyResponse = /* @__PURE__ */ messageType<standby.PromoteStandbyResponse, standby.DeepPartial<standby.PromoteStandbyResponse>>(
+  completePromoteStandbyResponse,
+  writePromoteStandbyResponse,
+  readPromoteStandbyResponse,
+);
+
 function writeWatchManyRequest($w: WireWriter, $m: watch.DeepPartial<watch.WatchManyRequest>): void {
   if ($m.cancels != null) {
     checkCount($m.cancels);
@@ -10520,6 +11145,54 @@ export const SnapshotServiceDefinition = {
   },
 } as const;
 export type SnapshotServiceDefinition = typeof SnapshotServiceDefinition;
+
+export const StandbyServiceDefinition = {
+  name: "StandbyService",
+  fullName: "titan.v1.StandbyService",
+  methods: {
+    getStandby: {
+      name: "GetStandby",
+      requestType: /* @__PURE__ */ onTheWire(GetStandbyRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetStandbyResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    claimStandby: {
+      name: "ClaimStandby",
+      requestType: /* @__PURE__ */ onTheWire(ClaimStandbyRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ClaimStandbyResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    updateStandby: {
+      name: "UpdateStandby",
+      requestType: /* @__PURE__ */ onTheWire(UpdateStandbyRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(UpdateStandbyResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    listStandbyKeys: {
+      name: "ListStandbyKeys",
+      requestType: /* @__PURE__ */ onTheWire(ListStandbyKeysRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListStandbyKeysResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    promoteStandby: {
+      name: "PromoteStandby",
+      requestType: /* @__PURE__ */ onTheWire(PromoteStandbyRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(PromoteStandbyResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+  },
+} as const;
+export type StandbyServiceDefinition = typeof StandbyServiceDefinition;
 
 export const WatchServiceDefinition = {
   name: "WatchService",

@@ -24,4 +24,5 @@ export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js"
 export type { RescueServiceClient, RescueServiceImplementation } from "./rescue.js";
 export type { RestoreServiceClient, RestoreServiceImplementation } from "./restore.js";
 export type { SnapshotServiceClient, SnapshotServiceImplementation } from "./snapshot.js";
+export type { StandbyServiceClient, StandbyServiceImplementation } from "./standby.js";
 export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";

@@ -1,0 +1,70 @@
+/**
+ * Keeps consistent reads on a standby from seeing a part of a delta. The restorer marks its progress as
+ * partial before it changes a key, and a read starts over unless the progress shows that none changed.
+ */
+
+import type { BasicClock } from "@titan/platform";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
+import { sleep } from "../../model/waiting.js";
+import type { ClusterSnapshots } from "../snapshots/cluster-snapshots.js";
+import { progressIn, readProgress, type StandbyParts } from "./standby-progress.js";
+import { standbyRefusal } from "./standby-refusal.js";
+
+export interface ReadParts extends StandbyParts {
+  readonly clock: BasicClock;
+  readonly snapshots: Pick<ClusterSnapshots, "read" | "release">;
+}
+
+const POLL_MS = 20;
+
+/** For a linearizable read. It works like the reader of a sequence lock. */
+export function readBetweenDeltas<Answer>(
+  parts: ReadParts,
+  limits: RequestScope,
+  read: (limits: RequestScope) => Promise<Answer>,
+): Promise<Answer> {
+  return whenComplete(parts, limits, async (left, position) => {
+    const answer = await read(left());
+    const after = await readProgress(parts.router, left());
+    const isSame = after?.partial !== true && after?.position === position;
+    return isSame ? answer : undefined;
+  });
+}
+
+/** A snapshot contains the progress at its own instant, so a short pause of the restorer is enough. */
+export function snapshotBetweenDeltas<Opened extends { readonly snapshotId: Uint8Array }>(
+  parts: ReadParts,
+  limits: RequestScope,
+  open: (limits: RequestScope) => Promise<Opened>,
+): Promise<Opened> {
+  const { snapshots } = parts;
+  return whenComplete(parts, limits, async (left) => {
+    const opened = await open(left());
+    let isWhole = false;
+    try {
+      isWhole = (await progressIn(snapshots, opened.snapshotId, left()))?.partial !== true;
+    } finally {
+      if (!isWhole) snapshots.release(opened.snapshotId).catch(() => undefined);
+    }
+    return isWhole ? opened : undefined;
+  });
+}
+
+/** Repeats `attempt`, whenever no delta is being applied, until it has an answer. */
+async function whenComplete<Answer>(
+  { router, clock }: ReadParts,
+  limits: RequestScope,
+  attempt: (left: () => RequestScope, position: string | undefined) => Promise<Answer | undefined>,
+): Promise<Answer> {
+  const deadline = new Deadline(clock, limits);
+  const left = (): RequestScope => ({ ...limits, timeoutMs: deadline.limits().timeoutMs });
+  // The refusal, which says why, must reach the client before its own timeout.
+  do {
+    const { partial, momentMs, position } = (await readProgress(router, left())) ?? {};
+    if (partial === true && momentMs === 0) throw standbyRefusal("loading");
+    const answer = partial === true ? undefined : await attempt(left, position);
+    if (answer !== undefined) return answer;
+    await sleep(clock, POLL_MS);
+  } while (left().timeoutMs > limits.timeoutMs / 4);
+  throw standbyRefusal("applying");
+}

@@ -1,0 +1,17 @@
+import { KvError } from "../../model/kv/kv-error.js";
+
+const REFUSALS = {
+  write:
+    "this cluster is a standby and refuses writes: send them to the primary, or promote this cluster with titan promote",
+  backup: "this cluster is a standby and cannot be backed up: back up its primary",
+  loading:
+    "this standby is loading a backup of its primary, and refuses reads until that is complete; see titan status",
+  applying:
+    "this standby holds a part of its primary's changes, so it has no consistent state to read: " +
+    "try again, and check that titan restore --follow is running",
+} as const;
+
+export function standbyRefusal(reason: keyof typeof REFUSALS): KvError {
+  const metadata = { standby: reason };
+  return new KvError({ code: "CLUSTER_STATE", message: REFUSALS[reason], metadata });
+}
