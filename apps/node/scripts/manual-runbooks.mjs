@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "no
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
-import { isFeed, readBackup } from "@titan/client/backup";
+import { isFeed, readBackup, verifyBackup } from "@titan/client/backup";
 import { installRelease } from "../test/releases/install-release.mjs";
 import {
   allServing,
@@ -97,6 +97,16 @@ async function destroy(machine) {
 }
 
 async function loseMajority(...machines) {
+  const puts = Array.from({ length: 20 }, (_, at) => ({
+    type: "put",
+    key: `txn/${at}`,
+    value: "",
+  }));
+  await ask(FIRST, (client) => client.batch(puts));
+  // The survivor has the whole transaction, so that the verdict is the same in every run.
+  const stale = (client) =>
+    Promise.all(puts.map(({ key }) => client.get(key, { consistency: "stale" })));
+  await until(async () => !(await ask(FIRST, stale)).includes(undefined));
   await Promise.all(machines.map(destroy));
   // An operator arrives after the survivor has stopped trusting ordinary tokens.
   const read = (client) => client.get("greeting", { consistency: "stale" });
@@ -151,7 +161,10 @@ async function assertRenewed() {
 }
 
 async function assertRescued() {
-  for (const name of ["rescue", "rescue-2"]) await assertComplete(readBackup(join(folder, name)));
+  for (const name of ["rescue", "rescue-2"]) {
+    await assertComplete(readBackup(join(folder, name)));
+    assert.equal((await verifyBackup(join(folder, name))).rescue.verdict, "proved");
+  }
 }
 
 async function untilCaughtUp(standby) {
